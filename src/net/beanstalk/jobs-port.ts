@@ -33,6 +33,8 @@ export interface JobsPort {
    * ahead of any request.
    */
   tell(notice: JobNotice): void
+  /** Calls back when the leader has processed the earlier `use-tubes`, or cannot be reached. */
+  confirmTubes?(done: () => void): void
   /** Returns an unused token, the number by which the leader identifies a reserve and the jobs that it gets. */
   nextToken(): number
   /** Has the session flush its responses at the end of this event loop turn; see {@link Gateway.flushAtTurnEnd}. */

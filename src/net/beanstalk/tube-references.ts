@@ -11,6 +11,8 @@ import type { JobRequestBody, JobsPort } from './jobs-port.ts'
 const tubesPerMs = 16
 /** The most tubes that all clients of the thread together may refer to. */
 const tubesMax = 100_000
+/** A routine update with more tubes waits until the previous one has arrived, or they pile up before a busy leader. */
+const unconfirmedTubesMax = 32
 const defaultTube = 'default'
 
 /** Whether a request must also see empty tubes, which exist only because a client uses or watches them. */
@@ -21,6 +23,7 @@ export class TubeReferences {
   readonly #counts = new Map<string, { using: number, watching: number }>([[defaultTube, { using: 0, watching: 0 }]])
   #hasChanged = false
   #sentMs = -Infinity
+  #isInFlight = false
 
   constructor (port: JobsPort) {
     this.#port = port
@@ -44,7 +47,14 @@ export class TubeReferences {
 
   /** Sends each tube's client counts to the leader if they have changed, unless they were sent too recently. */
   maybeTell (): void {
-    if (this.#port.now - this.#sentMs >= this.#counts.size / tubesPerMs) this.tell()
+    if (!this.#hasChanged || this.#isInFlight || this.#port.now - this.#sentMs < this.#counts.size / tubesPerMs) return
+    this.resend()
+    if (this.#counts.size <= unconfirmedTubesMax || this.#port.confirmTubes === undefined) return
+    this.#isInFlight = true
+    this.#port.confirmTubes(() => {
+      this.#isInFlight = false
+      this.#port.turnEnd()
+    })
   }
 
   /** Sends the counts to the leader if they have changed. Call this before any request that needs current counts. */

@@ -1,0 +1,23 @@
+/** How often a thread reports the tubes that its clients use. */
+import t from 'tap'
+import type { JobsPort } from '../../../src/net/beanstalk/jobs-port.ts'
+import { TubeReferences } from '../../../src/net/beanstalk/tube-references.ts'
+
+t.test('large reports do not pile up before a busy leader', async t => {
+  const [sizes, confirmations]: [number[], Array<() => void>] = [[], []]
+  const port = {
+    now: 0,
+    turnEnd: () => {},
+    tell: ({ tubes }: { tubes: unknown[] }) => sizes.push(tubes.length),
+    confirmTubes: (done: () => void) => confirmations.push(done)
+  }
+  const references = new TubeReferences(port as unknown as JobsPort)
+  for (let round = 0; round < 3; round++, port.now += 1000) {
+    for (let index = 0; index < 100; index++) references.change(`${round}-${index}`, 0, 1)
+    references.maybeTell()
+  }
+  t.same(sizes, [101])
+  confirmations.pop()!()
+  references.maybeTell()
+  t.same(sizes, [101, 301])
+})
