@@ -1,5 +1,6 @@
 /** What operators and clients read about jobs and tubes, field by field. A call of the kit takes 10 ms. */
 import t from 'tap'
+import { JobBodies } from '../../../../src/actors/partition/jobs/queue/job-bodies.ts'
 import { takenBackErrors } from '../../../../src/actors/partition/jobs/queue/job-changes.ts'
 import { tubeBytesLevel } from '../../../../src/base/versions.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
@@ -194,4 +195,23 @@ t.test('a tube shows no size while an older broker may ask', async t => {
   const jobs = await open(t, {}, { featureLevel: tubeBytesLevel - 1 })
   await jobs.put('x')
   t.notOk('bytes' in (await jobs.tubes('default'))[0])
+})
+
+t.test('a large body is read for one request at a time', async t => {
+  const jobs = await open(t)
+  const bytes = 2 ** 20 + 1
+  const id = await jobs.put('x'.repeat(bytes))
+  const events: string[] = []
+  for (const name of ['read', 'received'] as const) {
+    const truth = JobBodies.prototype[name]
+    t.capture(JobBodies.prototype, name, function (this: JobBodies, ...args: unknown[]) {
+      events.push(name)
+      Reflect.apply(truth, this, args)
+    })
+  }
+  const request = { kind: 'find-job', id, tube: '', state: 'ready', limit: 1, withBody: true }
+  const replies = [jobs.send(request), jobs.send(request)]
+  await jobs.cluster.run(1000)
+  t.same(replies.map(reply => reply().jobs[0].body.length), [bytes, bytes])
+  t.same(events, ['read', 'received', 'read', 'received'])
 })

@@ -27,6 +27,8 @@ const gatewayMsMax = 60_000
 /** The maximum number of jobs in one response, and (below) the maximum total size of their bodies. */
 const foundMax = 1000
 const foundBytesMax = 1 << 20
+/** A larger body is read for one request at a time, while at most this many others wait. */
+const waitingMax = 1000
 /**
  * The maximum number of reservations that one request scans. All tubes share one heap, so finding the reservations of
  * one tube could otherwise take long.
@@ -62,6 +64,8 @@ export class JobViews {
   /** The last report of the tubes in use from each actor that serves job clients, and when it arrived. */
   readonly #gateways = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
   #readings = 0
+  /** The requests that wait for the read of a large body. Undefined unless one is being read. */
+  #waiting: FindJob[] | undefined
 
   constructor (options: JobViewsOptions) {
     this.#options = options
@@ -76,6 +80,7 @@ export class JobViews {
   begin (): void {
     this.#gateways.clear()
     this.#readings = 0
+    this.#waiting = undefined
   }
 
   /**
@@ -137,12 +142,25 @@ export class JobViews {
     responses.succeed(request, { tubes: counts, omitted: found.length - shown.length }, out)
   }
 
+  #resumeWaiting (out: Outbox): void {
+    const waiting = this.#waiting!
+    this.#waiting = undefined
+    for (const request of waiting) this.handle(request, out)
+  }
+
   #find (request: FindJob, now: number, dateMs: number, out: Outbox): void {
     const { id, withBody, search } = request
     const { tables, bodies, histories, responses } = this.#options
     const { rows } = tables
     const { found, ...next } = this.#select(request)
     if (found.length === 0) return responses.succeed(request, { jobs: [], ...next }, out)
+    const isLarge = rows.bodyBytes(found[0]!) > foundBytesMax
+    if (isLarge && this.#waiting !== undefined) {
+      if (this.#waiting.length < waitingMax) this.#waiting.push(request)
+      else responses.reject(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
+      return
+    }
+    if (isLarge) this.#waiting = []
     const stack = id === 0 ? '' : rows.optional.text(found[0]!, 'stack')
     const jobs = found.map(row => ({
       ...this.#describe(row, now, dateMs),
@@ -154,6 +172,7 @@ export class JobViews {
     // Read the bodies even if the client did not ask for them, because they hold the jobs' creation times.
     bodies.read(found, tables.store, out, read => {
       this.#readings--
+      if (isLarge) this.#resumeWaiting(out)
       const isRead = found.every((_, index) => read[index] !== undefined)
       // A file may have been deleted because its jobs have ended or were relocated meanwhile.
       const hasLeft = (row: number, index: number): boolean =>
