@@ -13,8 +13,6 @@ export type RingMQErrorCode =
   'TIMEOUT' |
   'ENDED' |
   'GARBLED' |
-  'MISROUTED' |
-  'CLUSTER_CHANGED' |
   'TLS_FAILED' |
   'TLS_REQUIRED' |
   'CREDENTIAL_UNAVAILABLE' |
