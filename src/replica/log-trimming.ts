@@ -12,7 +12,7 @@
 import type { Offset } from '../base/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'
-import type { SnapshotTurn } from './snapshot-turn.ts'
+import type { SnapshotTurn } from './pacing/snapshot-turn.ts'
 
 /** The settings for trimming a log by its number of entries rather than by its size in bytes. */
 export interface CompactionLimits {

@@ -1,6 +1,6 @@
 /** Snapshots of large states take turns while memory is scarce. */
 import t from 'tap'
-import { SnapshotTurn } from '../../src/replica/snapshot-turn.ts'
+import { SnapshotTurn } from '../../src/replica/pacing/snapshot-turn.ts'
 import { MemoryKit } from '../runtime/memory-kit.ts'
 import { until } from '../support/until.ts'
 

@@ -14,7 +14,7 @@ import type { AnnouncementsOptions } from '../../replica/announcements.ts'
 import type { LogEntries, StateMachine } from '../../replica/log-entries.ts'
 import { type PlacedOwner, PlacedReplica } from '../../replica/placed-replica.ts'
 import { StateMachineHost } from '../../replica/state-machine.ts'
-import type { SnapshotTurn } from '../../replica/snapshot-turn.ts'
+import type { SnapshotTurn } from '../../replica/pacing/snapshot-turn.ts'
 import type { VoteRead, VoteSaved } from '../../replica/vote-messages.ts'
 import {
   type Actor,

@@ -21,7 +21,7 @@ import type { ActorId } from '../../base/ids.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { LogEntries } from '../../replica/log-entries.ts'
 import type { ReplicaMemory } from '../../actors/common/state-memory.ts'
-import { SnapshotTurn } from '../../replica/snapshot-turn.ts'
+import { SnapshotTurn } from '../../replica/pacing/snapshot-turn.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 
 // The partition factory loads this file on demand, and must not load the coordinators before.

@@ -2,7 +2,7 @@
  * Makes the snapshots of large states take turns at the broker's memory. Under an even load, all coordinators want
  * theirs in the same second, and each takes a multiple of its state while it is encoded.
  */
-import type { Claim, MemoryBudget, WaitingClaim } from '../runtime/memory-budget.ts'
+import type { Claim, MemoryBudget, WaitingClaim } from '../../runtime/memory-budget.ts'
 
 const claimedBytesMin = 2 ** 20
 const copies = 4
