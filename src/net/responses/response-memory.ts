@@ -206,7 +206,7 @@ export class ResponseMemory {
   /** Returns how many checks lookups in flight count. A slow disk or thread must not let large ones pile up. */
   #patienceWith ({ recentBytes }: ResponseKind): number {
     const { stallChecks, patientChecks } = responseLimits
-    if (recentBytes === undefined) return this.#memory.isShort ? stallChecks : 1
+    if (recentBytes === undefined) return this.#memory.leftBytes < this.#memory.brinkBytes ? stallChecks : 1
     if (recentBytes <= lookupBytes.min) return 1
     return this.#memory.isShort ? patientChecks : stallChecks
   }
