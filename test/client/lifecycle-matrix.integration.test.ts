@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import type { DeadLetters } from '../../src/index.ts'
-import { openBroker } from '../broker/kit.ts'
+import { openBroker, temporaryFolder } from '../broker/kit.ts'
 import { until } from '../support/until.ts'
 import { numbers } from './consumer-kit.ts'
 import { allWays, groupWays, handlerWays, Scene, type WayName } from './lifecycle-kit.ts'
@@ -398,7 +398,9 @@ t.test('a backlog of handlers that compute: the event loop turns between them', 
 })
 
 t.test('an event loop that is blocked for longer than the session: reported, and the message comes again', async t => {
-  const all = allWays.map(way => sceneOf(t, way))
+  // A broker in memory would be blocked too, and might read a heartbeat before it ends that session.
+  const own = await openBroker(t, { dataDir: await temporaryFolder(t), threads: 1, logInternalFlush: 'os' })
+  const all = allWays.map(way => sceneOf(t, way, own.address))
   const codes: Partial<Record<WayName, RegExp>> = {
     share: /INVALID_RECORD_STATE/,
     incremental: /TIMEOUT|UNKNOWN_MEMBER_ID/
@@ -406,21 +408,16 @@ t.test('an event loop that is blocked for longer than the session: reported, and
   const running = await Promise.all(
     all.map(async scene => await scene.held(scene.connect(), { sessionTimeout: sessionMs }, false))
   )
-  const isReported = ({ way, errors }: Scene): boolean =>
-    way === 'reader' || errors.some(({ code }) => (codes[way] ?? /UNKNOWN_MEMBER_ID/).test(code))
-  // A heartbeat that is in flight when the block begins is read after it, and saves its session.
-  let blockAtMs = 0
-  await until(() => {
-    if (performance.now() < blockAtMs) return all.every(isReported)
-    blockEventLoop(sessionMs + 1500)
-    blockAtMs = performance.now() + 20_000
-    return false
-  }, 'it is reported')
+  blockEventLoop(sessionMs + 4000)
   await Promise.all(all.map(async (scene, i) => {
+    if (scene.way !== 'reader') {
+      const lost = codes[scene.way] ?? /UNKNOWN_MEMBER_ID/
+      await until(() => scene.errors.some(({ code }) => lost.test(code)), 'it is reported')
+    }
     scene.release()
     await finishAll(scene)
     await Promise.all([running[i]!.close(), running[i]!.ended])
-    // With KIP-848 the consumer stops by its own clock. This broker was blocked too, and may still accept the commit.
+    // With KIP-848 the consumer stops by its own clock. The broker may still accept the commit.
     // A share group counts a late accept, unless it has delivered the message again.
     if (scene.way === 'incremental' || scene.way === 'share') t.match(scene.begun.join(''), /^abb?c$/)
     else t.same(scene.begun, scene.way === 'reader' ? ['a', 'b', 'c'] : ['a', 'b', 'b', 'c'], scene.way)
