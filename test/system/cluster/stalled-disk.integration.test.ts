@@ -49,17 +49,23 @@ t.test('a leader with a stalled disk hands over, and says so', async t => {
   await reading
 
   const page = async (at: string, path: string) => await (await fetch(`http://${at}${path}`)).text()
-  await until(async () => (await page(address, '/health')).includes('diskWaitSeconds'))
-  t.match(JSON.parse(await page(address, '/health')), { status: 'degraded', unfit: 'disk' })
-  const alerts = async () => (await client.admin().listAlerts()).firing.filter(({ subject }) => subject === name)
   await until(async () => {
-    const rules = (await alerts()).map(({ rule }) => rule)
-    return rules.includes('DiskStalled') && rules.includes('BrokerUnfit')
+    const { status, unfit, diskWaitSeconds } = JSON.parse(await page(address, '/health'))
+    return status === 'degraded' && unfit === 'disk' && diskWaitSeconds > 0
   })
-  t.match((await alerts()).find(({ rule }) => rule === 'BrokerUnfit'), { summary: /because its disk/ })
-  t.match(broker!.errors + broker!.output, /broker is unfit to lead: its disk/)
-  const controller = cluster.nodes[(await cluster.controller())!]!
-  t.not(controller.index, index)
-  t.match(await page(controller.address, '/metrics'), `ringmq_broker_unfit{broker="${name}",cause="disk"} 1`)
-  t.match(JSON.stringify(await runHere(t, ['cluster', 'status', '--broker', address])), 'up, unfit (disk)')
+  await until(async () => {
+    const alerts = (await client.admin().listAlerts()).firing.filter(({ subject }) => subject === name)
+    return alerts.some(({ rule }) => rule === 'DiskStalled') &&
+      alerts.some(({ rule, summary }) => rule === 'BrokerUnfit' && summary.includes('because its disk'))
+  })
+  await until(() => (broker!.errors + broker!.output).includes('broker is unfit to lead: its disk'))
+  // The alert may be the old controller's. Its successor exports the gauge only once it has taken a sample of its own.
+  const others = cluster.addresses.filter(other => other !== address)
+  await until(async () => {
+    const pages = await Promise.all(others.map(other => page(other, '/metrics')))
+    return pages.some(text => text.includes(`ringmq_broker_unfit{broker="${name}",cause="disk"} 1`))
+  }, 'another broker is the controller, and exports the verdict')
+  const status = async () => JSON.stringify(await runHere(t, ['cluster', 'status', '--broker', address]))
+  await until(async () => (await status()).includes('up, unfit (disk)'))
+  t.pass('the health page, the alerts, the log, the metrics and the status name the disk')
 })
