@@ -184,7 +184,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
       session.meter.add(session.connection.takeTraffic(), this.port.now)
       session.sweep(elapsedMs)
     }
-    if (this.#sessions.size > 0) this.tubes.resend()
+    this.tubes.sweep(this.#sessions.size > 0)
   }
 
   /** The number of commands in flight, without the reserves that wait for a job. */

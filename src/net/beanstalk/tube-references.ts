@@ -48,7 +48,7 @@ export class TubeReferences {
   /** Sends each tube's client counts to the leader if they have changed, unless they were sent too recently. */
   maybeTell (): void {
     if (!this.#hasChanged || this.#isInFlight || this.#port.now - this.#sentMs < this.#counts.size / tubesPerMs) return
-    this.resend()
+    this.#send()
     if (this.#counts.size <= unconfirmedTubesMax || this.#port.confirmTubes === undefined) return
     this.#isInFlight = true
     this.#port.confirmTubes(() => {
@@ -59,11 +59,15 @@ export class TubeReferences {
 
   /** Sends the counts to the leader if they have changed. Call this before any request that needs current counts. */
   tell (): void {
-    if (this.#hasChanged) this.resend()
+    if (this.#hasChanged) this.#send()
   }
 
-  /** Sends the counts even if they are unchanged, because the leader expires counts that are not refreshed. */
-  resend (): void {
+  /** Sends a deferred update. It also repeats the counts of any clients, because the leader lets them expire. */
+  sweep (hasClients: boolean): void {
+    if (hasClients || this.#hasChanged) this.#send()
+  }
+
+  #send (): void {
     this.#hasChanged = false
     this.#sentMs = this.#port.now
     this.#port.tell({

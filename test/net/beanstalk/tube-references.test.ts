@@ -21,3 +21,17 @@ t.test('large reports do not pile up before a busy leader', async t => {
   references.maybeTell()
   t.same(sizes, [101, 301])
 })
+
+t.test('a deferred report is sent once after the last client has left', async t => {
+  const sizes: number[] = []
+  const port = { now: 0, turnEnd: () => {}, tell: ({ tubes }: { tubes: unknown[] }) => sizes.push(tubes.length) }
+  const references = new TubeReferences(port as unknown as JobsPort)
+  for (const watching of [1, -1]) {
+    references.change('emails', 0, watching)
+    references.maybeTell()
+  }
+  t.same(sizes, [2])
+  references.sweep(false)
+  references.sweep(false)
+  t.same(sizes, [2, 1])
+})
