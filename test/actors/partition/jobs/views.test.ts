@@ -2,6 +2,7 @@
 import t from 'tap'
 import { JobBodies } from '../../../../src/actors/partition/jobs/queue/job-bodies.ts'
 import { takenBackErrors } from '../../../../src/actors/partition/jobs/queue/job-changes.ts'
+import { JobResponses } from '../../../../src/actors/partition/jobs/job-responses.ts'
 import { tubeBytesLevel } from '../../../../src/base/versions.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
 import { bury, complete, hourMs, leaves, putTree, take, waitRequest } from './results-kit.ts'
@@ -210,8 +211,10 @@ t.test('a large body is read for one request at a time', async t => {
     })
   }
   const request = { kind: 'find-job', id, tube: '', state: 'ready', limit: 1, withBody: true }
+  const checks = t.capture(JobResponses.prototype, 'confirm', JobResponses.prototype.confirm)
   const replies = [jobs.send(request), jobs.send(request)]
   await jobs.cluster.run(1000)
   t.same(replies.map(reply => reply().jobs[0].body.length), [bytes, bytes])
   t.same(events, ['read', 'received', 'read', 'received'])
+  t.equal(checks().length, replies.length, 'a waiting request does not start over')
 })

@@ -64,8 +64,9 @@ export class JobViews {
   /** The last report of the tubes in use from each actor that serves job clients, and when it arrived. */
   readonly #gateways = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
   #readings = 0
-  /** The requests that wait for the read of a large body. Undefined unless one is being read. */
-  #waiting: FindJob[] | undefined
+  #isReadingLarge = false
+  /** The requests that wait for the read of a large body. Their leadership check has succeeded. */
+  #waiting: FindJob[] = []
 
   constructor (options: JobViewsOptions) {
     this.#options = options
@@ -80,7 +81,8 @@ export class JobViews {
   begin (): void {
     this.#gateways.clear()
     this.#readings = 0
-    this.#waiting = undefined
+    this.#isReadingLarge = false
+    this.#waiting = []
   }
 
   /**
@@ -143,9 +145,9 @@ export class JobViews {
   }
 
   #resumeWaiting (out: Outbox): void {
-    const waiting = this.#waiting!
-    this.#waiting = undefined
-    for (const request of waiting) this.handle(request, out)
+    const { now, dateMs } = this.#options.time
+    this.#isReadingLarge = false
+    while (!this.#isReadingLarge && this.#waiting.length > 0) this.#find(this.#waiting.shift()!, now, dateMs, out)
   }
 
   #find (request: FindJob, now: number, dateMs: number, out: Outbox): void {
@@ -155,12 +157,12 @@ export class JobViews {
     const { found, ...next } = this.#select(request)
     if (found.length === 0) return responses.succeed(request, { jobs: [], ...next }, out)
     const isLarge = rows.bodyBytes(found[0]!) > foundBytesMax
-    if (isLarge && this.#waiting !== undefined) {
+    if (isLarge && this.#isReadingLarge) {
       if (this.#waiting.length < waitingMax) this.#waiting.push(request)
       else responses.reject(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
       return
     }
-    if (isLarge) this.#waiting = []
+    if (isLarge) this.#isReadingLarge = true
     const stack = id === 0 ? '' : rows.optional.text(found[0]!, 'stack')
     const jobs = found.map(row => ({
       ...this.#describe(row, now, dateMs),
@@ -312,6 +314,7 @@ export class JobViews {
       const sum = (field: 1 | 2): number => (reports.get(name) ?? []).reduce((total, use) => total + use[field], 0)
       assert(using === sum(1) && watching === sum(2), 'a tube counts the connections that the gateways have reported')
     }
+    assert(this.#isReadingLarge || this.#waiting.length === 0, 'lookups wait only for a read')
     assert(this.#readings >= 0 && this.#readings <= this.#options.responses.open.size, 'each read has an open request')
   }
 }
