@@ -123,7 +123,10 @@ export class StateMemory {
     }
   }
 
-  readonly #isShortAnywhere = (): boolean => this.#shortages.length > 0 || this.#options.memory.isShort === true
+  readonly #isShortAnywhere = (): boolean => {
+    this.refresh()
+    return this.#shortages.length > 0 || this.#options.memory.isShort === true
+  }
 
   /** Call it every second, so that shortages begin and end on time while no client asks. */
   refresh (): void {

@@ -245,3 +245,9 @@ t.test('during a shortage, only other messages may reuse the sequence number of 
   t.has(await send(2, 'd'), { baseOffset: baseOffset + 4 }, 'the sequence goes on')
   t.has(await send(0, 'ab'), { baseOffset: baseOffset + 2 }, 'a late copy of the first batch is not stored')
 })
+
+t.test("another broker's shortage counts for reused sequences as soon as it can cause a refusal", async t => {
+  const { memory, stateMemory } = memoryOf(t)
+  memory.brokers = [{ member: 4 as MemberId, name: 'four', fullness: 'full' }]
+  t.ok(stateMemory.isShortAnywhere!())
+})
