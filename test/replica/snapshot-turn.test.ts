@@ -1,6 +1,6 @@
 /** Snapshots of large states take turns while memory is scarce. */
 import t from 'tap'
-import { SnapshotTurn } from '../../src/replica/pacing/snapshot-turn.ts'
+import { SnapshotTurn, triesMax } from '../../src/replica/pacing/snapshot-turn.ts'
 import { MemoryKit } from '../runtime/memory-kit.ts'
 import { until } from '../support/until.ts'
 
@@ -17,4 +17,20 @@ t.test('a large snapshot waits until the previous one is measured, and a small o
   await until(() => second.take())
   second.close()
   t.equal(kit.memory.claimedBytes, 0)
+})
+
+t.test('clients can claim between snapshots, but cannot keep one out for good', async t => {
+  const kit = new MemoryKit()
+  kit.measure(448 * mib)
+  const turnOf = (): SnapshotTurn => new SnapshotTurn(kit.memory, () => 16 * mib)
+  const [first, second] = [turnOf(), turnOf()]
+  first.take()
+  first.endStep()
+  t.notOk(second.take())
+  t.ok(kit.memory.tryClaim(mib, 'other', 'client'))
+  first.close()
+  t.equal(kit.memory.waiting, 0)
+  for (let tries = 1; tries < triesMax; tries++) second.take()
+  t.equal(kit.memory.waiting, 1)
+  second.close()
 })

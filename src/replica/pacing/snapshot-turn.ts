@@ -2,11 +2,15 @@
  * Makes the snapshots of large states take turns at the broker's memory. Under an even load, all coordinators want
  * theirs in the same second, and each takes a multiple of its state while it is encoded.
  */
-import type { Claim, MemoryBudget, WaitingClaim } from '../../runtime/memory-budget.ts'
+import { type Claim, type MemoryBudget, roomBytesMin, type WaitingClaim } from '../../runtime/memory-budget.ts'
 
 const claimedBytesMin = 2 ** 20
 const copies = 4
 const owner = {}
+/** An encoded snapshot shows in the measurement. This much keeps the next large one out, and lets clients claim. */
+const encodedBytesMax = roomBytesMin * 9 / 16
+/** A waiting claim holds up those of clients, so a snapshot first looks for a gap this many times. */
+export const triesMax = 60
 
 export class SnapshotTurn {
   readonly #memory: MemoryBudget
@@ -14,6 +18,8 @@ export class SnapshotTurn {
   #claim: Claim | undefined
   #waiting: WaitingClaim | undefined
   #isWanted = false
+  #isEncoded = false
+  #tries = 0
 
   constructor (memory: MemoryBudget, stateBytes: () => number) {
     this.#memory = memory
@@ -24,10 +30,12 @@ export class SnapshotTurn {
   take (): boolean {
     const stateBytes = this.#stateBytes()
     if (stateBytes < claimedBytesMin) return true
+    if (this.#isEncoded && !this.#isWanted) this.close()
     this.#isWanted = true
     this.#memory.measure()
     if (this.#waiting === undefined) this.#claim ??= this.#memory.tryClaim(copies * stateBytes, 'other', owner)
-    if (this.#claim !== undefined) return true
+    this.#isEncoded = this.#claim !== undefined
+    if (this.#isEncoded || ++this.#tries < triesMax) return this.#isEncoded
     this.#waiting ??= this.#memory.claim(copies * stateBytes, 'other', owner, claim => {
       this.#claim = claim
     })
@@ -39,6 +47,7 @@ export class SnapshotTurn {
     const wasWanted = this.#isWanted
     this.#isWanted = false
     if (!wasWanted) this.close()
+    else if (this.#isEncoded) this.#claim!.resize(Math.min(this.#claim!.bytes, encodedBytesMax))
     return wasWanted
   }
 
@@ -46,5 +55,7 @@ export class SnapshotTurn {
     this.#waiting?.cancel()
     this.#claim?.release()
     this.#waiting = this.#claim = undefined
+    this.#isEncoded = false
+    this.#tries = 0
   }
 }
