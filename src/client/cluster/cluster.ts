@@ -163,7 +163,7 @@ export class Cluster {
     this.clientId = options.clientId ?? defaultClientId
     this.rack = options.rack
     this.topicAgeMsMax = options.topicAgeMsMax
-    this.#destinations = destinations ?? new Destinations(new BrokerList(options.brokers))
+    this.#destinations = destinations ?? new Destinations(new BrokerList(options.brokers), this.#probe, this.closed)
     this.#list = this.#destinations.list
     this.lookups = new Lookups(this.#list, {
       timeoutMs: this.timeoutMs,
@@ -310,9 +310,10 @@ export class Cluster {
   }
 
   #confirm (connection: Connection, response?: Metadata): Promise<Connection> {
-    const dial = (address: HostPort) => this.#dial(address, undefined, { silenceMs: this.responseTimeoutMs })
-    return this.#destinations.confirm(connection, dial, response)
+    return this.#destinations.confirm(connection, this.#probe, response)
   }
+
+  readonly #probe = (address: HostPort) => this.#dial(address, undefined, { silenceMs: this.responseTimeoutMs })
 
   /** Creates a connection. All of the client's connections are created here, so that none lacks TLS or a login. */
   #dial (address: HostPort, node: number | undefined, options: ConnectionOptions): Connection {

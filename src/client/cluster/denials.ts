@@ -5,8 +5,12 @@
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { AnyApi } from '../../protocol/api.ts'
 
-/** How long a connection to the wrong broker is used before the address is dialled again. */
-export const misrouting = { redialMs: 2000 }
+export const misrouting = {
+  /** How long a connection to the wrong broker is used before the address is dialled again. */
+  redialMs: 2000,
+  /** The pauses between the searches for a cluster that the client has left. */
+  lookBack: { firstMs: 1000, msMax: 30_000 }
+}
 
 type Result =
   { readonly errorCode?: number } &

@@ -3,6 +3,7 @@
  * sequences of events are in docs/internals/client.md. All of a client's connection pools share one instance.
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
+import { backOffMs } from '../../base/back-off.ts'
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { brokerIdOf } from '../../domain/thread-node.ts'
@@ -16,9 +17,15 @@ import type { Metadata } from './leader-epochs.ts'
 import { distinct, metadataRequest } from './lookups.ts'
 
 type Dial = (address: HostPort) => Connection
+interface Found {
+  readonly address: HostPort
+  readonly response: Metadata
+}
 
 /** The most addresses at which the client looks for its cluster before it follows another. */
 const searchedMax = 16
+/** The most clusters to which the client may return. */
+const formerMax = 16
 const identify = metadataRequest([], false)
 
 export class Destinations {
@@ -28,9 +35,19 @@ export class Destinations {
   readonly #checks = new WeakMap<Connection, Promise<Connection>>()
   /** The connections that have reached that cluster. */
   readonly #accepted = new Set<Connection>()
+  readonly #dial: Dial
+  readonly #closed: AbortSignal
+  /** The clusters that the client has left, oldest first. It only returns to older ones, so it cannot alternate. */
+  #former: Array<string | null> = []
+  /** Whether no bootstrap address has led to the present cluster. */
+  #isStray = false
+  #lookTimer: NodeJS.Timeout | undefined
 
-  constructor (list: BrokerList) {
+  /** @param dial  opens a connection in the client's first pool, whose end aborts `closed` */
+  constructor (list: BrokerList, dial: Dial, closed: AbortSignal) {
     this.list = list
+    this.#dial = dial
+    this.#closed = closed
   }
 
   /**
@@ -81,18 +98,36 @@ export class Destinations {
    */
   async #isReplaced (connection: Connection, dial: Dial, isClaimed: boolean): Promise<boolean> {
     const { bootstrap, brokers } = this.list
-    if (!isClaimed && !bootstrap.some(given => isSameAddress(given, connection.address))) return false
-    const probes = distinct([...bootstrap, ...brokers]).slice(0, searchedMax).map(dial)
-    const search = Promise.any(probes.map(async probe => {
-      const { clusterId, isInDoubt } = await identify(probe)
-      if (clusterId !== this.clusterId || (isInDoubt && isClaimed)) throw new Error('the cluster is not here')
-    }))
-    const deadlineMs = systemClock.monotonicMs() + connection.probeMs
-    const isGone = await beforeDeadline(search, deadlineMs, undefined).then(() => false, () => true)
-    for (const probe of probes) probe.close()
+    if (!isClaimed && !this.#isBootstrap(connection.address)) return false
+    const isOwn = ({ clusterId, isInDoubt }: Metadata) => clusterId === this.clusterId && !(isInDoubt && isClaimed)
+    const found = await search([...bootstrap, ...brokers], dial, isOwn)
     // The probes also fail when their pool closes, which proves nothing.
     connection.throwIfEnded()
-    return isGone
+    return found === undefined
+  }
+
+  #isBootstrap (address: HostPort): boolean {
+    return this.list.bootstrap.some(given => isSameAddress(given, address))
+  }
+
+  /**
+   * Keeps looking for a former cluster, because the present one may only have inherited an address during an outage.
+   * Only the bootstrap addresses count, since an operator who has pointed them elsewhere wants no return.
+   */
+  #lookBack (attempt: number): void {
+    realTimers.clearTimeout(this.#lookTimer)
+    if (this.#former.length === 0) return
+    const timer = this.#lookTimer = realTimers.setTimeout(async () => {
+      if (this.#closed.aborted) return
+      const found = await search(this.list.bootstrap, this.#dial, ({ clusterId, isInDoubt }) => {
+        if (clusterId === this.clusterId) this.#isStray = false
+        return clusterId !== null && !isInDoubt && (this.#isStray || this.#former.includes(clusterId))
+      })
+      if (timer !== this.#lookTimer || this.#former.length === 0) return // the cluster has changed meanwhile
+      if (found === undefined) this.#lookBack(attempt + 1)
+      else this.#follow(found.address, found.response)
+    }, backOffMs(misrouting.lookBack, attempt))
+    timer.unref()
   }
 
   #follow (address: HostPort, { clusterId, brokers }: Metadata): void {
@@ -101,12 +136,38 @@ export class Destinations {
       `${advice} at ${formatAddress(address)}, and the client continues with it; earlier messages and jobs may be ` +
         'missing, and their offsets and ids may now belong to others'
     )
+    const index = this.#former.indexOf(clusterId)
+    if (index >= 0) this.#former.length = index
+    else if (!this.#isStray) this.#former = [...this.#former, this.clusterId].slice(-formerMax)
+    this.#isStray = index < 0 && !this.#isBootstrap(address)
+    this.#lookBack(1)
     this.clusterId = clusterId
     this.list.replace(brokers)
     this.list.source = address
     this.list.timedOutAtMs = systemClock.monotonicMs()
     for (const old of this.#accepted) old.close(new ConnectionError(old.address, 'MISROUTED', { advice }))
   }
+}
+
+/** Asks the addresses on new connections, and returns the first wanted response that comes in time. */
+async function search (
+  addresses: readonly HostPort[],
+  dial: Dial,
+  isWanted: (response: Metadata) => boolean
+): Promise<Found | undefined> {
+  const probes: Connection[] = []
+  const first = Promise.any(
+    distinct(addresses).slice(0, searchedMax).map(async address => {
+      const probe = dial(address)
+      probes.push(probe)
+      const response = await beforeDeadline(identify(probe), systemClock.monotonicMs() + probe.probeMs, undefined)
+      if (!isWanted(response)) throw new Error('the cluster is not here')
+      return { address, response }
+    })
+  )
+  const found = await first.catch(() => undefined)
+  for (const probe of probes) probe.close()
+  return found
 }
 
 /** Also warns, because a retry usually hides the error from the program. */
