@@ -128,6 +128,10 @@ export class Outgoing {
   get isOpen (): boolean {
     return this.#attempt?.isOpen === true
   }
+  /** Whether the peer's machine has accepted the current connection, as it does even for a paused process. */
+  get isReached (): boolean {
+    return this.isOpen || this.#attempt?.isReached === true
+  }
   /** The agreed protocol version, while the link is open. */
   get version (): number {
     return this.#attempt?.version ?? 0
@@ -294,6 +298,7 @@ class Attempt implements FrameHandler {
   version = 0
   acceptor: Acceptor = unpairedAcceptor
   incarnation: number | undefined
+  isReached = false
   isOpen = false
   openedAt = 0
   #isAbandoned = false
@@ -367,6 +372,10 @@ class Attempt implements FrameHandler {
     this.#isAbandoned = true
     this.#host.cancel(this.#deadline)
     this.#connection.destroy(reason)
+  }
+
+  reached (): void {
+    this.isReached = true
   }
 
   opened (): void {

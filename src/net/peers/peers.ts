@@ -31,6 +31,8 @@ import type { FrameConnection, FrameHandler } from './transport.ts'
 
 /** While a peer is down, its unresponsive heartbeat connection is replaced at most this often. */
 const beatRenewMs = 2000
+/** A process is forgotten after this many checks without a sign of it, which outlast the pause between two dials. */
+const unseenChecksMax = 4
 const bulkChunkBytes = 64 * 1024
 const beatChunkBytes = 4 * 1024
 const purposeNames = ['', 'bulk', 'beat'] as const
@@ -51,8 +53,10 @@ interface Peer {
   /** The connection for heartbeats, which only thread 0 has. */
   readonly beat: Outgoing | undefined
   downAt: number
-  /** The process that last welcomed this thread at the address, unless it is known to have left. */
+  /** The process that last welcomed this thread at the address, unless it has left or is out of reach. */
   incarnation: number | undefined
+  /** The checks since this thread last had a connection to the address, or heard from that process. */
+  unseenChecks: number
 }
 
 /** A timer message that the `PeerLinks` actor sends to itself. It never crosses threads, so it may hold a function. */
@@ -145,7 +149,12 @@ export class Peers implements OutgoingHost {
   check (threads: ThreadsHeard['threads']): void {
     const isWatched = this.#parts.shared?.allRely === true
     const checksMax = isWatched ? Math.max(patienceMsMax, this.silentMsMax) / sweepMs : Infinity
-    for (const { bulk } of this.#peers.values()) bulk.check(checksMax)
+    for (const [member, peer] of this.#peers) {
+      peer.bulk.check(checksMax)
+      // Otherwise a restarted peer would be ignored for as long as this thread cannot dial it.
+      if (peer.bulk.isReached || threads.some(([from]) => from === member)) peer.unseenChecks = 0
+      else if (++peer.unseenChecks >= unseenChecksMax) peer.incarnation = undefined
+    }
     if (this.#liveness !== undefined) {
       this.heardThreads(threads)
       if (isWatched) this.#liveness.sweep()
@@ -228,7 +237,8 @@ export class Peers implements OutgoingHost {
       bulk: new Outgoing(this, address, { purpose: Purpose.bulk, chunkBytes: bulkChunkBytes }),
       beat: this.#liveness && new Outgoing(this, address, { purpose: Purpose.beat, chunkBytes: beatChunkBytes }),
       downAt: -Infinity,
-      incarnation: undefined
+      incarnation: undefined,
+      unseenChecks: 0
     }
     this.#peers.set(address.member, peer)
     this.#liveness?.add(address.member, this.now)

@@ -13,7 +13,8 @@
  * other side, if the input was a frame at all.
  *
  * A member is the process that responds at its address. The messages of any other are dropped until it responds there
- * itself, or is rejected as a twin. A restarted broker loses little by that, because no reply could reach it yet.
+ * itself, is rejected as a twin, or the former process is out of reach. A restarted broker loses little by that,
+ * because no reply could reach it yet.
  */
 import type { MemberId } from '../../base/ids.ts'
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'

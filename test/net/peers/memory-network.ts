@@ -82,6 +82,7 @@ export class MemoryNetwork {
       far.other = near
       near.listener = this.choose(accepts.length, port)
       far.handler = accepts[near.listener]!(far)
+      handler.reached?.()
       handler.opened()
     })
     return near

@@ -1,6 +1,6 @@
 /** The links of two processes that say hello as the same member. */
 import t, { type Test } from 'tap'
-import { sweepMs } from '../../../src/net/peers/liveness.ts'
+import { patienceMsMax, sweepMs } from '../../../src/net/peers/liveness.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 import { MemoryNetwork } from './memory-network.ts'
 import { Broker, type BrokerOptions, groupIds } from './peer-kit.ts'
@@ -26,7 +26,7 @@ async function setUp (t: Test, proof: string | undefined, tellsIncarnation = tru
     await scheduler.advance(10)
     return peer.raftOf(groupIds[0]!).map(({ kind }) => kind === 'voted' ? 'second' : 'original')
   }
-  return { scheduler, peer, original, second, heard }
+  return { scheduler, network, peer, original, second, heard }
 }
 
 t.test('a second process is ignored, but not rejected, until it responds at the address of its member', async t => {
@@ -71,3 +71,34 @@ for (const behind of ['peer', 'second'] as const) {
     t.same(story.second.got('twin-rejected'), [])
   })
 }
+
+/** Enough to give up a dead connection, and then its process. */
+const outageMs = 4 * patienceMsMax
+
+t.test('a broker restarts where its peer cannot dial it, and is heard unless the former process returns', async t => {
+  const { scheduler, network, peer, original, heard } = await setUp(t, undefined)
+  peer.shared.allRely = true
+  network.cutOff(peer.port, original.port)
+  await scheduler.advance(outageMs)
+  t.same(await heard(), ['second'])
+  network.cut.clear()
+  original.shared.allRely = true
+  await scheduler.advance(outageMs)
+  t.same(await heard(), ['original'])
+})
+
+t.test('a second process stays ignored while the peer cannot dial the original, but hears it', async t => {
+  const { scheduler, network, peer, original, heard } = await setUp(t, undefined)
+  peer.shared.allRely = true
+  network.cut.add(`${peer.port}>${original.port}`)
+  await scheduler.advance(outageMs)
+  t.same(await heard(), ['original'])
+})
+
+t.test('a second process stays ignored while the machine of a paused original accepts connections', async t => {
+  const { scheduler, network, peer, original, heard } = await setUp(t, undefined)
+  peer.shared.allRely = true
+  network.cut.add(`${original.port}>${peer.port}`)
+  await scheduler.advance(outageMs)
+  t.same(await heard(), [])
+})
