@@ -664,6 +664,7 @@ class Reactor {
       context: this.#context,
       ports: this.#ports,
       threadLinks: this.#replicas.links,
+      brokers: () => this.#gateway?.metadata.cluster.brokers ?? [],
       onBeat: this.#replicas.onBeat,
       metrics: this.#metrics,
       logger: this.#logger

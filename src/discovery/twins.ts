@@ -54,6 +54,10 @@ export async function findOriginal (
 /** Returns the address in a text of {@link findOriginal}, which is all that a peer's rejection carries. */
 const originalIn = (reason: string): string | undefined => /which is running at (\S+);/.exec(reason)?.[1]
 
+/** Adds the epoch of the registration from which a peer has that address. */
+export const withEpoch = (reason: string, epoch = 0): string => `${reason} (registration ${epoch})`
+export const epochIn = (reason: string): number => Number(/\(registration (\d+)\)$/.exec(reason)?.[1] ?? 0)
+
 export interface TwinCheckOptions {
   readonly run: Required<Run> & { readonly nodeName: string }
   /** All brokers, as this folder's metadata has them. */
@@ -101,16 +105,11 @@ export class TwinCheck {
     return { reason, waitedMs: 0 }
   }
 
-  /** Whether a peer has found the broker at another address than this folder knows, so that one of them is outdated. */
-  isElsewhere (reason: string): boolean {
-    const original = originalIn(reason)
-    return original !== undefined && original !== formatAddress(this.#registered)
-  }
-
   /** If both processes advertise one address, there is no note, because nothing shows which folder is the newer. */
   async stop (reason: string): Promise<void> {
     const { mayNote, ports: { disk } } = this.#options
-    const [original, isStale] = [originalIn(reason) ?? formatAddress(this.#registered), this.isElsewhere(reason)]
+    const original = originalIn(reason) ?? formatAddress(this.#registered)
+    const isStale = original !== formatAddress(this.#registered)
     const note = new TextEncoder().encode(original)
     if ((this.#hasMoved || isStale) && mayNote) await replaceWhole(disk, this.#notePath, [note]).catch(() => {})
     this.#options.stop(isStale ? this.#staleReason(original) : reason)

@@ -133,27 +133,29 @@ sequence(
   }
 )
 
-sequence('a moved broker restarts, and first meets a peer that finds the old folder at the old address', (t, story) => {
-  const { stage, copies, original, witness } = story
-  const outdated = stage.brokers.find(broker => broker !== original && broker !== witness)!
-  original.kill()
-  const moved = copies.of(original)
-  stage.cut(outdated, moved, witness)
-  stage.cut(original, moved, witness)
-  moved.start()
-  stage.wait(3 * moveMs)
-  moved.kill()
-  original.start()
-  stage.wait(moveMs)
-  const mend = stage.cut(moved, witness)
-  stage.peers.mend(moved.number, outdated.number)
-  stage.peers.mend(outdated.number, moved.number)
-  moved.start()
-  stage.wait(500)
-  mend()
-  stage.wait(moveMs)
-  t.equal(stage.world.noted('twin-stops', moved.number), 0)
-})
+sequence(
+  'a moved broker restarts, and reaches only a peer that finds the old folder at the old address',
+  (t, story) => {
+    const { stage, copies, original, witness } = story
+    const outdated = stage.brokers.find(broker => broker !== original && broker !== witness)!
+    original.kill()
+    const moved = copies.of(original)
+    stage.cut(outdated, moved, witness)
+    stage.cut(original, moved, witness)
+    moved.start()
+    stage.wait(3 * moveMs)
+    moved.kill()
+    original.start()
+    stage.wait(moveMs)
+    stage.cut(moved, witness)
+    stage.peers.mend(moved.number, outdated.number)
+    stage.peers.mend(outdated.number, moved.number)
+    moved.start()
+    stage.wait(2 * moveMs)
+    t.equal(stage.world.noted('twin-stops', moved.number), 0)
+    t.notOk(moved.disk.sizes.has(notePath))
+  }
+)
 
 sequence('a machine restarts before its peers notice the end of its connections', (t, story) => {
   story.original.crash()

@@ -249,7 +249,7 @@ export class Controller implements Actor<ControllerMessage> {
         this.#fitness.paused(message.member)
         break
       case 'twin-rejected':
-        return this.#twins.rejected(message, this.#startedAt, out, now)
+        return this.#twins.rejected(message, out, now)
       case 'member-status':
         this.#twins.link(message)
         this.#linkChanged(message)

@@ -150,6 +150,7 @@ export function clusterImage (
   return {
     brokers: brokers.toSorted((a, b) => a.nodeId - b.nodeId).map(broker => ({
       ...broker,
+      epoch: state.brokers.get(broker.nodeId)?.epoch,
       threadPorts: threadPorts.get(broker.member)
     })),
     controller: nodeOf(controller, state),

@@ -108,8 +108,8 @@ export interface ControllerOptions {
   readonly onRemoved: (reason: string, isServing: boolean) => Effect
   /** Stops this broker, because it runs on a copy of the folder of a running one. */
   readonly onTwin: (reason: string) => Effect
-  /** Whether the peer that gave this reason has another address for this broker than its folder had at the start. */
-  readonly isElsewhere?: (reason: string) => boolean
+  /** Whether the peer that gave this reason knows an older registration of this broker than its folder does. */
+  readonly isOutdated?: (reason: string) => boolean
   readonly random: RandomSource
   readonly defaultPartitions: number
   /** Undefined if `default_replication_factor` is not set. */

@@ -176,13 +176,26 @@ export function assertFit (record: MetadataRecord, body: BrokerRegistration): vo
   if (record.kind === 'feature-finalized') assertLevel(record.level, body)
 }
 
+interface MetadataLog {
+  readonly machine: { readonly state: MetadataState }
+  uncommitted(): Iterable<MetadataRecord>
+}
+
+/** Returns the epoch of a broker's last registration in a metadata log, committed or not. */
+export function loggedEpoch (entries: MetadataLog, nodeId: NodeId): number {
+  let epoch = entries.machine.state.brokers.get(nodeId)?.epoch ?? 0
+  for (const record of entries.uncommitted()) {
+    if (record.kind === 'broker-registered' && record.nodeId === nodeId) epoch++
+    else if (record.kind === 'broker-struck-off' && record.nodeId === nodeId) epoch = 0
+  }
+  return epoch
+}
+
 /**
  * Returns the highest feature level in a metadata log. A start does not know yet what is committed, but a level is only
  * proposed once all brokers support it, and {@link assertFit} keeps older versions off that log.
  */
-export function loggedLevel (
-  entries: { readonly machine: { readonly state: MetadataState }, uncommitted(): Iterable<MetadataRecord> }
-): number {
+export function loggedLevel (entries: MetadataLog): number {
   const proposed = [...entries.uncommitted()].filter(record => record.kind === 'feature-finalized')
   return Math.max(entries.machine.state.featureLevel, ...proposed.map(({ level }) => level))
 }

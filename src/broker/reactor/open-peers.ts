@@ -3,7 +3,7 @@ import { electionTimeoutMs } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { discoveredOf, originOf } from '../../discovery/membership.ts'
 import { readJoinRequest } from '../../discovery/responses.ts'
-import { findOriginal } from '../../discovery/twins.ts'
+import { findOriginal, withEpoch } from '../../discovery/twins.ts'
 import type { PreparedHandle } from '../../net/client-socket.ts'
 import { PeerLinks } from '../../net/peers/peer-links.ts'
 import { peerLimits } from '../../net/peers/peer-links-options.ts'
@@ -16,7 +16,7 @@ import { remoteKinds } from './remote-kinds.ts'
 import { peerIdleBytes, usualRequestBytes } from './thread-budgets.ts'
 
 export async function openPeers (
-  { context, ports, metrics, logger, threadLinks, onBeat }: ReactorParts,
+  { context, ports, metrics, logger, threadLinks, brokers, onBeat }: ReactorParts,
   listen: ListenAt | undefined,
   self: ActorId,
   acceptClient: (handle: PreparedHandle) => void
@@ -39,7 +39,13 @@ export async function openPeers (
       ...discoveredOf({ clusterId, nodeId, member, founders, peers, ...originOf(membership) }, me),
       ...threadLinks.tellsIncarnation && { incarnation }
     }),
-    findOriginal: async (address, hello) => await findOriginal(ports.calls, address, hello),
+    findOriginal: async (address, hello) => {
+      const reason = await findOriginal(ports.calls, address, hello)
+      const broker = brokers().find(({ member }) => member === hello.from)
+      // An address that only a join request has named may be that of the copy.
+      const isRegistered = broker?.raftHost === address.host && broker.raftPort === address.port
+      return reason && withEpoch(reason, isRegistered ? broker.epoch : 0)
+    },
     readJoin: readJoinRequest,
     remoteKinds,
     electionTimeoutMs: electionTimeoutMs(config),

@@ -1,4 +1,5 @@
 /** What a reactor thread passes to the code that it loads on demand. */
+import type { BrokerImage } from '../../actors/controller/metadata/image-messages.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
@@ -29,6 +30,7 @@ export interface ReactorParts {
     readonly sleep: (delayMs: number) => Promise<void>
   }
   readonly threadLinks: ThreadLinks
+  readonly brokers: () => readonly BrokerImage[]
   readonly onBeat: (member: MemberId, sentAt: number) => void
   readonly metrics: MetricRow
   readonly logger: Logger

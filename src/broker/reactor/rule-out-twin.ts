@@ -1,8 +1,8 @@
 /** Runs a starting broker's search for its original, with the addresses from its metadata log. */
 import type { ControllerOptions } from '../../actors/controller/options.ts'
-import { loggedLevel } from '../../actors/controller/registration.ts'
+import { loggedEpoch, loggedLevel } from '../../actors/controller/registration.ts'
 import { twinsLevel } from '../../base/versions.ts'
-import { TwinCheck } from '../../discovery/twins.ts'
+import { epochIn, TwinCheck } from '../../discovery/twins.ts'
 import { Unstartable } from '../../runtime/actors/cell.ts'
 import type { OpenedMetadata } from './metadata-opening.ts'
 import type { ReactorParts } from './reactor-parts.ts'
@@ -12,7 +12,7 @@ export async function ruleOutTwin (
   { context: { init }, ports, logger }: Pick<ReactorParts, 'context' | 'ports' | 'logger'>,
   entries: OpenedMetadata['entries'],
   stopBroker: (reason: string) => void
-): Promise<Pick<ControllerOptions, 'waitedMs' | 'onTwin' | 'isElsewhere'>> {
+): Promise<Pick<ControllerOptions, 'waitedMs' | 'onTwin' | 'isOutdated'>> {
   const { config: { nodeId: nodeName, dataDir }, membership, raftAddress: address, directoryId, incarnation } = init
   const stop = (reason: string): void => {
     logger.error({ reason }, 'this broker is a copy of a running one, and stops')
@@ -32,6 +32,6 @@ export async function ruleOutTwin (
   return {
     waitedMs,
     onTwin: reason => ({ run: () => check.stop(reason) }),
-    isElsewhere: reason => check.isElsewhere(reason)
+    isOutdated: reason => epochIn(reason) < loggedEpoch(entries, membership.nodeId)
   }
 }

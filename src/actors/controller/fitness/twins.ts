@@ -13,7 +13,7 @@ import { type ActiveRequest, type PlainReply, rejection } from '../replies.ts'
 /** Every broker sends something to every other at each beat. */
 export const unheardBeatsMin = 3
 
-type TwinsOptions = Pick<ControllerOptions, 'member' | 'incarnation' | 'onTwin' | 'isElsewhere' | 'timing'>
+type TwinsOptions = Pick<ControllerOptions, 'member' | 'incarnation' | 'onTwin' | 'isOutdated' | 'timing'>
 
 export class Twins {
   readonly #options: TwinsOptions
@@ -57,14 +57,11 @@ export class Twins {
     return isRefused ? rejection(request, ErrorCode.NOT_CONTROLLER, reason) : undefined
   }
 
-  /**
-   * No broker connects to a twin. If one still talks to this broker, the accuser may have an outdated address. After a
-   * start the others need time to do so, unless the accuser's address is the one that this folder knows too.
-   */
-  rejected ({ reason }: TwinRejected, startedAt: number, out: Outbox, now: number): void {
-    const { isElsewhere, timing } = this.#options
-    const silentSince = isElsewhere?.(reason) === true ? Math.max(this.#heardAt, startedAt) : this.#heardAt
-    if (this.#isStopping || now - silentSince < unheardBeatsMin * timing.beatMs) return
+  /** No broker connects to a twin. If one still talks to this broker, the accuser may have an outdated address. */
+  rejected ({ reason }: TwinRejected, out: Outbox, now: number): void {
+    const { isOutdated, timing } = this.#options
+    if (this.#isStopping || now - this.#heardAt < unheardBeatsMin * timing.beatMs) return
+    if (isOutdated?.(reason) === true) return
     this.#isStopping = true
     out.effect(this.#options.onTwin(reason))
   }

@@ -54,6 +54,8 @@ export interface BrokerImage extends Omit<BrokerRegistration, 'directoryId' | 'f
   readonly nodeId: NodeId
   /** The member id of the broker's current data folder. */
   readonly member: MemberId
+  /** The number of the broker's committed registrations. */
+  readonly epoch?: number | undefined
   /** Each thread's client port on `host`, by thread index. Omitted if the threads have no ports of their own. */
   readonly threadPorts?: readonly number[] | undefined
   /**
