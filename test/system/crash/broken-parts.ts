@@ -18,7 +18,7 @@ const partitions = 6
  */
 const writersPerPartition = 4
 /** Time to notice a silent thread (5 s), ten to come back, and as much again for a machine that does much else. */
-const backMsMax = 30_000
+export const recovery = { msMax: 30_000 }
 
 /** Writes to one partition, with a connection that is made anew when it is lost. */
 class Writer {
@@ -75,23 +75,24 @@ export async function breakParts (faults: readonly Fault[], say: (line: string) 
       flags: ['--threads', '2', '--thread-placement', 'spread', '--log-flush', 'os', '--logging-level', 'warn'],
       nodeFlags: [...faultFlags, ...(fault === 'heap' ? ['--max-old-space-size=200'] : [])]
     })
+    const writers = Array.from({ length: partitions * writersPerPartition }, (_, i) => new Writer(broker.address, i))
     try {
-      say(`${fault}: ${await breakOne(broker, fault)}`)
+      say(`${fault}: ${await breakOne(broker, writers, fault)}`)
     } catch (error) {
       throw new Error(`${fault}: ${(error as Error).message}\n${broker.errors.slice(-4000)}`, { cause: error })
     } finally {
       await broker.kill()
+      for (const writer of writers) await writer.stop()
       await rm(dataDir, { recursive: true, force: true })
     }
   }
 }
 
-async function breakOne (broker: BrokerProcess, fault: Fault): Promise<string> {
+async function breakOne (broker: BrokerProcess, writers: readonly Writer[], fault: Fault): Promise<string> {
   const client = await RawClient.connect(broker.address)
   // Retention would take records as old as these before a slow machine comes to read them.
   await createTopic(client, topic, partitions, { 'retention.ms': '-1' })
   client.close()
-  const writers = Array.from({ length: partitions * writersPerPartition }, (_, i) => new Writer(broker.address, i))
   for (const writer of writers) writer.start()
   const progress = (): number[] => writers.map(writer => writer.acknowledged.length)
   await eventually(() => writers.every(writer => writer.acknowledged.length > 20), 'all partitions are written to')
@@ -133,9 +134,9 @@ async function breakOne (broker: BrokerProcess, fault: Fault): Promise<string> {
 }
 
 async function eventually (holds: () => boolean, what: string): Promise<void> {
-  const end = performance.now() + backMsMax
+  const end = performance.now() + recovery.msMax
   while (!holds()) {
-    if (performance.now() > end) throw new Error(`not within ${backMsMax} ms: ${what}`)
+    if (performance.now() > end) throw new Error(`not within ${recovery.msMax} ms: ${what}`)
     await new Promise(resolve => setTimeout(resolve, 10))
   }
 }
