@@ -23,6 +23,8 @@ t.test('a broker has archived messages, of which the newest are still on its dis
   const id = await createTiered(client, 'orders', 1, { 'local.retention.bytes': '200000' })
   const offsets = await fill(client, 'orders', count)
   await untilCold([dataDir], id, 0)
+  // An upload in flight would write to the folder that must stay empty below.
+  await until(async () => (await client.admin().getTopicStorage('orders'))[0]?.archive?.backlogBytes === 0)
   await client.admin().alterTopic('orders', { 'local.retention.bytes': '-1' })
 
   await t.test('all examples of the archive commands run although nothing is lost', async t => {

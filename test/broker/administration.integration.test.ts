@@ -82,7 +82,8 @@ t.test('replication rates are validated, override the default, and outlive a res
 })
 
 t.test('a throttle holds back the move of the listed replica only, until it is removed', async t => {
-  const brokers = await Brokers.three(t)
+  // Raw clients do not retry, so no stall of the machine may cause an election.
+  const brokers = await Brokers.three(t, { raftElectionRtt: 100 })
   const { nodeId } = (await brokers.status(0)).brokers.find(({ name }) => name === 'b0')!
   const target = nodeId % 3 + 1
   const client = await openClient(t, brokers.running.get(0)!)

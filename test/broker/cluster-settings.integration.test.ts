@@ -10,7 +10,8 @@ import { append, batchOf } from './requests.ts'
 
 t.setTimeout(300_000)
 
-const brokers = await Brokers.three(t, { brokerSessionMs: 3000 })
+// Raw clients do not retry, so no stall of the machine may cause an election.
+const brokers = await Brokers.three(t, { raftElectionRtt: 100 })
 const { address } = brokers.running.get(0)!
 const client = await RawClient.connect(address)
 t.teardown(() => client.close())

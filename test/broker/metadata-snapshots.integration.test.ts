@@ -19,6 +19,8 @@ const folders = async (brokers: Brokers, index: number): Promise<string[]> =>
 
 t.test("a returning broker installs the leader's snapshot, and each restarts from its own", async t => {
   const brokers = await Brokers.three(t, {
+    // The deletions are not retried, so no stall may replace the controller.
+    raftElectionRtt: 100,
     raftControllerSnapshotFreq: 5,
     raftCompactionOverhead: 0,
     logSegmentBytes: 1024,
@@ -33,6 +35,8 @@ t.test("a returning broker installs the leader's snapshot, and each restarts fro
   )
   await brokers.stop(2)
   const before = (await files(brokers, 2, '.log')).at(-1)!
+  // The stopped broker may have been the controller. A creation waits until its successor accepts changes.
+  await createTopic(client, 'later')
   t.equal(await deleteTopic(client, 'gone'), 0)
   await until(async () => {
     await createTopic(client, 'busy')

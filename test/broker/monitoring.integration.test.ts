@@ -88,5 +88,7 @@ t.test('the last of three brokers knows that nobody leads its partitions, and is
     return response.status === 200 &&
       (await response.json() as { leaderlessPartitions: number }).leaderlessPartitions === 4
   }, 'the others are missed')
-  t.match(await (await fetch(`http://${last.address}/metrics`)).text(), /^ringmq_leaderless_partitions 4$/m)
+  // The count is sampled once a second, so the one above may date from the creation of the topic.
+  const page = async (): Promise<string> => await (await fetch(`http://${last.address}/metrics`)).text()
+  await t.resolves(until(async () => /^ringmq_leaderless_partitions 4$/m.test(await page())))
 })

@@ -86,5 +86,6 @@ t.test('a plan is shown, throttled, cancelled and run', async t => {
   const ask = async (line: string): Promise<string> =>
     (await runHere(t, [...line.split(' '), '--broker', brokers.running.get(3)!.address, '--timeout', '3s'])).stderr
   await until(async () => /NOT_CONTROLLER.*cannot reach broker \d at/.test(await ask('cluster status')))
-  t.match(await ask('topic create late'), /NOT_CONTROLLER/)
+  // A stall can use up the short timeout before the broker has responded.
+  await t.resolves(until(async () => /NOT_CONTROLLER/.test(await ask('topic create late'))))
 })

@@ -105,6 +105,7 @@ t.test('after a restore, nothing skips the messages that reuse offsets', async t
   t.notSame(await client.jobs().put('mails', 'new'), lostJob)
   await table.catchUp()
   t.same(Array.from(table.keys(), String), ['kept'])
+  await until(() => told.includes('share'), 'the heartbeats report the change, independently of the fetches')
   t.same(told.sort(), ['classic', 'consumer', 'reader', 'retrying', 'share', 'table', 'transactional'])
   t.equal(site.warnings().length, 1)
   await client.close()

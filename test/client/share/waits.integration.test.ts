@@ -102,7 +102,8 @@ test('deleted messages are reported although none is left to fetch', async (t, s
   await until(async () => lossesOf(stage).length > 0 && (await alerts()).length > 0)
   t.match(lossesOf(stage), [{ message: `up to 2 of the messages in partition 0 of ${stage.name}` }])
   t.match(await alerts(), [{ rule: 'UnfinishedMessagesDeleted', summary: /up to 2 unfinished messages/ }])
-  t.match(await metrics(), `ringmq_consumergroup_lost_offsets{consumergroup="${stage.name}"} 2\n`)
+  const lost = `ringmq_consumergroup_lost_offsets{consumergroup="${stage.name}"} 2\n`
+  await until(async () => (await metrics()).includes(lost), lost)
   t.match(await metrics(), /^ringmq_share_lost_total\S* [1-9]/m)
 })
 

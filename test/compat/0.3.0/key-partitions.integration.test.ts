@@ -15,7 +15,7 @@ t.test('both versions store keyed messages and add partitions', { skip: withoutR
   const cluster = await Cluster.start({
     network: await openNetwork('plain', 3),
     folder: await temporaryFolder(t),
-    flags: ['--threads', '1', '--log-flush', 'os'],
+    flags: ['--threads', '1', '--log-flush', 'os', '--raft-election-rtt', '60'],
     each: broker => broker === 0 ? { root } : {}
   })
   t.teardown(async () => await cluster.close())

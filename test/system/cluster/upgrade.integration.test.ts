@@ -16,6 +16,7 @@ import { Cluster } from '../../support/cluster.ts'
 import { ClusterClient } from '../../support/cluster-client.ts'
 import { Load } from './load.ts'
 import { openNetwork } from '../../support/network.ts'
+import { until } from '../../support/until.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
@@ -39,7 +40,8 @@ const folder = await temporaryFolder(t)
 const cluster = await Cluster.start({
   network: await openNetwork('plain', 3),
   folder,
-  flags: ['--threads', '1', '--log-flush', 'os', '--logging-level', 'debug'],
+  // An old broker must stay the controller until the first new one works, however busy the machine is.
+  flags: ['--threads', '1', '--log-flush', 'os', '--logging-level', 'debug', '--raft-election-rtt', '60'],
   each: broker =>
     isNext.has(broker)
       ? { env: { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${nextVersion}` } }
@@ -181,6 +183,7 @@ t.test('one after the other is replaced; until the last one is, two versions wor
         }) works up to level ${oldLevel}`
       )
     )
+    await until(() => spoken(index).length === 4, 'both links to each peer are logged')
     t.same(
       spoken(index).filter(version => version === oldProtocol).length,
       old.length * 2,
@@ -210,6 +213,7 @@ t.test('the last one brings the next level, for good', async t => {
   t.match(await raise(oldLevel), /^INVALID_UPDATE_VERSION .* never lowered/)
   t.match(await raise(nextLevel + 1), /^FEATURE_UPDATE_FAILED/)
   for (const { index } of cluster.nodes) {
+    await until(() => spoken(index).filter(version => version === nextProtocol).length === 4)
     t.same(
       spoken(index),
       [nextProtocol, nextProtocol, nextProtocol, nextProtocol],
