@@ -256,6 +256,13 @@ export class Cluster {
     return await this.#confirm(await this.#connect(address, namedAs, isStalled ? this.#forStalled : this.#connections))
   }
 
+  /** Whether {@link to} has a connection on which the broker has already responded. */
+  isConnectedTo (node: number, isStalled: boolean): boolean {
+    const pool = isStalled ? this.#forStalled : this.#connections
+    const connection = pool.get(formatAddress(this.#addressOf(node).address))
+    return connection?.isOpen === true && connection.hasResponded
+  }
+
   /**
    * Opens a dedicated connection to a broker, so that slow responses do not block the requests of other callers.
    * @param responseTimeoutMs  0 means no limit

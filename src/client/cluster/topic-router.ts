@@ -7,6 +7,7 @@ import { PartitionGoneError } from '../errors/partition-gone-error.ts'
 import type { Cluster, SizeLimit, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { isRetriable, type Outage, retrying } from '../deadlines.ts'
+import { startTimer } from '../timers.ts'
 import { RequestSizes } from './request-sizes.ts'
 
 export type KnownTopic = TopicInfo & SizeLimit
@@ -32,6 +33,8 @@ const topicsMax = 10_000
  * the timeout while only brokers that may be behind respond.
  */
 export const unknownMsMax = 1000
+/** How often a leader is looked up again while the connection to it does not open. Tests lower it. */
+export const slowDial = { lookupMs: 1000 }
 
 export class TopicRouter {
   readonly cluster: Cluster
@@ -160,12 +163,31 @@ export class TopicRouter {
     }
     const leader = topic.partitions[partition]?.leader ?? -1
     if (leader < 0) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, `partition ${partition} has no leader`)
-    const connection = await this.cluster.to(leader, isStalled)
+    const connection = await this.#connect(name, partition, leader, isStalled)
     // The metadata may describe the former cluster. Callers retry this error.
     if (clusterId !== null && clusterId !== this.cluster.id) {
       throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, 'the cluster was replaced')
     }
     return { topic, connection }
+  }
+
+  /**
+   * Waits for the connection to a leader, unless another takes over first. The address of a pod that has handed over
+   * and gone does not even refuse connections. The attempt continues, because other callers may need that broker.
+   */
+  #connect (name: string, partition: number, leader: number, isStalled: boolean): Promise<Connection> {
+    const { cluster } = this
+    if (cluster.brokerCount < 2 || cluster.isConnectedTo(leader, isStalled)) return cluster.to(leader, isStalled)
+    const { promise, resolve, reject } = Promise.withResolvers<Connection>()
+    const check = async (): Promise<void> => {
+      cancel = startTimer(slowDial.lookupMs, check)
+      const current = (await this.find(name, false).catch(() => undefined))?.partitions[partition]?.leader ?? -1
+      if (current < 0 || current === leader) return
+      reject(topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, `partition ${partition} has a new leader`))
+    }
+    let cancel = startTimer(slowDial.lookupMs, check)
+    cluster.to(leader, isStalled).then(resolve, reject)
+    return promise.finally(() => cancel())
   }
 
   /**
