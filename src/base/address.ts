@@ -67,6 +67,11 @@ export function isHost (text: string): boolean {
   return /^[^\s\0:/@?#[\],]{1,255}$/.test(text) || /^(?=.*:.*:)[\da-f:.]+(%[\w.-]+)?$/i.test(text)
 }
 
+/** Whether a valid host is a name, and not an IP address. */
+export function isHostName (host: string): boolean {
+  return !/^[\d.]+$|:/.test(host)
+}
+
 /** Whether the host stands for all interfaces of the machine. Other machines cannot connect to such an address. */
 export function isWildcard (host: string): boolean {
   return host === '0.0.0.0' || host === '::'

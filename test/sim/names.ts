@@ -9,6 +9,8 @@ export class Names {
   lookupMs = 1
   /** The address of each broker, by its number. */
   readonly addresses: Map<number, string>
+  /** The outdated addresses that one broker's cache returns, by that broker's number and the name. */
+  readonly cached = new Map<number, Record<string, string>>()
   #records = new Map<string, string>()
   readonly #mainResolvers = new WeakMap<Incarnation, Resolver>()
 
@@ -31,7 +33,8 @@ export class Names {
     const lookUp: LookUp = async host => {
       const { failure } = this
       await new Promise<void>(resolve => scheduler.later(this.lookupMs, resolve))
-      return failure === undefined ? { addresses: [this.#records.get(host)!] } : { failure }
+      const address = this.cached.get(incarnation.broker)?.[host] ?? this.#records.get(host)!
+      return failure === undefined ? { addresses: [address] } : { failure }
     }
     const main = this.#mainResolvers.get(incarnation) ?? new Resolver(lookUp, scheduler)
     this.#mainResolvers.set(incarnation, main)

@@ -1,13 +1,10 @@
 /** The TLS context and the credentials, which all connections of a client share. */
 import type { LookupFunction, Socket } from 'node:net'
-import type { HostPort } from '../../base/address.ts'
+import { type HostPort, isHostName } from '../../base/address.ts'
 import { Credentials } from './credentials.ts'
 import { type Diagnosis, hangUpAdvice, type Step, tlsProblem } from './diagnosis.ts'
 import { LoginSession, type SendRequest } from './login-session.ts'
 import { nodeTls, type Security } from './security-options.ts'
-
-/** Matches IP addresses, which TLS does not allow as server names. */
-const ipAddress = /^[\d.]+$|:/
 
 export class ClientSecurity {
   /** An optional replacement for connecting, TLS and the login. It resolves to an already authenticated socket. */
@@ -43,8 +40,8 @@ export class ClientSecurity {
       ...tls,
       host,
       port,
-      // Node.js sends no server name by itself, and proxies in front of brokers route by it.
-      servername: tls.servername ?? (ipAddress.test(host) ? undefined : host),
+      // Node.js sends no server name by itself, and proxies in front of brokers route by it. TLS allows no IP address.
+      servername: tls.servername ?? (isHostName(host) ? host : undefined),
       // Set explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED, set for other code, cannot turn verification off.
       rejectUnauthorized: tls.rejectUnauthorized !== false
     })

@@ -82,8 +82,8 @@ export function readinessOf (
   const unopened = (cluster.brokers.length === 1 ? hasStarted : wasReady) ? 0 : opening
   const behind = Math.max(catchingUp + unopened, replicasBehind(cluster, metadata.topics(), !wasReady))
   const isMember = metadata.hasSeenController && admitsUsers && metadata.broker(cluster.self)?.fenced === false
-  const healthy = isMember && behind === 0
-  const waiting = isMember ? {} : { waitsFor: 'controller' }
+  const healthy = isMember && behind === 0 && cluster.awaitsDns !== true
+  const waiting = isMember ? cluster.awaitsDns && { waitsFor: 'peers' } : { waitsFor: 'controller' }
   return {
     healthy,
     behind,

@@ -52,6 +52,12 @@ t.test('a single broker is ready when its start no longer waits for partitions',
   t.ok(readinessOf({ ...facts, hasStarted: true }).healthy, 'one long recovery does not hold up the rest')
 })
 
+t.test('a broker is not ready while its start waits for DNS', async t => {
+  const metadata = new MetadataCache()
+  metadata.replace([], clusterImage([brokerImage(1), brokerImage(2)], { self: 1 as never, awaitsDns: true }))
+  t.match(readinessOf({ node: 'a', metadata, admitsUsers: true }), { healthy: false, text: { waitsFor: 'peers' } })
+})
+
 t.test('a broker is ready when it has caught up with every leader', async t => {
   const readiness = (
     partition: object,

@@ -1,5 +1,8 @@
 /** Which broker becomes unfit for each kind of fault, and where the leaders go. All times are virtual. */
 import t, { type Test } from 'tap'
+import { staleDnsMsMax } from '../../../src/actors/controller/fitness/fitness.ts'
+import { readinessOf } from '../../../src/net/http/health.ts'
+import { Names } from '../names.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { onStage, type Stage } from './stage.ts'
 
@@ -125,6 +128,45 @@ t.test('restarts, a death and a long pause make no broker unfit', t =>
     first.kill()
     second.kill()
     watch(15_000)
+  }))
+
+/** Restarts a broker at a new address. The DNS cache of the broker at `place` is out of date. */
+function withStaleDns (place: number, play: (stage: Stage, moved: SimBroker, witness: SimBroker) => void) {
+  const names = new Names([1, 2, 3])
+  return onStage((stage, ...brokers) => {
+    const [stale, moved] = [brokers[place]!, brokers[2]!]
+    const sought = stale === moved ? brokers[1]! : moved
+    moved.kill()
+    names.cached.set(stale.number, { [`b${sought.number}`]: names.addresses.get(moved.number)! })
+    names.addresses.set(moved.number, '10.0.1.1')
+    names.publish()
+    stage.wait(3000)
+    moved.start()
+    play(stage, moved, brokers[0]!)
+  }, { names })
+}
+
+for (const [place, whose] of ["the active controller's", "a peer's", 'its own'].entries()) {
+  t.test(`a restarted broker waits while ${whose} DNS cache is out of date, and none is unfit`, t =>
+    withStaleDns(place, (stage, moved, witness) => {
+      const isReady = () =>
+        readinessOf({ node: '', metadata: stage.views.get(moved.number)!, admitsUsers: true }).healthy
+      stage.wait(30_000)
+      t.same(stage.unfit(witness), {})
+      t.notOk(isReady())
+      t.notOk(stage.leaders(witness).has(moved.number), 'it leads nothing')
+      stage.peers.names!.cached.clear()
+      stage.wait(25_000)
+      t.same(stage.unfit(witness), {})
+      t.ok(isReady())
+      t.ok(stage.leaders(witness).has(moved.number), 'its partitions return')
+    }))
+}
+
+t.test('a DNS cache that stays out of date is a cut', t =>
+  withStaleDns(1, (stage, moved, witness) => {
+    stage.wait(staleDnsMsMax + 15_000)
+    hasResigned(t, stage, moved, 'cut', witness)
   }))
 
 t.test('a stalled disk takes the place of a cut that has ended', t =>

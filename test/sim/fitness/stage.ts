@@ -4,6 +4,7 @@ import { createTopics } from '../../../src/protocol/apis/create-topics.ts'
 import { ClientNetwork } from '../client-network.ts'
 import { SimClient } from '../clients/sim-client.ts'
 import { fromLoop } from '../microtasks.ts'
+import type { Names } from '../names.ts'
 import { PeerNetwork } from '../peer-network.ts'
 import { SimBroker } from '../sim-broker.ts'
 import { World } from '../world.ts'
@@ -74,10 +75,11 @@ export class Stage {
 
 export async function onStage (
   play: (stage: Stage, ...brokers: SimBroker[]) => void,
-  { replicas = 3, brokers = 3 } = {}
+  { replicas = 3, brokers = 3, names }: { replicas?: number, brokers?: number, names?: Names } = {}
 ): Promise<void> {
   await fromLoop(() => {
     const stage = new Stage(Number(process.env.TEST_SEED ?? 1), brokers)
+    stage.peers.names = names
     const { replace } = MetadataCache.prototype
     MetadataCache.prototype.replace = function (...images) {
       stage.views.set(stage.world.incarnation!.broker, this)

@@ -74,7 +74,7 @@ export interface ActiveParts {
   readonly fullBrokers: FullBrokers
   /** Whether a broker's controller has missed some beats. It can then neither report a fault nor open a replica. */
   readonly isSilent: (member: MemberId) => boolean
-  /** Whether the link to a broker has been too unsteady to return its partitions to it yet. */
+  /** Whether a broker's links are too unsteady or incomplete to return its partitions to it yet. */
   readonly isShaky: (member: MemberId) => boolean
   /** Returns the addresses of all brokers, for the reply to a broker that joins. */
   readonly peers: () => Extract<PlainReply, { kind: 'joined' }>['peers']

@@ -5,6 +5,7 @@
  * Fitness only influences which replica leads, and Raft's safety does not depend on it. docs/internals/controller.md
  * says what late, duplicate and lost reports do.
  */
+import { isHostName } from '../../../base/address.ts'
 import type { MemberId } from '../../../base/ids.ts'
 import { archiveNoteLevel, healthLevel, pacedMovesLevel } from '../../../base/versions.ts'
 import { type UnfitCause, unfitReasons } from '../../../domain/unfitness.ts'
@@ -20,6 +21,8 @@ import type { FitnessReport, Observation, Verdict } from './messages.ts'
 const reportMs = 2000
 /** A broker counts as starting until it has been ready for this long. */
 const startingMs = 3000
+/** How long a start may go on while DNS seems to be out of date. Kubernetes caches a pod's old address for 30 s. */
+export const staleDnsMsMax = 45_000
 /** A verdict that no leader has renewed for this long is void. */
 const verdictMs = 30_000
 /** A broker calls itself unfit when most of its links have worked in one direction only for this long. */
@@ -53,6 +56,8 @@ export class Fitness {
   #now = 0
   #verdictAt = 0
   #readyAt = Infinity
+  /** The last beat at which the start had to wait for DNS. */
+  #awaitedDnsAt = -Infinity
   #oneWaySince = Infinity
   #sentAt = -Infinity
 
@@ -77,7 +82,8 @@ export class Fitness {
     this.#parts.state.featureLevel >= healthLevel && member !== this.#parts.options.member &&
     this.#now - (this.#heardAt.get(member) ?? 0) > reportMs
   readonly isShaky = (member: MemberId): boolean =>
-    this.#parts.state.featureLevel >= healthLevel && this.#links.isShaky(member, this.#now)
+    this.#parts.state.featureLevel >= healthLevel &&
+    (this.#links.isShaky(member, this.#now) || this.#isStartingWithoutLink(member))
 
   /** Marks the unfit brokers in the metadata for the network actors. */
   mark (cluster: ClusterImage): ClusterImage {
@@ -85,7 +91,12 @@ export class Fitness {
       const unfit = this.causeOf(broker.member)
       return unfit === undefined ? broker : { ...broker, unfit }
     })
-    return { ...cluster, brokers, ...this.#isInformed && { isInformed: true } }
+    return {
+      ...cluster,
+      brokers,
+      ...this.#isInformed && { isInformed: true },
+      ...this.#awaitsDns && { awaitsDns: true }
+    }
   }
 
   link (member: MemberId, isUp: boolean): void {
@@ -112,7 +123,8 @@ export class Fitness {
   }
 
   tick (): void {
-    const { options: { member: self, replica, timing, disk }, state, isReady, others } = this.#parts
+    const { options: { member: self, replica, timing, disk }, state, isReady, others, changed } = this.#parts
+    const [wasStarting, awaitedDns] = [this.#isStarting, this.#awaitsDns]
     const now = this.#now += timing.beatMs
     if (isReady()) this.#readyAt = Math.min(this.#readyAt, now)
     if (state.featureLevel < healthLevel) return
@@ -120,6 +132,8 @@ export class Fitness {
     for (const [member, { heardAt }] of this.#reports) {
       if (now - heardAt > reportMs || !peers.includes(member)) this.#reports.delete(member)
     }
+    if (wasStarting && this.#mustAwaitDns(peers)) this.#awaitedDnsAt = now
+    if (this.#awaitsDns !== awaitedDns) changed()
     if (now - this.#verdictAt > verdictMs && this.#verdict.faults.length > 0) {
       this.#verdict = { ...this.#verdict, faults: [] }
     }
@@ -135,7 +149,29 @@ export class Fitness {
   }
 
   get #isStarting (): boolean {
-    return this.#now - this.#readyAt < startingMs
+    return this.#now - Math.max(this.#readyAt, this.#awaitedDnsAt) < startingMs
+  }
+
+  get #awaitsDns (): boolean {
+    return this.#awaitedDnsAt === this.#now
+  }
+
+  get #usesDns (): boolean {
+    return this.#parts.state.brokers.values().some(({ raftHost }) => isHostName(raftHost))
+  }
+
+  /** Whether a start that would be over must go on, because only one end of some link has ever reached the other. */
+  #mustAwaitDns (peers: readonly MemberId[]): boolean {
+    const [links, readyMs] = [this.#links, this.#now - this.#readyAt]
+    return readyMs >= startingMs && readyMs < staleDnsMsMax && this.#usesDns &&
+      peers.some(peer => (links.isUp(peer) || links.isLost(peer)) !== this.#heardAt.has(peer))
+  }
+
+  /** A broker that waits for DNS is fit, but the other end of the missing link could not follow its leaders. */
+  #isStartingWithoutLink (member: MemberId): boolean {
+    const report = this.#reports.get(member)
+    return report?.isStarting === true && this.#usesDns &&
+      this.#reports.entries().some(([other, { down }]) => down.includes(member) || report.down.includes(other))
   }
 
   /**

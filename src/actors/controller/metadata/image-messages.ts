@@ -78,6 +78,8 @@ export interface ClusterImage {
   readonly isBehind?: true
   /** Set while this broker is unfit only for faults that hide no news from it: past ones, or a lack of space. */
   readonly isInformed?: true
+  /** Set while this broker's start waits for a link that has worked in one direction only, as with outdated DNS. */
+  readonly awaitsDns?: true
   /** The feature level that all brokers of the cluster work at; see docs/internals/controller.md. */
   readonly featureLevel: number
   /** The broker settings that the metadata stores. Omitted if there are none. */
