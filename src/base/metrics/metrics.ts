@@ -140,7 +140,7 @@ export const loginOutcomes = ['accepted', 'rejected', 'unavailable'] as const
 
 const latencySeconds = [0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2]
 
-export const metrics = {
+const byName = {
   requests: counters('requests_total', 'Requests completed, by API', 'api', apiKeys),
   errors: counters('errors_total', 'Errors in responses, by class', 'class', errorClasses),
   bytesIn: counter('received_bytes_total', 'Bytes read from connections', { perThread: true }),
@@ -524,6 +524,9 @@ export const metrics = {
     perThread: true
   })
 } as const satisfies Record<string, Metric>
+
+/** V8 keeps so large a literal as a hash table, and searches it at each use. A copy has fixed fields. */
+export const metrics: typeof byName = { ...byName }
 
 /** All metrics, in the order in which their values are laid out in shared memory. */
 export const metricList: readonly Metric[] = declared
