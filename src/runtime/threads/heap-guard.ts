@@ -5,7 +5,9 @@
  */
 import { getHeapStatistics } from 'node:v8'
 
-const everyMs = 20
+const periodMs = { min: 20, max: 500 }
+/** The next check comes before a heap that grows this fast could be full. */
+const growthBytesPerMs = 4 * 2 ** 20
 /**
  * The thread is ended when it uses more than this fraction of its heap limit. Such a heap is mostly live objects,
  * because V8 collects garbage before the garbage takes up half of the remaining space.
@@ -22,10 +24,12 @@ class HeapFull extends Error {
 
 export class HeapGuard {
   readonly #bytesMax: number
+  readonly #usedBytes: () => number
   #nextMs = 0
 
   /** @param oldBytesMax  V8's limit for the old generation, which holds nearly all of a heap that is filling up */
-  constructor (oldBytesMax: number) {
+  constructor (oldBytesMax: number, usedBytes = () => getHeapStatistics().used_heap_size) {
+    this.#usedBytes = usedBytes
     this.#bytesMax = oldBytesMax * shareMax
   }
 
@@ -35,8 +39,8 @@ export class HeapGuard {
    */
   check (nowMs: number): void {
     if (nowMs < this.#nextMs) return
-    this.#nextMs = nowMs + everyMs
-    const used = getHeapStatistics().used_heap_size
+    const used = this.#usedBytes()
+    this.#nextMs = nowMs + Math.max(periodMs.min, Math.min(periodMs.max, (this.#bytesMax - used) / growthBytesPerMs))
     if (used > this.#bytesMax) {
       throw new HeapFull(
         `the heap holds ${Math.floor(used / 2 ** 20)} MiB, the safe limit is ${
