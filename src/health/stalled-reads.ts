@@ -41,12 +41,16 @@ export class StalledReads {
 
   #run<Result> (start: (over: Done<Result>) => void, done: Done<Result>, drop?: (late: NoInfer<Result>) => void): void {
     if (this.#abandoned >= abandonedMax) return done(stalled, undefined)
-    const read = { checks: 0, done }
-    this.#open.add(read)
+    const read = { checks: 0, done, isOver: false }
+    let isListed = false
     start((error, result, position) => {
-      if (this.#open.delete(read)) return done(error, result, position)
+      read.isOver = true
+      if (!isListed || this.#open.delete(read)) return done(error, result, position)
       this.#abandoned--
       if (result !== undefined) drop?.(result)
     })
+    // A read from the page cache has already ended, and a set that keeps becoming empty allocates each time.
+    isListed = !read.isOver
+    if (isListed) this.#open.add(read)
   }
 }
