@@ -24,16 +24,16 @@ export class BulkWatch {
   stored (batches: number, bytes: number): void {
     this.#batches += batches
     this.#bytes += bytes
-    if (!this.#isBulk && this.#isBulkSecond) this.#change(true)
+    if (!this.#isBulk && this.#isBulkSecond()) this.#change(true)
   }
 
   /** Turns batch scheduling off if the last second had too little bulk traffic. Call it once a second. */
   tick (): void {
-    if (this.#isBulk && !this.#isBulkSecond) this.#change(false)
+    if (this.#isBulk && !this.#isBulkSecond()) this.#change(false)
     this.#batches = this.#bytes = 0
   }
 
-  get #isBulkSecond (): boolean {
+  #isBulkSecond (): boolean {
     return this.#bytes >= bytesPerSecondMin && this.#bytes >= meanBatchBytesMin * this.#batches
   }
 

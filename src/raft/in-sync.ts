@@ -145,7 +145,7 @@ export class Standing {
   /** Takes note that the follower has acknowledged more of the log. */
   advanced (): void {
     this.#ignoredProbes = 0
-    this.#lag.acknowledged(this.#position.match, this.#position.next, this.#offeredEnd)
+    this.#lag.acknowledged(this.#position.match, this.#position.next, this.#offeredEnd())
   }
 
   /**
@@ -166,7 +166,7 @@ export class Standing {
     const { inSync, timing } = this.#raft
     if (this.isCaughtUp) this.#caughtUp()
     else this.behindTicks += ticks
-    this.#lag.passed(ticks, this.#position.match, this.#offeredEnd)
+    this.#lag.passed(ticks, this.#position.match, this.#offeredEnd())
     const { behindTicks } = this
     const isStalled = behindTicks >= stalledTimeouts * timing.electionTicks
     if (isStalled !== this.#isStalled) inSync.version++
@@ -183,7 +183,7 @@ export class Standing {
   }
 
   /** A follower does not trail by the batches that the leader holds back. */
-  get #offeredEnd (): Offset {
+  #offeredEnd (): Offset {
     return this.#position.isHeld === true ? this.#position.next : this.#raft.log.endOffset
   }
 

@@ -57,10 +57,12 @@ function division (): Code {
 export function foldingCrc32c (checksum: Checksum): Checksum {
   const { run: divide, memory } = compile(3, division())
   const view = new DataView(memory.buffer)
+  // Copying these is faster than `fill`, which calls V8's runtime.
+  const zeros = new Uint8Array(remainderBytes)
   return (bytes, previous) => {
     const { length } = bytes
     let count = 0
-    memory.fill(0, quotientAt, chunkAt)
+    memory.set(zeros, quotientAt)
     for (let at = 0; at < length; at += count) {
       if (at > 0) memory.copyWithin(quotientAt, quotientAt + count, chunkAt + count)
       count = Math.min(chunkBytes, length - at)
@@ -74,7 +76,7 @@ export function foldingCrc32c (checksum: Checksum): Checksum {
     // them with each other. Undo that by running it backwards over only those bytes.
     const remainderAt = quotientAt + count
     const zerosAt = remainderAt - remainderBytes
-    memory.fill(0, zerosAt, remainderAt)
+    memory.set(zeros, zerosAt)
     divide(zerosAt + wholeSteps(remainderBytes) - stepBytes, zerosAt - stepBytes, -stepBytes)
     return checksum(memory.subarray(remainderAt, remainderAt + remainderBytes), 0xffffffff)
   }

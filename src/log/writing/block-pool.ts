@@ -111,10 +111,10 @@ export class BlockPool {
 
   /** The total size of the blocks that hold unwritten bytes. */
   get pinnedBytes (): number {
-    return this.#pinned * this.blockBytes
+    return this.#pinned() * this.blockBytes
   }
 
-  get #pinned (): number {
+  #pinned (): number {
     return this.#blocks - this.#free.length - this.#lent.length - this.#retired
   }
 
@@ -135,8 +135,8 @@ export class BlockPool {
     }
     this.#freeLent()
     // Small writes do not raise the limit, because their extra blocks cost less than whole ones.
-    const isPeak = neededBytes > extraBytesMin && this.#pinned >= this.#peak
-    if (isPeak) this.#peak = this.#pinned + 1
+    const isPeak = neededBytes > extraBytesMin && this.#pinned() >= this.#peak
+    if (isPeak) this.#peak = this.#pinned() + 1
     if (isPeak || (this.#free.length === 0 && this.#blocks < this.#blocksMax)) this.#updateLimit()
     let block = this.#free.pop() ?? this.#takeOldest()
     if (block === undefined) this.#blocks++

@@ -204,7 +204,7 @@ export class Incoming implements FrameHandler {
     return this.#hello
   }
 
-  get #isDoubted (): boolean {
+  #isDoubted (): boolean {
     return this.#hello !== undefined && this.#reception.host.doubts?.(this.#hello) === true
   }
 
@@ -235,7 +235,7 @@ export class Incoming implements FrameHandler {
   #receive (hello: Hello, bytes: Uint8Array, start: number, end: number): void {
     const { host, reader } = this.#reception
     const { key, version, correlation } = readHeader(reader.reset(bytes, start, end))
-    if (!this.#isUsed && !this.#isDoubted) {
+    if (!this.#isUsed && !this.#isDoubted()) {
       this.#isUsed = true
       this.#reception.dropReplaced(this)
     }
@@ -248,7 +248,7 @@ export class Incoming implements FrameHandler {
     }
     if (version !== this.#version) throw new ProtocolError(`a frame of version ${version}`)
     if (hello.purpose === Purpose.bulk) {
-      if (!this.#isDoubted) host.received(hello.from, key, bytes, start + headerBytes, end)
+      if (!this.#isDoubted()) host.received(hello.from, key, bytes, start + headerBytes, end)
       return
     }
     if (key !== FrameKey.beat) throw new ProtocolError(`key ${key} on a beat connection`)
@@ -275,7 +275,7 @@ export class Incoming implements FrameHandler {
     if (isHeard && confirms && !this.#hasProbe) this.#confirm(0)
     this.#hasFrame = this.#hasProbe = false
     this.#readCount = this.#connection.readCount
-    return isHeard && !this.#isDoubted
+    return isHeard && !this.#isDoubted()
   }
 
   repeatBeat (): void {
@@ -373,11 +373,11 @@ export class Incoming implements FrameHandler {
 
   /** The call begins after the hello, so a late response of the sender's predecessor cannot pass for a proof. */
   #seekOriginal (): void {
-    if (this.#closed || this.#isSeekingOriginal || !this.#isDoubted) return
+    if (this.#closed || this.#isSeekingOriginal || !this.#isDoubted()) return
     this.#isSeekingOriginal = true
     this.#reception.host.findOriginal!(this.#hello!).then(reason => {
       this.#isSeekingOriginal = false
-      if (reason !== undefined && this.#isDoubted) this.close(RejectReason.twin, reason)
+      if (reason !== undefined && this.#isDoubted()) this.close(RejectReason.twin, reason)
     })
   }
 
@@ -396,7 +396,7 @@ export class Incoming implements FrameHandler {
   }
 
   isReplacedBy (newer: Incoming): boolean {
-    if ((this.#isUsed && !newer.#isUsed) || (newer.#isDoubted && !this.#isDoubted)) return false
+    if ((this.#isUsed && !newer.#isUsed) || (newer.#isDoubted() && !this.#isDoubted())) return false
     const { hello } = newer
     const ownHello = this.#hello
     return ownHello !== undefined && hello !== undefined && ownHello.from === hello.from &&
