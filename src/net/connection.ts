@@ -6,6 +6,7 @@
 import type net from 'node:net'
 import { isLoopback } from '../base/address.ts'
 import { assert } from '../base/assert.ts'
+import { emptyList } from '../base/collections/empty-list.ts'
 import { isUint8Array } from '../base/host/realms.ts'
 import { type Channel, channelOf, type ClientSocket, type ClientSockets, isTcpSocket } from './client-socket.ts'
 import { nodeSockets } from './node-sockets.ts'
@@ -238,7 +239,7 @@ export class Connection implements CutterOwner {
     this.#sendBatched()
     if (this.#rangeBytes > 0) this.#writeWithRanges(bytes)
     else if (!this.#addToBatch(out, bytes)) this.#writeBuffers(out, bytes)
-    out.length = 0
+    emptyList(out)
     if (this.#socket.writableLength === 0) {
       this.#releaseAll()
       return true

@@ -6,6 +6,7 @@
  * written through Node, whose callback says when to go on. That step also reports file and socket errors.
  */
 import type net from 'node:net'
+import { emptyList } from '../base/collections/empty-list.ts'
 import { isError, isUint8Array } from '../base/host/realms.ts'
 import type { NodeSocket } from './client-socket.ts'
 import { descriptorOf } from './socket-internals.ts'
@@ -140,8 +141,9 @@ export class FileSocket implements NodeSocket {
     }
     this.#isSending = false
     if (this.#next < this.#queue.length) return
-    this.#queue.length = this.#next = 0
-    for (const method of this.#closing.splice(0)) inner[method]()
+    emptyList(this.#queue)
+    this.#next = 0
+    while (this.#closing.length > 0) inner[this.#closing.shift()!]()
   }
 
   /** If file data comes next, sends the buffer so that both can share a packet. Returns whether all was sent. */

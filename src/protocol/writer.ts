@@ -289,7 +289,10 @@ export class Writer {
 
   #closePart (): void {
     if (this.#position === this.#start) return
-    this.#parts.push(this.#block.subarray(this.#start, this.#position))
+    const part = this.#block.subarray(this.#start, this.#position)
+    // Most output has one part, and a first `push` would allocate space for 17.
+    if (this.#parts.length === 0) this.#parts = [part]
+    else this.#parts.push(part)
     this.#partsBytes += this.#position - this.#start
     this.#start = this.#position
   }

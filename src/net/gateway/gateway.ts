@@ -8,6 +8,7 @@
  * request that carries bytes needs flow-control credit from the actors that it goes to. Without that credit, the
  * gateway makes the connection wait.
  */
+import { emptyList } from '../../base/collections/empty-list.ts'
 import { SharedWatches } from './shared-watches.ts'
 import type {
   MetadataChanged,
@@ -267,7 +268,7 @@ export class Gateway implements Actor {
       case 'turn-end':
         this.#joins.send()
         for (const poll of this.#woken) poll.timeUp()
-        if (this.#woken.length > 0) this.#woken.length = 0
+        emptyList(this.#woken)
         this.#flush()
         break
       case 'metadata-changed':
@@ -551,7 +552,7 @@ export class Gateway implements Actor {
     } finally {
       this.#writes?.end()
     }
-    dirty.length = 0
+    emptyList(dirty)
     this.#spare = dirty
     for (const server of this.#servers) server.turnEnded?.()
   }

@@ -13,6 +13,7 @@
  * other guarantee. Messages are dropped when there is no connection, the send queue is full or the group is not on this
  * broker, and Raft resends what matters. pairing.ts decides on which of the peer's threads a connection should end.
  */
+import { emptyList } from '../../base/collections/empty-list.ts'
 import type { SubscribePeers } from '../../actors/controller/messages.ts'
 import type {
   AskPartition,
@@ -294,7 +295,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
       dirty[i]!.isDirty = false
       dirty[i]!.flush()
     }
-    dirty.length = 0
+    emptyList(dirty)
   }
 
   // ---- peers and their liveness

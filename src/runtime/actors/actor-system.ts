@@ -18,6 +18,7 @@
  * {@link Undeliverable} only if it cannot be put into a mailbox.
  */
 import { assert } from '../../base/assert.ts'
+import { emptyList } from '../../base/collections/empty-list.ts'
 import type { Effect, Message } from '../../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'
 import {
@@ -533,8 +534,7 @@ export class ActorSystem implements CellHost {
   #runEffects (cell: Cell): void {
     // The list cannot grow during this loop: even a result that an effect posts at once only waits in the mailbox.
     for (let i = 0; i < this.#effects.length; i++) this.#effects[i]!.run(cell.post)
-    // Setting the length would free the array's memory, and the next effect would allocate it again.
-    while (this.#effects.length > 0) this.#effects.pop()
+    emptyList(this.#effects)
   }
 
   #runTurn (): void {

@@ -2,6 +2,7 @@
  * Tracks the actors that asked for a `turn-end` message at the end of this event loop turn. The thread's network actor
  * is notified last, so that it can write out the replies that the other actors send when they are notified.
  */
+import { emptyList } from '../../base/collections/empty-list.ts'
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { Cell } from './cell.ts'
 
@@ -37,7 +38,7 @@ export class TurnEnds {
     if (requested.length === 0) return false
     this.#requested = this.#spare
     for (let i = 0; i < requested.length; i++) this.#tell(requested[i]!, tell)
-    requested.length = 0
+    emptyList(requested)
     this.#spare = requested
     return true
   }
