@@ -72,7 +72,7 @@ export class InputGate {
     if ((this.#unseenBytes += costBytes) < gateLimits.lookBytes && !this.#isWary) return
     const isOpen = this.#look()
     if (isFree) return
-    if (isOpen && !this.#isAwaited()) return this.#pace(costBytes)
+    if (isOpen && !this.#isAwaited) return this.#pace(costBytes)
     const queue = input.calmTurns >= calmTurns.min ? this.#calm : this.#others
     queue.add(input)
     input.calmTurns >>= 1
@@ -90,11 +90,11 @@ export class InputGate {
   }
 
   /** A large write may wait for a busy thread, and must still find the memory for its copies then. */
-  #leftBytes (): number {
+  get #leftBytes (): number {
     return Math.max(0, this.#memory.leftBytes - 4 * this.#memory.writingBytes)
   }
 
-  #isAwaited (): boolean {
+  get #isAwaited (): boolean {
     return this.#calm.size + this.#others.size > 0
   }
 
@@ -116,8 +116,8 @@ export class InputGate {
     const isLate = nowMs - this.#turnBeganMs >= gateLimits.turnMs
     const lagMs = this.#lagMs(nowMs)
     this.#isLagging = lagMs > gateLimits.lagMsMax
-    const isPaced = this.#isLagging || this.#leftBytes() < memory.brinkBytes
-    this.#isWary = isLate || isPaced || this.#isAwaited()
+    const isPaced = this.#isLagging || this.#leftBytes < memory.brinkBytes
+    this.#isWary = isLate || isPaced || this.#isAwaited
     this.#heldUntilMs = lagMs > 0 && isPaced && memory.isShort ? this.#heldUntilMs || nowMs + gateLimits.holdMsMax : 0
     if (nowMs < this.#heldUntilMs) this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + gateLimits.measureMs)
     return !isLate && (!isPaced || nowMs >= this.#pausedUntilMs)
@@ -127,7 +127,7 @@ export class InputGate {
   #pace (bytes: number): void {
     this.#heldUntilMs = 0
     const { brinkBytes, threads } = this.#memory
-    const leftBytes = this.#isLagging ? 0 : this.#leftBytes()
+    const leftBytes = this.#isLagging ? 0 : this.#leftBytes
     if (leftBytes >= brinkBytes && !this.#isLagging) return
     const bytesPerSecond = Math.max(gateLimits.bytesPerSecondMin, (leftBytes - brinkBytes / 2) / 4 / threads)
     const fromMs = Math.max(this.#pausedUntilMs, this.#scheduler.clock.monotonicMs() - gateLimits.measureMs)
@@ -137,7 +137,7 @@ export class InputGate {
   readonly #endTurn = (): void => {
     this.#turn++
     this.#turnBeganMs = undefined
-    if (!this.#isAwaited() || this.#willServe) return
+    if (!this.#isAwaited || this.#willServe) return
     this.#willServe = true
     const isPaused = this.#scheduler.clock.monotonicMs() < this.#pausedUntilMs
     this.#scheduler.later(isPaused ? gateLimits.measureMs : 0, () => this.#serve())
@@ -145,7 +145,7 @@ export class InputGate {
 
   #serve (): void {
     this.#willServe = false
-    while (this.#isAwaited() && this.#look()) {
+    while (this.#isAwaited && this.#look()) {
       const isCalmNext = this.#others.size === 0 || (this.#calm.size > 0 && this.#served++ % 2 === 0)
       const input = (isCalmNext ? this.#calm : this.#others).values().next().value!
       this.#unseenBytes += input.waitingBytes
