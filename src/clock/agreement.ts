@@ -23,6 +23,8 @@ export interface Clocks {
   readonly confirmed: number | undefined
   /** A date that has passed for sure, because the broker has run until then. */
   readonly passed: number
+  /** A clock below `before` was never set. The date of the last run plus the time since the start stands in for it. */
+  readonly unset: { readonly before: number, readonly standIn: number }
   /** Whether the own clock is known to be wrong. It must then come closer, so that it does not flap at the limit. */
   readonly isCorrected: boolean
 }
@@ -44,13 +46,13 @@ export const agrees = (a: number, b: number, toleranceMs = clockToleranceMs): bo
 
 /** Returns undefined if the peers that have responded are too few, and none of them contradicts this broker. */
 export function agreementOf (clocks: Clocks): Agreement | undefined {
-  const { own, peers, voters, estimate, brokers, confirmed, passed, isCorrected } = clocks
+  const { own, peers, voters, estimate, brokers, confirmed, passed, unset, isCorrected } = clocks
   const all = [own, ...peers.map(({ offsetMs }) => offsetMs)].sort((a, b) => a - b)
   const votes = [...estimate === undefined ? [own] : [], ...voters.map(({ offsetMs }) => offsetMs)].sort((a, b) =>
     a - b
   )
   if (votes.length === 0) {
-    // The broker that ran last knows best. Its date may have been wrong too, so nothing is deleted by it.
+    // The broker that ran last knows best. Its date may have been wrong too, so see `GuardedClock.expiryMs` for deletions.
     const chosen = Math.max(own, estimate!, ...peers.map(peer => peer.estimate ?? -Infinity))
     return { chosen, isEstimate: true, dispute: { forDeliveries: chosen, forDeletions: all[0]!, farthest: chosen } }
   }
@@ -71,5 +73,7 @@ export function agreementOf (clocks: Clocks): Agreement | undefined {
   const forDeliveries = isLikeOwn(safe) ? own : safe
   const farthest = own - earliest > latest - own ? earliest : latest
   const chosen = known === undefined ? Math.max(own, forDeliveries) : forDeliveries
-  return { chosen, dispute: { forDeliveries, forDeletions: earliest, farthest } }
+  // A clock in 1970 would stop retention for good.
+  const dates = all.map(clock => clock < unset.before ? Math.max(clock, known ?? unset.standIn) : clock)
+  return { chosen, dispute: { forDeliveries, forDeletions: Math.min(...dates), farthest } }
 }

@@ -56,6 +56,8 @@ export class ClockKeeper implements ComparedClock {
   #confirmed: number | undefined
   /** The date by which the last run deleted, in milliseconds since 1970. */
   readonly #passedMs: number
+  /** That date plus the time since the start. */
+  readonly #resumed: number
   /** The date by which a majority has deleted. It outlasts that majority, so one peer can tell a returning broker. */
   #majorityExpiry = -Infinity
   #wall: number
@@ -82,6 +84,7 @@ export class ClockKeeper implements ComparedClock {
     this.#own = machine.wallMs() - now
     this.#wall = this.#due = lastRun === undefined ? this.#own : lastRun.dateMs - now
     this.#passedMs = (lastRun?.dateMs ?? -Infinity) - this.#waits.lagMs
+    this.#resumed = this.#passedMs - now
     // An operator who is sure of the clock starts the broker without a wait, which also lowers the floor.
     const isSure = deletionWaitMs === 0 || isControlledByTest(machine)
     // That is also how a machine whose clock is never set keeps its retention.
@@ -202,7 +205,8 @@ export class ClockKeeper implements ComparedClock {
     const estimate = this.#floor.isStale && !isTrusted ? this.#wall : undefined
     // An estimate is no correction by other brokers, so it does not outlast its reason.
     if (this.#isEstimate && estimate === undefined) known.isCorrected = this.#isCorrected = false
-    const agreement = this.#agreement = agreementOf({ own, peers, voters, estimate, brokers, ...known })
+    const unset = { before: this.#floor.earliestMs - now, standIn: this.#resumed }
+    const agreement = this.#agreement = agreementOf({ own, peers, voters, estimate, brokers, unset, ...known })
     if (agreement !== undefined) this.#isCorrected = agreement.chosen !== own
     const stays = this.#isCorrected || (this.#patienceLeft > 0 && !agrees(own, this.#wall))
     const wall = agreement?.chosen ?? (stays ? this.#wall : own)
@@ -268,6 +272,7 @@ export class ClockKeeper implements ComparedClock {
   #share (isTrusted: boolean, brokers: number): void {
     const words = this.#words
     this.#gaps.share(words.subarray(ClockWord.gaps))
+    words[ClockWord.estimatedFromMs] = this.#gaps.openedMs
     words[ClockWord.earliestMs] = this.#floor.earliestMs
     words[ClockWord.expiryOffset] = this.#expiry
     const dispute = this.#agreement?.dispute

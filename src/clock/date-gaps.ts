@@ -27,6 +27,11 @@ export class DateGaps {
     return this.all.at(-1)?.[1] === Infinity
   }
 
+  /** The estimated date at which the open gap was opened, or Infinity if none is open. */
+  get openedMs (): number {
+    return this.#isOpen ? this.all.at(-1)![0] + clockToleranceMs : Infinity
+  }
+
   /** The gap begins a little earlier, because the brokers' estimates differ at first. */
   open (estimatedMs: number): void {
     if (!this.#isOpen) this.all = [...this.all.slice(1 - dateGapsMax), [estimatedMs - clockToleranceMs, Infinity]]

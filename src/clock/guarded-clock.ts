@@ -24,7 +24,9 @@ export const ClockWord = {
   expiryOffset: 3,
   jumpEndsAt: 4,
   earliestMs: 5,
-  gaps: 6
+  /** The date at which the present estimate began, or Infinity. */
+  estimatedFromMs: 6,
+  gaps: 7
 } as const
 
 export const ClockMode = {
@@ -86,6 +88,9 @@ export class GuardedClock implements Clock {
 
   /** Returns the date from which expiry counts back. Given the retention, it spares what an estimate has stamped. */
   readonly expiryMs = (_now?: number, retentionMs = Infinity): ExpiryMs => {
+    // An estimate may be wrong, but the time since it began has really passed. The keeper ends it before the date moves.
+    const estimateMs = this.isEstimate() ? this.#notAfter(ClockWord.dueOffset) : -Infinity
+    if (estimateMs - retentionMs >= this.#words[ClockWord.estimatedFromMs]!) return estimateMs
     const dateMs = this.#notAfter(ClockWord.expiryOffset)
     return dateMs - depthInGap(this.#gaps, dateMs - retentionMs)
   }

@@ -77,6 +77,26 @@ for (const [date, aheadMs] of [['in 1970', undefined], ['with an old but plausib
     })
   }
 
+  for (const count of [1, 3]) {
+    t.test(`${count} of ${count} boot ${date} twice, and never get the time: retention counts running time`, async t => {
+      const all = Machines.started(count)
+      const stampedMs = all.trueMs
+      for (const runMs of [3 * day, 4 * day - minute]) {
+        boot(all, all.list, day, aheadMs)
+        all.skip(runMs)
+        all.run(settleMs)
+      }
+      for (const { clock } of all.list) t.ok(clock.expiryMs(0, week) < stampedMs, 'the last run may have been ahead')
+      all.run(minute)
+      for (const { clock } of all.list) t.equal(clock.expiryMs(0, week), clock.dueMs())
+      const estimatedMs = all.list[0]!.clock.wallMs()
+      setClocks(all)
+      for (const { clock } of all.list) {
+        t.ok(clock.expiryMs(0, day) - day < estimatedMs - day, 'a late time ages nothing')
+      }
+    })
+  }
+
   t.test(`all restart, and two boot ${date}: they follow the one with a battery`, async t => {
     const all = Machines.started(3)
     for (const machine of all.list) machine.stop()
@@ -102,6 +122,26 @@ for (const [date, aheadMs] of [['in 1970', undefined], ['with an old but plausib
     areAhead(t, all.list, -day)
   })
 }
+
+t.test('two of three stay in 1970: all delete by the clock that has kept running', async t => {
+  const all = Machines.started(3)
+  boot(all, all.list.slice(1), day)
+  all.skip(week)
+  all.run(settleMs)
+  for (const { errors } of all.list) t.same(errors, [0, 0, 0])
+})
+
+t.test('all restart, two stay in 1970, and the third is ahead: they delete by their running time', async t => {
+  const all = Machines.started(3)
+  for (const machine of all.list) machine.stop()
+  all.skip(day)
+  for (const machine of all.list) machine.aheadMs = machine.member === 1 ? month : in1970(all)
+  for (const machine of all.list) machine.start()
+  all.run(settleMs)
+  all.skip(week)
+  all.run(settleMs)
+  for (const { errors } of all.list) t.equal(errors[2], -day / 1000)
+})
 
 for (const isSetAtBoot of [false, true]) {
   t.test(`a second boot comes before the time, which arrives ${isSetAtBoot ? 'at a third' : 'later'}`, async t => {

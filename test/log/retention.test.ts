@@ -140,3 +140,27 @@ t.test('a segment with nothing but batches of brokers ends by its age only where
     isDue(segment, { ...defaultLogConfig, retentionMs, retentionBytes }, written + 8 * day)
   t.same([ends(-1, -1), ends(-1, 1 << 30), ends(-1, 0), ends(30 * day, -1)], [false, false, true, true])
 })
+
+t.test('a file of 1970 with timestamps beyond the estimated date ages from when it was seen closed', async t => {
+  const disk = new FaultyDisk({ random: seededRandom(1), wallMs: () => 0 })
+  const clock = { ...systemClock, wallMs: () => written }
+  const opened = await Log.open({ directory: '/log', disk, pool: new BlockPool(1 << 20), config, clock })
+  if (opened.state === 'damaged') throw new Error(opened.damage.reason)
+  const host = new LogHost(opened.log)
+  const isKeptAfter = async (days: number): Promise<boolean> => {
+    host.log.dateSegments(written + days * day)
+    host.log.applyRetention(written + days * day, host)
+    await host.settle(() => host.idle)
+    return host.log.logStartOffset === 0
+  }
+  const timestamp = written + 100 * day
+  host.append(batch({ timestamp, records: [{ value: 'x' }] }, Codec.none, timestamp))
+  await host.flush()
+  t.ok(await isKeptAfter(0))
+  host.log.endSegment(host)
+  await host.settle(() => host.events.includes('rolled'))
+  t.ok(await isKeptAfter(2))
+  t.ok(await isKeptAfter(2 + 7))
+  t.notOk(await isKeptAfter(2 + 8))
+  await host.log.close()
+})

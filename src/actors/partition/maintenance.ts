@@ -401,6 +401,7 @@ export class Maintenance {
   }
 
   #logExpiryMs (now: number): number {
+    if (this.#options.isDateEstimated?.() === true) this.#replica.log.dateSegments(this.#options.wallMs(now))
     const { retentionMs } = this.#options.tiering.localRetention(now) ?? this.#replica.log.config
     return expiryMsOf(this.#options, now, retentionMs)
   }

@@ -61,7 +61,6 @@ export interface PartitionOptions extends JobSettings, Omit<PendingMessagesOptio
   readonly Jobs?: typeof PendingJobs | undefined
   /** Returns the machine's own time. Default: `wallMs`. */
   readonly machineMs?: () => number
-  readonly isDateEstimated?: () => boolean
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly replica: Replica

@@ -30,6 +30,8 @@ export interface Dates {
   readonly dueMs?: ((now: number) => DueMs) | undefined
   /** Returns the date from which expiry counts back. It is earlier while the clock is in doubt. Default: `wallMs`. */
   readonly expiryMs?: ((now: number, retentionMs?: number) => ExpiryMs) | undefined
+  /** Returns whether the dates go on from the last run, because the machine's clock is behind that. */
+  readonly isDateEstimated?: (() => boolean) | undefined
 }
 
 export const dueMsOf = ({ wallMs, dueMs }: Dates, now: number): DueMs => (dueMs ?? wallMs)(now) as DueMs

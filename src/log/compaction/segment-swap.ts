@@ -43,6 +43,7 @@ export async function swapSegments (
   const segment = new Segment(base, firstMs)
   segment.addScanned(output)
   segment.writtenMs = output.modifiedMs
+  segment.seenMs = undefined
   segment.hasAborted = output.hasAborted
   segment.fileId = (await disk.stat(copyPath(directory, base)))!.id
   await disk.remove(segmentPath(directory, base, 'timeindex'))

@@ -58,7 +58,10 @@ function isDatedByFile ({ maxTimestamp = -1, writtenMs, firstMs }: Segment, wall
 
 /** Returns the time of the newest record in a closed segment whose timestamps are loaded. */
 export function youngestMs (segment: Segment, wallMs: number): number {
-  return isDatedByFile(segment, wallMs) ? segment.writtenMs ?? segment.firstMs : segment.maxTimestamp!
+  if (!isDatedByFile(segment, wallMs)) return segment.maxTimestamp!
+  // A segment without timestamps holds no messages. If each boot dated it anew, it would keep all later ones.
+  const seenMs = segment.maxTimestamp! < 0 ? undefined : segment.seenMs
+  return Math.max(segment.writtenMs ?? segment.firstMs, seenMs ?? -Infinity)
 }
 
 /**
@@ -67,7 +70,7 @@ export function youngestMs (segment: Segment, wallMs: number): number {
 function isTooOld (segment: Segment, oldestMs: number, wallMs: number): boolean | undefined {
   const { maxTimestamp = -1, writtenMs, timesRead } = segment
   if (writtenMs === undefined) return undefined
-  if (isDatedByFile(segment, wallMs)) return writtenMs < oldestMs
+  if (isDatedByFile(segment, wallMs)) return youngestMs(segment, wallMs) < oldestMs
   if (maxTimestamp >= oldestMs) return false
   return timesRead || writtenMs < oldestMs ? true : undefined
 }
@@ -148,6 +151,8 @@ export class Retention {
   readonly #onExpired: OnExpired
   readonly #files: LogFiles
   readonly #jobs: LogJobs
+  /** The segments from this offset on could still grow at the last {@link dateSegments}. */
+  #growingFrom = 0
 
   constructor (
     options: { readonly disk: Disk, readonly scan?: Scan, readonly onExpired?: OnExpired },
@@ -182,6 +187,14 @@ export class Retention {
       return this.#moment
     })
     return undefined
+  }
+
+  dateSegments (wallMs: number): void {
+    const { readableSegments, writing } = this.#files
+    for (const segment of readableSegments) {
+      if (segment.seenMs === undefined || segment.base >= this.#growingFrom) segment.seenMs = wallMs
+    }
+    this.#growingFrom = writing.base
   }
 
   mayHaveExpired (config: LogConfig, moment: RetentionMoment): boolean {

@@ -71,6 +71,8 @@ export class Segment {
   firstMs: number
   /** The wall-clock time of the last write of records to a closed segment; undefined until it is loaded. */
   writtenMs: number | undefined
+  /** A date by which all its records were written, if `writtenMs` may be too early. See `Log.dateSegments`. */
+  seenMs: number | undefined
   /**
    * Whether `maxTimestamp` was computed from the records. Earlier versions stored batches whose headers understate it.
    */
@@ -166,7 +168,7 @@ export class Segment {
    */
   truncate (offset: Offset, position: number): void {
     this.version = ++newestVersion
-    this.writtenMs = undefined
+    this.writtenMs = this.seenMs = undefined
     this.timesRead = false
     this.hasAborted = false
     this.size = position

@@ -261,5 +261,5 @@ t.test('a broker has booted in 1970, and goes on from its last date', async t =>
   const datedAs = (timestamp: number) => taken(check, batch({ timestamp, records: [{ value: 'x' }] }, none))
   t.equal(datedAs(hour), now, 'retention counts from the arrival if the producer is in 1970 too')
   t.equal(datedAs(now + week), now + week, 'a producer may know the true date')
-  t.equal(datedAs(now - week), now - week)
+  t.equal(datedAs(week), now, 'or may have booted at another time')
 })

@@ -86,7 +86,9 @@ export function expiredRows (parts: ArchiveParts, now: number, endMax = Infinity
   const { archive, starts } = parts.state
   const rows = archive?.known.rows.filter(({ end }) => end > starts.last) ?? []
   const { retentionMs, retentionBytes } = parts.limits()
-  const [wallMs, oldestMs] = [parts.wallMs(now), expiryMsOf(parts, now, retentionMs) - retentionMs]
+  // A timestamp beyond an estimated date may be true, whereas the time of its file is not.
+  const wallMs = parts.isDateEstimated?.() === true ? Infinity : parts.wallMs(now)
+  const oldestMs = expiryMsOf(parts, now, retentionMs) - retentionMs
   const totalBytes = bytesOf(rows) + unarchivedBytes(parts)
   const expired = { end: starts.last, segments: 0, bytes: 0, tooOld: 0 }
   for (const { end, bytes, maxTimestamp, newestMs } of rows) {

@@ -210,6 +210,7 @@ export class Compaction {
     const config = limits().compaction
     if (!config.isEnabled || !hasCurrentSettings() || !this.#replica.canAppend || last !== committed) return
     if (!this.#log.compaction.loadTimes(out)) return
+    if (this.#options.isDateEstimated?.() === true) this.#log.dateSegments(wallMs(now))
     const cleanTo = this.#bounds.nextCleanTo(config, wallMs(now), expiryMsOf(this.#options, now, config.lagMsMin))
     const entry = { cleanTo, purgeTo: this.#bounds.nextPurgeTo() }
     if (entry.cleanTo === last.cleanTo && entry.purgeTo === last.purgeTo) return

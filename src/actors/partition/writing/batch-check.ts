@@ -213,7 +213,9 @@ export class BatchCheck {
   #sharesStaleClock (ms: number, now: number): boolean {
     if (ms >= this.#clockMs - freshMs) return false
     const machineMs = this.#machineMs(now)
-    if (machineMs >= this.#clockMs - freshMs || Math.abs(ms - machineMs) > bootSpreadMs) return false
+    // While no broker has the time, a producer may have booted much later, and the estimate may be ahead.
+    const spreadMs = this.#isEstimate() ? Infinity : bootSpreadMs
+    if (machineMs >= this.#clockMs - freshMs || Math.abs(ms - machineMs) > spreadMs) return false
     this.readClock(now)
     return machineMs < this.#clockMs - freshMs
   }
