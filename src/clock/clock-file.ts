@@ -11,11 +11,11 @@
  */
 import { join } from 'node:path'
 import { crc32c } from '../base/encoding/crc32c.ts'
+import { earliestDateMs } from '../base/timing/dates.ts'
 import { readWhole, writeAt } from '../disk/checked-file.ts'
 import { briefly, type Disk } from '../disk/disk.ts'
 import { type DateGap, dateGapsMax } from './date-gaps.ts'
 import { type DeletionWait, deletionWaitsMax } from './deletion-waits.ts'
-import { earliestDateMs } from './floor.ts'
 
 const formatVersion = 1
 const waitsAt = 16

@@ -35,7 +35,7 @@ export interface ClockKeeperOptions {
   /** Whether the broker may have peers. The controller then names them soon after the start. */
   readonly isClustered: boolean
   readonly lastRun: LastRun | undefined
-  /** A clock that shows an earlier date is wrong. By default, any date is possible. */
+  /** A clock that shows an earlier date is wrong, once a later one is known. By default, any date is possible. */
   readonly earliestMs?: number
 }
 
@@ -44,6 +44,8 @@ export class ClockKeeper implements ComparedClock {
   readonly #words: Float64Array
   readonly #waits: DeletionWaits
   readonly #floor: Floor
+  /** Even while an earlier date is believed, the true one may still arrive. */
+  readonly #unsetBeforeMs: number
   readonly #gaps: DateGaps
   readonly #peerClocks = new PeerClocks()
   /** The brokers with which clocks are compared, or undefined until they are known. */
@@ -87,9 +89,8 @@ export class ClockKeeper implements ComparedClock {
     this.#resumed = this.#passedMs - now
     // An operator who is sure of the clock starts the broker without a wait, which also lowers the floor.
     const isSure = deletionWaitMs === 0 || isControlledByTest(machine)
-    // That is also how a machine whose clock is never set keeps its retention.
-    const takesAnyDate = isSure && (lastRun?.dateMs ?? 0) < earliestMs
-    this.#floor = new Floor(isSure ? 0 : this.#passedMs, takesAnyDate ? -Infinity : earliestMs)
+    this.#floor = new Floor(isSure ? 0 : this.#passedMs, earliestMs, lastRun?.dateMs)
+    this.#unsetBeforeMs = this.#words[ClockWord.unsetBeforeMs] = isControlledByTest(machine) ? -Infinity : earliestMs
     this.#gaps = new DateGaps(lastRun?.gaps ?? [])
     this.#decide()
   }
@@ -182,7 +183,7 @@ export class ClockKeeper implements ComparedClock {
     this.#patienceLeft--
     this.#decide()
     // Without a majority nothing is stamped, and a gap would keep what the others have stored with the true date.
-    if (this.#isEstimate && this.#hearsMajority) this.#gaps.open(now + this.#wall)
+    if (this.#awaitsDate(now + this.#wall) && this.#hearsMajority) this.#gaps.open(now + this.#wall)
     this.#differenceTicks = this.#presentDifferenceMs === 0 ? 0 : this.#differenceTicks + 1
   }
 
@@ -202,6 +203,8 @@ export class ClockKeeper implements ComparedClock {
     const known = { confirmed: this.#confirmed, passed, isCorrected: this.#isCorrected }
     const isTrusted = isControlledByTest(this.#machine)
     const voters = this.#floor.judge(peers, { now, own, ...known })
+    // A date in 1970 was confirmed only for want of a later one.
+    if (now + (this.#confirmed ?? Infinity) < this.#floor.earliestMs) known.confirmed = this.#confirmed = undefined
     const estimate = this.#floor.isStale && !isTrusted ? this.#wall : undefined
     // An estimate is no correction by other brokers, so it does not outlast its reason.
     if (this.#isEstimate && estimate === undefined) known.isCorrected = this.#isCorrected = false
@@ -212,8 +215,10 @@ export class ClockKeeper implements ComparedClock {
     const wall = agreement?.chosen ?? (stays ? this.#wall : own)
     const isUndecided = agreement === undefined && stays
     if (!isUndecided) this.#isEstimate = agreement?.isEstimate === true
-    if (!isUndecided && !this.#isEstimate) this.#gaps.close(now + this.#wall, now + wall)
-    if (this.#hasMajority) this.#gaps.endBy(now + wall)
+    if (!isUndecided && !this.#awaitsDate(now + wall)) {
+      this.#gaps.close(now + this.#wall, now + wall)
+      if (this.#hasMajority) this.#gaps.endBy(now + wall)
+    }
     // The true date may also arrive as the estimate of a peer that has heard it first.
     if (this.#isEstimate && !agrees(wall, this.#wall)) this.#gaps.close(now + this.#wall, now + wall)
     // A further jump gets a wait of its own.
@@ -234,6 +239,10 @@ export class ClockKeeper implements ComparedClock {
     this.#moveDue(target, now, isDowntime || isInUse)
     this.#followDeletions(brokers)
     this.#share(isTrusted, brokers)
+  }
+
+  #awaitsDate (wallMs: number): boolean {
+    return this.#isEstimate || wallMs < this.#unsetBeforeMs
   }
 
   #readOwn (now: number): void {

@@ -5,9 +5,6 @@
 import { clockToleranceMs } from '../base/timing/dates.ts'
 import { agrees, type PeerClock } from './agreement.ts'
 
-/** Even a new data folder can tell that a clock in 1970 was never set. A test may choose any later date. */
-export const earliestDateMs = Date.UTC(1971, 0, 1)
-
 /** The clocks are offsets from the monotonic time `now`. */
 interface Moment {
   readonly now: number
@@ -17,16 +14,24 @@ interface Moment {
 }
 
 export class Floor {
-  readonly earliestMs: number
+  readonly #earliestMs: number
+  /** The latest date that the last run or any clock has shown. */
+  #latestMs: number
   /** It stands still, so a clock that was put back by some minutes is believed again after those minutes. */
   #passedMs: number
   #isStale = false
   #isStarting = true
 
   /** @param passedMs  the date by which the last run deleted. A later one was still in doubt, and may be taken back. */
-  constructor (passedMs: number, earliestMs: number) {
+  constructor (passedMs: number, earliestMs: number, lastRunMs = -Infinity) {
     this.#passedMs = passedMs
-    this.earliestMs = earliestMs
+    this.#earliestMs = earliestMs
+    this.#latestMs = lastRunMs
+  }
+
+  /** The earliest possible date. A broker that knows only dates in 1970 believes them, as a test may need. */
+  get earliestMs (): number {
+    return this.#latestMs < this.#earliestMs ? -Infinity : this.#earliestMs
   }
 
   /** Whether the machine's own clock is stale. */
@@ -36,6 +41,8 @@ export class Floor {
 
   /** Judges the machine's clock, and returns the peers' clocks that have a vote. */
   judge (peers: readonly PeerClock[], { now, own, confirmed }: Moment): PeerClock[] {
+    const latest = Math.max(own, ...peers.map(({ offsetMs, estimate }) => estimate ?? offsetMs))
+    this.#latestMs = Math.max(this.#latestMs, now + latest)
     const isPossible = (clock: number): boolean => now + clock >= this.earliestMs
     if (this.#passedMs === -Infinity && confirmed === undefined) this.#borrow(peers, now)
     const isVouchedFor = peers.some(({ offsetMs, isConfirmed }) => isConfirmed && agrees(offsetMs, own))

@@ -26,7 +26,8 @@ export const ClockWord = {
   earliestMs: 5,
   /** The date at which the present estimate began, or Infinity. */
   estimatedFromMs: 6,
-  gaps: 7
+  unsetBeforeMs: 7,
+  gaps: 8
 } as const
 
 export const ClockMode = {
@@ -47,6 +48,11 @@ export function createClockWords (): SharedArrayBuffer {
 }
 
 export const isControlledByTest = (machine: Clock): boolean => machine instanceof ManualClock || hasFakeDate()
+
+/** The true date may be any later one, and arrive at any time. */
+function openDoubt (dateMs: number, now: number): UnconfirmedJump {
+  return { dateMs, leftMs: Infinity, offsetMs: dateMs - now, latestMs: dateMs }
+}
 
 export class GuardedClock implements Clock {
   readonly #machine: Clock
@@ -102,10 +108,13 @@ export class GuardedClock implements Clock {
     const ownMs = this.#machine.wallMs()
     const now = this.#machine.monotonicMs()
     const dateMs = this.#dateOf(ClockWord.dueOffset, ownMs, now)
-    if (isEstimate) return { dateMs, leftMs: Infinity, offsetMs: dateMs - now, latestMs: dateMs }
+    if (isEstimate) return openDoubt(dateMs, now)
     // In a cluster, not even timestamps follow a jump until the peers have responded.
     const latestMs = Math.max(this.#wallMs(ownMs, now), this.#words[ClockWord.mode] === ClockMode.compared ? ownMs : 0)
-    if (latestMs - dateMs <= clockToleranceMs) return undefined
+    if (latestMs - dateMs <= clockToleranceMs) {
+      const isUnset = dateMs < this.#words[ClockWord.unsetBeforeMs]! && !isControlledByTest(this.#machine)
+      return isUnset ? openDoubt(dateMs, now) : undefined
+    }
     // Without an end, the keeper has not seen the jump yet.
     const endsAt = this.#words[ClockWord.jumpEndsAt]!
     const leftMs = endsAt === Infinity ? deliveryWaitMs : Math.max(0, endsAt - now)

@@ -3,6 +3,7 @@ import t, { type Test } from 'tap'
 import { clockToleranceMs, deliveryWaitMs } from '../../src/base/timing/dates.ts'
 import { clockLevel, sharedExpiryLevel } from '../../src/base/versions.ts'
 import { dateGapsMax } from '../../src/clock/date-gaps.ts'
+import { deletionWaitMs } from './kit.ts'
 import { type Machine, Machines } from './machines.ts'
 
 const [minute, day] = [60_000, 86_400_000]
@@ -182,19 +183,24 @@ for (const count of [1, 3]) {
   })
 }
 
-t.test('a broker without a wait believes a date in 1970, until its folder has seen a later one', async t => {
+t.test('a broker believes a date in 1970, until its folder has seen a later one', async t => {
   const all = new Machines(1)
   const [a] = three(all)
   const runIn1970 = (): void => {
     a.aheadMs = in1970(all)
-    a.start(0)
+    a.start()
     all.run(settleMs)
   }
   runIn1970()
-  all.skip(month)
   a.stop()
-  runIn1970()
+  all.skip(month)
+  a.start()
+  all.skip(deletionWaitMs)
+  all.run(settleMs)
   t.equal(a.clock.expiryMs(0, week), a.clock.wallMs(), 'retention goes on')
+  a.aheadMs -= day
+  all.run(settleMs)
+  t.equal(a.clock.dueMs(), a.wallMs(), 'a backward jump counts')
   t.notOk(a.hasAlerted)
   setClocks(all)
   a.stop()
@@ -227,14 +233,26 @@ t.test('a new folder starts in 1970, and boots there again just after it has got
   a.start()
   all.run(settleMs)
   t.equal(a.clock.wallMs(), a.wallMs())
-  t.ok(a.clock.isEstimate())
-  t.ok(a.hasAlerted)
   setClocks(all)
   boot(all, [a], day)
   areAhead(t, [a], -day)
 })
 
 for (const count of [1, 3]) {
+  t.test(`${count} new folders start in 1970, and get the time: nothing is early or deleted`, async t => {
+    const all = new Machines(count)
+    for (const machine of all.list) machine.aheadMs = in1970(all)
+    for (const machine of all.list) machine.start()
+    all.run(settleMs)
+    const stampedMs = all.list[0]!.clock.wallMs()
+    for (const { clock } of all.list) t.equal(clock.unconfirmedJump()?.leftMs, Infinity)
+    setClocks(all)
+    all.skip(day)
+    all.run(settleMs)
+    for (const { errors } of all.list) t.same(errors, [0, 0, 0])
+    for (const { clock } of all.list) t.ok(clock.expiryMs(0, week) - week < stampedMs)
+  })
+
   t.test(`${count} of ${count} running clocks jump to 1970: the date goes on`, async t => {
     const all = Machines.started(count)
     for (const machine of all.list) machine.aheadMs = in1970(all)

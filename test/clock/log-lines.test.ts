@@ -5,6 +5,7 @@ import { dateGapsLevel } from '../../src/base/versions.ts'
 import type { ReactorInit } from '../../src/broker/actor-specs.ts'
 import { openClockKeeper } from '../../src/broker/reactor/open-clock-keeper.ts'
 import type { ReactorPorts } from '../../src/broker/reactor/reactor-ports.ts'
+import { ClockFile } from '../../src/clock/clock-file.ts'
 import { createClockWords } from '../../src/clock/guarded-clock.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { deletionWaitMs } from './kit.ts'
@@ -14,6 +15,7 @@ t.test('a single broker that boots in 1970 and then gets the time mentions no ot
   const clock = { wallMs: () => bootedAt + now, monotonicMs: () => now }
   const disk = new MemoryDisk(clock)
   await disk.makeFolder('/d/meta')
+  await new ClockFile(disk, '/d').write({ dateMs: 1_700_000_000_000, waits: [] })
   const lines: string[] = []
   const write = (_: object, text: string): number => lines.push(text)
   const config = { dataDir: '/d', logClockJumpWaitMs: deletionWaitMs }

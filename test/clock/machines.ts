@@ -5,7 +5,7 @@ import type { MemberId } from '../../src/base/ids.ts'
 import { sharedExpiryLevel } from '../../src/base/versions.ts'
 import type { LastRun } from '../../src/clock/clock-file.ts'
 import { ClockKeeper } from '../../src/clock/clock-keeper.ts'
-import { earliestDateMs } from '../../src/clock/floor.ts'
+import { earliestDateMs } from '../../src/base/timing/dates.ts'
 import { createClockWords, GuardedClock } from '../../src/clock/guarded-clock.ts'
 import { deletionWaitMs } from './kit.ts'
 

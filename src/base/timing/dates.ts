@@ -6,6 +6,9 @@ export const clockToleranceMs = 60_000
 /** How long deliveries ignore a forward jump, in case the clock is corrected. */
 export const deliveryWaitMs = 60_000
 
+/** A clock that shows an earlier date was never set, or belongs to a test. */
+export const earliestDateMs = Date.UTC(1971, 0, 1)
+
 declare const dateKind: unique symbol
 /** None of the three dates is accepted in place of another. A plain number is, because a lone clock has only one. */
 type DateFor<Kind extends string> = number & { readonly [dateKind]?: Kind }

@@ -5,7 +5,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { PagedNumbers } from '../../../base/collections/paged-numbers.ts'
-import { clockToleranceMs } from '../../../base/timing/dates.ts'
+import { clockToleranceMs, earliestDateMs } from '../../../base/timing/dates.ts'
 import { noDoubt } from '../../../pending/deadlines.ts'
 import { Changed, EntryWriter } from '../../../pending/entries.ts'
 import { type Rows, RowState } from '../../../pending/rows.ts'
@@ -63,6 +63,8 @@ export class DoubtedDelays {
   shiftOf (row: number): number {
     const { rows, rows: { optional } } = this
     if (!beganInDoubt(rows, row)) return 0
+    // A jump within 1970 does not bring the true date. A test makes it to let time pass.
+    if (this.#time.dueMs < earliestDateMs) return 0
     // What exceeds the doubted jump is a later one, such as a second sleep, and counts as time that has passed.
     const jumpMs = (optional.number(row, 'otherBeganMs') || Infinity) - optional.number(row, 'beganMs')
     return Math.min(this.#ends.get(row) + this.#offsetMs - rows.due(row), Math.max(0, jumpMs))

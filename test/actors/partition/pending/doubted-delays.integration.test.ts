@@ -187,3 +187,12 @@ t.test('the checks of a half message go on during a wrong jump and after it', as
   t.match((await site.call(poll)).messages, [{ attempts: 2 }])
   await site.done()
 })
+
+t.test('a jump within 1970 counts as time that has passed', async t => {
+  const { cluster, site } = await start(estimate(0))
+  cluster.aheadMs = hourMs - cluster.scheduler.clock.wallMs()
+  await put(cluster, site.leader, later('plain', hourMs))
+  cluster.aheadMs += hourMs
+  await cluster.run(delayMs)
+  t.same(values(site.leader), ['plain'])
+})
