@@ -1,5 +1,5 @@
 # Helm's notes name the values that are ignored or look mistaken, such as mistyped keys outside `config`. With true,
-# the chart refuses them.
+# the chart refuses them, and a job checks the settings before an upgrade. Helm then needs the right to run jobs.
 strict: false
 
 # The number of brokers: 1, or at least 3. Change it here, because `kubectl scale` gives a new pod no settings. After

@@ -166,21 +166,22 @@ t.test('the liveness probe asks the broker, whatever the proxy variables say', w
 })
 
 t.test('an upgrade of running brokers', withHelm, async t => {
-  // This copy of the chart looks objects up in the value `global`, instead of asking an API server.
+  // This copy of the chart looks objects up in the value `global`, instead of asking an API server. As for a
+  // deployer with few rights, the lookup of a kind that the chart does not create fails.
   const copy = join(folder, 'chart')
   cpSync(chart, copy, { recursive: true })
   for (const path of globSync(join(copy, 'templates/*'))) {
     writeFileSync(path, readFileSync(path, 'utf8').replaceAll('lookup "', 'index $.Values.global "'))
   }
   const before = await install({})
-  const upgrade = async (values: object, readyReplicas = 3) => {
-    const set = { ...before.all('StatefulSet')[0], status: { readyReplicas } }
+  const upgrade = async (values: object, status = {}, from: ReturnType<typeof objectsIn> = before) => {
+    const set = {
+      ...from.all('StatefulSet')[0],
+      status: { replicas: 3, readyReplicas: 3, updatedReplicas: 3, ...status }
+    }
     const global = {
       'apps/v1': { StatefulSet: { shop: { 'mq-ringmq': set } } },
-      v1: {
-        Pod: { shop: { 'mq-ringmq-0': before.pod, 'mq-ringmq-1': before.pod, 'mq-ringmq-2': {} } },
-        ConfigMap: { shop: { [before.map.metadata.name]: before.map } }
-      }
+      v1: { ConfigMap: { shop: Object.fromEntries(from.all('ConfigMap').map(map => [map.metadata.name, map])) } }
     }
     return objectsIn(await helm({ ...values, global }, 'template', '--is-upgrade', 'mq', copy))
   }
@@ -194,8 +195,19 @@ t.test('an upgrade of running brokers', withHelm, async t => {
   const changed = await upgrade(mistyped)
   t.strictSame(changed.mapOf(before.pod), before.map, 'a pod that the rollout has not reached keeps its settings')
   t.match(changed.map.data['mq-ringmq-0.yaml'], '7 dayz', 'a new pod gets the new ones')
-  await t.rejects(check(changed), /log.retention_ms.*7 dayz/, 'the check refuses them first')
-  t.match((await check(await upgrade({ extraArgs: ['--lower-security', '--threads=1'] }))).stdout, 'is a valid')
-  t.strictSame((await upgrade({})).objects, before.objects, 'unchanged settings need no check and no second ConfigMap')
-  t.strictSame((await upgrade(mistyped, 0)).all('Job'), [], 'nor is there a check while no broker serves')
+  t.strictSame(changed.all('Job'), [], 'the deployer needs no right to run jobs')
+  const other = { config: { threads: 1 } }
+  const halted = await upgrade(other, { updatedReplicas: 1 }, changed)
+  t.strictSame(halted.mapOf(before.pod), before.map, 'the settings outlast a further upgrade during the rollout')
+  t.equal((await upgrade(other, {}, halted)).all('ConfigMap').length, 1, 'and go after it')
+
+  const strictly = async (values: object, status = {}) => await upgrade({ ...values, strict: true }, status)
+  await t.rejects(check(await strictly(mistyped)), /log.retention_ms.*7 dayz/, 'the check refuses a mistake first')
+  t.match((await check(await strictly({ extraArgs: ['--lower-security', '--threads=1'] }))).stdout, 'is a valid')
+  t.strictSame((await strictly({})).objects, before.objects, 'unchanged settings need no check and no second ConfigMap')
+  t.strictSame(
+    (await strictly(mistyped, { readyReplicas: 0 })).all('Job'),
+    [],
+    'nor is there one while no broker serves'
+  )
 })

@@ -125,10 +125,10 @@ async function renew ({ release, security }: Site): Promise<void> {
   assert.deepEqual(pods.flatMap(pod => pod.exitCodes), [])
 }
 
-/** The chart refuses a mistyped setting, so even a pod that is created afterwards does not get it. */
+/** A strict chart refuses a mistyped setting, so even a pod that is created afterwards does not get it. */
 async function mistype ({ release }: Site): Promise<void> {
   const [deleted, ...others] = podsOf(release)
-  await assert.rejects(release.apply('', [mistake]), /pre-upgrade hooks failed/)
+  await assert.rejects(release.apply('strict: true', [mistake]), /pre-upgrade hooks failed/)
   assert.match(release.kubelet.history.at(-1)!.log, /7dayz/)
   await kubectl(`delete pod ${deleted!.name}`)
   await release.replaced(deleted!)
@@ -139,7 +139,7 @@ async function mistype ({ release }: Site): Promise<void> {
 async function rollback ({ release, load }: Site): Promise<void> {
   const history: any[] = JSON.parse((await run('helm', 'history', 'mq', '--output=json')).stdout)
   const { revision } = history.find(({ status }) => status === 'deployed')
-  await release.apply('', [mistake, '--no-hooks'])
+  await release.apply('', [mistake])
   await poll(() => release.pod(2).log.includes('7dayz'))
   const [restarted, broken] = [release.pod(0), release.pod(2)]
   restarted.container!.signal('SIGKILL')

@@ -81,6 +81,28 @@ the name alone, and so restarts no other, unless it raises the replication facto
 {{- include "ringmq.name" . }}-{{ toJson $all | sha256sum | trunc 10 }}
 {{- end }}
 
+{{/*
+The earlier ConfigMaps that pods may still mount. They stay in the release, because Helm would delete them at once, and
+the policy `keep` would leave them for ever. A deployer may lack the right to read pods, so the StatefulSet lists them
+until a rollout has ended. The oldest matter most, because the pods that still serve have those.
+*/}}
+{{- define "ringmq.earlierConfigMaps" -}}
+{{- $names := list }}
+{{- with $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ringmq.name" .) }}
+{{- $isObserved := eq (int (.status).observedGeneration) (int .metadata.generation) }}
+{{- if not (and $isObserved (eq (int (.status).updatedReplicas) (int (.status).replicas))) }}
+{{- $names = dig "metadata" "annotations" "ringmq/earlier-settings" "" $set | splitList " " }}
+{{- $names = slice $names 0 (min 9 (len $names)) }}
+{{- end }}
+{{- range .spec.template.spec.volumes }}
+{{- if regexMatch (printf "^%s(-[0-9a-f]{10})?$" $set.metadata.name) ((.configMap).name | default "") }}
+{{- $names = append $names .configMap.name }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- without (uniq $names) "" (include "ringmq.configMap" .) | join " " }}
+{{- end }}
+
 {{/* Changes with all that the check before an upgrade looks at. */}}
 {{- define "ringmq.checksum" -}}
 {{- list (include "ringmq.configMap" .) (include "ringmq.container" .) (include "ringmq.variables" .) .Values.extraArgs | toJson | sha256sum }}

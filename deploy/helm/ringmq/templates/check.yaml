@@ -1,12 +1,13 @@
 {{- /*
 Refuses an upgrade whose settings are invalid. It is not enough that the rollout would halt at the last pod, because
 Kubernetes also gives the new settings to any other pod that it has to create again. There is no check while no broker
-serves, nor in the output of `helm template`, which tools that know no hooks may apply.
+serves, nor in the output of `helm template`, which tools that know no hooks may apply. It runs only on
+request, because a job needs rights and quota that the rest of the chart does not.
 */}}
 {{- $name := include "ringmq.name" . }}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $before := dig "spec" "template" "metadata" "annotations" "ringmq/settings" "" $running }}
-{{- if and ($running.status).readyReplicas (ne $before (include "ringmq.checksum" .)) }}
+{{- if and (eq (toString .Values.strict) "true") ($running.status).readyReplicas (ne $before (include "ringmq.checksum" .)) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:

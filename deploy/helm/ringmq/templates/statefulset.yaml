@@ -9,6 +9,9 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "ringmq.labels" . | nindent 4 }}
+  {{- with include "ringmq.earlierConfigMaps" . }}
+  annotations: { ringmq/earlier-settings: {{ quote . }} }
+  {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-brokers
