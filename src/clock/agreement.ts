@@ -52,7 +52,7 @@ export function agreementOf (clocks: Clocks): Agreement | undefined {
     a - b
   )
   if (votes.length === 0) {
-    // The broker that ran last knows best. Its date may have been wrong too, so see `GuardedClock.expiryMs` for deletions.
+    // The broker that ran last knows best. Its date may have been wrong too, so deletions do not rely on it.
     const chosen = Math.max(own, estimate!, ...peers.map(peer => peer.estimate ?? -Infinity))
     return { chosen, isEstimate: true, dispute: { forDeliveries: chosen, forDeletions: all[0]!, farthest: chosen } }
   }

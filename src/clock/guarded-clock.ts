@@ -94,7 +94,7 @@ export class GuardedClock implements Clock {
 
   /** Returns the date from which expiry counts back. Given the retention, it spares what an estimate has stamped. */
   readonly expiryMs = (_now?: number, retentionMs = Infinity): ExpiryMs => {
-    // An estimate may be wrong, but the time since it began has really passed. The keeper ends it before the date moves.
+    // An estimate may be wrong, but the time since it began has passed. The keeper ends it before the date moves.
     const estimateMs = this.isEstimate() ? this.#notAfter(ClockWord.dueOffset) : -Infinity
     if (estimateMs - retentionMs >= this.#words[ClockWord.estimatedFromMs]!) return estimateMs
     const dateMs = this.#notAfter(ClockWord.expiryOffset)
