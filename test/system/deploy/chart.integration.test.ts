@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import t from 'tap'
 import { parse, parseAllDocuments } from 'yaml'
 import { loadConfig } from '../../../src/config/config.ts'
@@ -193,18 +193,22 @@ t.test('an upgrade of running brokers', withHelm, async t => {
   }
 
   const changed = await upgrade(mistyped)
-  t.strictSame(changed.mapOf(before.pod), before.map, 'a pod that the rollout has not reached keeps its settings')
-  t.match(changed.map.data['mq-ringmq-0.yaml'], '7 dayz', 'a new pod gets the new ones')
+  const fileOf = ({ pod }: typeof changed): string =>
+    basename(pod.spec.containers[0].args[2]).replace('$(POD_NAME)', 'mq-ringmq-0')
+  t.hasStrict(changed.map.data, before.map.data, 'a pod that the rollout has not reached keeps its settings')
+  t.match(changed.map.data[fileOf(changed)], '7 dayz', 'a new pod gets the new ones')
+  t.equal(changed.map.metadata.name, before.map.metadata.name, 'Helm need not delete a ConfigMap')
+  t.not((await install(mistyped)).map.metadata.name, before.map.metadata.name, 'without lookups, the name changes')
   t.strictSame(changed.all('Job'), [], 'the deployer needs no right to run jobs')
   const other = { config: { threads: 1 } }
   const halted = await upgrade(other, { updatedReplicas: 1 }, changed)
-  t.strictSame(halted.mapOf(before.pod), before.map, 'the settings outlast a further upgrade during the rollout')
-  t.equal((await upgrade(other, {}, halted)).all('ConfigMap').length, 1, 'and go after it')
+  t.hasStrict(halted.map.data, before.map.data, 'the settings outlast a further upgrade during the rollout')
+  t.equal(Object.keys((await upgrade(other, {}, halted)).map.data).length, 3, 'and go after it')
 
   const strictly = async (values: object, status = {}) => await upgrade({ ...values, strict: true }, status)
   await t.rejects(check(await strictly(mistyped)), /log.retention_ms.*7 dayz/, 'the check refuses a mistake first')
   t.match((await check(await strictly({ extraArgs: ['--lower-security', '--threads=1'] }))).stdout, 'is a valid')
-  t.strictSame((await strictly({})).objects, before.objects, 'unchanged settings need no check and no second ConfigMap')
+  t.strictSame((await strictly({})).objects, before.objects, 'unchanged settings need no check and no further files')
   t.strictSame(
     (await strictly(mistyped, { readyReplicas: 0 })).all('Job'),
     [],

@@ -71,41 +71,40 @@
 {{- end }}
 
 {{/*
-Changed settings get a new ConfigMap, so that a pod keeps its own until the rollout replaces it. An added broker leaves
-the name alone, and so restarts no other, unless it raises the replication factor.
+Changed settings get files with a new id, so that a pod keeps its own until the rollout replaces it. An added broker
+leaves the id alone, and so restarts no other, unless it raises the replication factor.
 */}}
-{{- define "ringmq.configMap" -}}
+{{- define "ringmq.settingsId" -}}
 {{- $first := list (first .Values.outside.addresses) (first ((.Values.rack).names | default list)) }}
 {{- $common := list .Values.config .Values.clusterDomain (.Values.jobs).enabled (.Values.jobs).principal .Values.metrics.enabled }}
 {{- $all := list .Chart.AppVersion (include "ringmq.securityMode" .) (min 3 (int .Values.replicas)) $common $first }}
-{{- include "ringmq.name" . }}-{{ toJson $all | sha256sum | trunc 10 }}
+{{- toJson $all | sha256sum | trunc 10 }}
 {{- end }}
 
 {{/*
-The earlier ConfigMaps that pods may still mount. They stay in the release, because Helm would delete them at once, and
-the policy `keep` would leave them for ever. A deployer may lack the right to read pods, so the StatefulSet lists them
-until a rollout has ended. The oldest matter most, because the pods that still serve have those.
+An upgrade keeps the ConfigMap and adds files to it, because a deployer may lack the right to delete one. `helm template`
+cannot read the earlier files, so there the id goes into the name of a new ConfigMap.
 */}}
-{{- define "ringmq.earlierConfigMaps" -}}
-{{- $names := list }}
-{{- with $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ringmq.name" .) }}
-{{- $isObserved := eq (int (.status).observedGeneration) (int .metadata.generation) }}
-{{- if not (and $isObserved (eq (int (.status).updatedReplicas) (int (.status).replicas))) }}
-{{- $names = dig "metadata" "annotations" "ringmq/earlier-settings" "" $set | splitList " " }}
-{{- $names = slice $names 0 (min 9 (len $names)) }}
-{{- end }}
-{{- range .spec.template.spec.volumes }}
-{{- if regexMatch (printf "^%s(-[0-9a-f]{10})?$" $set.metadata.name) ((.configMap).name | default "") }}
-{{- $names = append $names .configMap.name }}
+{{- define "ringmq.configMap" -}}
+{{- $name := include "ringmq.name" . }}
+{{- $chosen := printf "%s-%s" $name (include "ringmq.settingsId" .) }}
+{{- range dig "spec" "template" "spec" "volumes" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
+{{- if regexMatch (printf "^%s(-[0-9a-f]{10})?$" $name) ((.configMap).name | default "") }}
+{{- $chosen = .configMap.name }}
 {{- end }}
 {{- end }}
+{{- $chosen }}
 {{- end }}
-{{- without (uniq $names) "" (include "ringmq.configMap" .) | join " " }}
+
+{{/* What precedes the pod's name in that of its file. */}}
+{{- define "ringmq.filePrefix" -}}
+{{- $id := include "ringmq.settingsId" . }}
+{{- if not (hasSuffix $id (include "ringmq.configMap" .)) }}{{ $id }}-{{ end }}
 {{- end }}
 
 {{/* Changes with all that the check before an upgrade looks at. */}}
 {{- define "ringmq.checksum" -}}
-{{- list (include "ringmq.configMap" .) (include "ringmq.container" .) (include "ringmq.variables" .) .Values.extraArgs | toJson | sha256sum }}
+{{- list (include "ringmq.settingsId" .) (include "ringmq.container" .) (include "ringmq.variables" .) .Values.extraArgs | toJson | sha256sum }}
 {{- end }}
 
 {{- define "ringmq.variables" -}}

@@ -9,9 +9,6 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "ringmq.labels" . | nindent 4 }}
-  {{- with include "ringmq.earlierConfigMaps" . }}
-  annotations: { ringmq/earlier-settings: {{ quote . }} }
-  {{- end }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-brokers
@@ -61,7 +58,7 @@ spec:
           args:
             - broker
             - --config
-            - /etc/ringmq/config/$(POD_NAME).yaml
+            - /etc/ringmq/config/{{ include "ringmq.filePrefix" . }}$(POD_NAME).yaml
             {{- if $restored }}
             - --restore-from
             - {{ or .Values.restore.from (include "ringmq.store" .) | quote }}
