@@ -44,8 +44,6 @@ export class ClockKeeper implements ComparedClock {
   readonly #words: Float64Array
   readonly #waits: DeletionWaits
   readonly #floor: Floor
-  /** Even while an earlier date is believed, the true one may still arrive. */
-  readonly #unsetBeforeMs: number
   readonly #gaps: DateGaps
   readonly #peerClocks = new PeerClocks()
   /** The brokers with which clocks are compared, or undefined until they are known. */
@@ -89,8 +87,9 @@ export class ClockKeeper implements ComparedClock {
     this.#resumed = this.#passedMs - now
     // An operator who is sure of the clock starts the broker without a wait, which also lowers the floor.
     const isSure = deletionWaitMs === 0 || isControlledByTest(machine)
+    if (isControlledByTest(machine)) earliestMs = -Infinity
     this.#floor = new Floor(isSure ? 0 : this.#passedMs, earliestMs, lastRun?.dateMs)
-    this.#unsetBeforeMs = this.#words[ClockWord.unsetBeforeMs] = isControlledByTest(machine) ? -Infinity : earliestMs
+    this.#words[ClockWord.unsetBeforeMs] = this.#floor.unsetBeforeMs
     this.#gaps = new DateGaps(lastRun?.gaps ?? [])
     this.#decide()
   }
@@ -242,7 +241,7 @@ export class ClockKeeper implements ComparedClock {
   }
 
   #awaitsDate (wallMs: number): boolean {
-    return this.#isEstimate || wallMs < this.#unsetBeforeMs
+    return this.#isEstimate || wallMs < this.#floor.unsetBeforeMs
   }
 
   #readOwn (now: number): void {

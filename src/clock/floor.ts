@@ -34,6 +34,11 @@ export class Floor {
     return this.#latestMs < this.#earliestMs ? -Infinity : this.#earliestMs
   }
 
+  /** Even while an earlier date is believed, the true one may still arrive. */
+  get unsetBeforeMs (): number {
+    return this.#earliestMs
+  }
+
   /** Whether the machine's own clock is stale. */
   get isStale (): boolean {
     return this.#isStale

@@ -91,7 +91,11 @@ export const health: readonly Mutation[] = [
     bug: 'a starting broker believes a date before its last run',
     scenario: 'boot-with-old-date',
     seed: 5,
-    inject: () => override(Floor.prototype, 'judge', () => peers => [...peers])
+    inject: () =>
+      undoAll(
+        override(Floor.prototype, 'judge', () => peers => [...peers]),
+        overrideGetter(Floor.prototype, 'unsetBeforeMs', () => () => -Infinity)
+      )
   },
   {
     name: 'expire-by-estimate',
