@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
-import { decode, encode } from '../base/encoding/msgpack.ts'
+import { decode, decodeOwn, encodeLarge } from '../base/encoding/msgpack.ts'
 import type { Memory } from './rings/ring.ts'
 
 const messagePackCode = 0
@@ -63,7 +63,7 @@ export class Codecs {
    */
   encode (message: Message): Uint8Array {
     const codec = this.#byKind.get(message.kind)
-    if (codec === undefined) return encode(message)
+    if (codec === undefined) return encodeLarge(message)
     const size = codec.size(message)
     const bytes = this.#memory(size)
     codec.write(message, { bytes, view: new DataView(bytes.buffer) }, 0)
@@ -73,10 +73,15 @@ export class Codecs {
   /** Returns a buffer from {@link encode} to the pool. The caller must not use it afterwards. */
   release (bytes: Uint8Array): void {
     const size = bytes.buffer.byteLength
-    if (size < reusedBytesMin || size > reusedBytesMax) return
+    // MessagePack leaves buffers of other sizes than powers of two, which no message would take.
+    if (size < reusedBytesMin || size > reusedBytesMax || (size & (size - 1)) !== 0) return
     this.#reused.push(new Uint8Array(bytes.buffer))
     this.#poolBytes += size
     while (this.#poolBytes > poolBytesMax) this.#poolBytes -= this.#reused.shift()!.length
+  }
+
+  dropIdle (): void {
+    this.#reused.length = this.#poolBytes = 0
   }
 
   /** Returns `size` bytes at the start of their own ArrayBuffer. A pooled buffer may be larger. */
@@ -91,6 +96,11 @@ export class Codecs {
 
   codeOf (kind: string): number {
     return this.#byKind.get(kind)?.code ?? messagePackCode
+  }
+
+  /** Like {@link decode}, for a message that fills a buffer which is never reused, and so needs no copy. */
+  decodeOwn (code: number, memory: Memory): Message {
+    return code === messagePackCode ? decodeOwn(memory.bytes) : this.decode(code, memory, 0, memory.bytes.length)
   }
 
   decode (code: number, memory: Memory, offset: number, length: number): Message {

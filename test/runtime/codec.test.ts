@@ -48,3 +48,21 @@ t.test('at most 8 MiB are kept', async t => {
   for (const bytes of first) codecs.release(bytes)
   t.equal(encodeAll().filter(({ buffer }) => first.some(old => old.buffer === buffer)).length, 8)
 })
+
+t.test('idle buffers are dropped on request', async t => {
+  const codecs = new Codecs([bulk])
+  const message: Bulk = { kind: 'bulk', bytes: new Uint8Array(100_000) }
+  const first = codecs.encode(message)
+  codecs.release(first)
+  codecs.dropIdle()
+  t.not(codecs.encode(message).buffer, first.buffer)
+})
+
+t.test('a message in a buffer of its own is decoded without a copy', async t => {
+  const codecs = new Codecs()
+  const message: Bulk = { kind: 'bulk', bytes: Uint8Array.of(1, 2, 3) }
+  const { buffer } = codecs.encode(message)
+  const decoded = codecs.decodeOwn(codecs.codeOf('bulk'), memoryOf(buffer)) as Bulk
+  t.same(decoded, message)
+  t.equal(decoded.bytes.buffer, buffer)
+})

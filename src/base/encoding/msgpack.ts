@@ -5,7 +5,7 @@ import { isWholeMessagePack } from './msgpack-walk.ts'
 
 const options = { ignoreUndefined: true }
 /** An encoder keeps the buffer of its largest value, so it is replaced after a larger one. */
-const keptBytesMax = 4 * 2 ** 20
+const keptBytesMax = 2 ** 20
 let encoder = new Encoder(options)
 const decoder = new Decoder()
 
@@ -33,8 +33,11 @@ export function encodeInPlace (value: unknown): Uint8Array {
  * @throws if the bytes are malformed
  */
 export function decode<T> (bytes: Uint8Array): T {
-  return decodeAny(new Uint8Array(bytes)) as T
+  return decodeOwn(new Uint8Array(bytes))
 }
+
+/** Like {@link decodeInPlace}, for large values: the shared decoder would keep `bytes` alive. */
+export const decodeOwn = <T>(bytes: Uint8Array): T => decodeAny(bytes) as T
 
 /** Like {@link decode}, but without the copy: binary fields are views of `bytes`. */
 export const decodeInPlace = <T>(bytes: Uint8Array): T => decoder.decode(bytes) as T

@@ -144,6 +144,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
   const memoryPressure = openPressure(init, thread)
   const measure = memoryPressure?.measure.bind(memoryPressure, watchOwnMemory())
   const memory = new MemoryBudget(new MemoryBoard(init.memoryBoard), thread, nodeScheduler, measure)
+  memory.onPressure(() => context.system.dropIdleBuffers())
   const idleCores = new IdleCores()
   let last = performance.eventLoopUtilization()
   return {

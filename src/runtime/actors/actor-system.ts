@@ -144,6 +144,10 @@ export class ActorSystem implements CellHost {
     return this.#links.lagMs(nowMs)
   }
 
+  dropIdleBuffers (): void {
+    this.#codecs.dropIdle()
+  }
+
   /** The monotonic time in milliseconds at which the current turn of the event loop began. */
   get now (): number {
     return this.#turns.now

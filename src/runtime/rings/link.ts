@@ -333,6 +333,6 @@ export class Link {
     if (this.#assembledBytes < this.#assemblyBytes) return
     const tag = this.#assemblyTag
     this.#assembly = undefined
-    deliver((tag & 0xffffff) as ActorId, this.#codecs.decode(tag >>> actorIdBits, assembly, 0, this.#assemblyBytes))
+    deliver((tag & 0xffffff) as ActorId, this.#codecs.decodeOwn(tag >>> actorIdBits, assembly))
   }
 }
