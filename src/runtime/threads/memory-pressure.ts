@@ -41,10 +41,10 @@ export class MemoryPressure {
   measure (ownBytes: () => number): void {
     const board = this.#board
     board.publishBytes('used', ownBytes() + board.bytes('outside'))
-    if (board.leftBytes < 2 * board.bytes('brink')) this.check()
+    if (board.leftBytes < 2 * board.bytes('brink')) this.check(true)
   }
 
-  check (): void {
+  check (isMidTurn = false): void {
     const board = this.#board
     // Buffers are freed in the background, a moment after their collection.
     if (this.#hasCollected) this.#trim?.()
@@ -64,6 +64,8 @@ export class MemoryPressure {
       this.#collected(this.#ended)
     }
     if (asked === this.#ended && (!isEarly || this.#hasCollected)) return
+    // The end of a collection is reported only between turns, so a long turn would begin one after the other.
+    if (isMidTurn && (!isUrgent || this.#hasCollected)) return
     this.#ends.register({}, asked)
     beginCollection()
   }
