@@ -16,7 +16,7 @@ import type { MemberId } from '../../base/ids.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { memoryShortageText } from '../../base/text/memory-shortage.ts'
 import type { Configuration } from '../../raft/configuration.ts'
-import type { Fullness } from '../../runtime/memory-budget.ts'
+import type { Fullness, MemoryBudget } from '../../runtime/memory-budget.ts'
 
 /** The allowances count entries, for one thread. */
 export const stateLimits = { smallTableMax: 1000, allowance: 2000, drainingAllowance: 10_000, retriedMs: 10_000 }
@@ -56,6 +56,7 @@ export interface Shortage {
 export interface ReplicaMemory {
   /** Returns what is free of this broker's own memory limit. */
   leftBytes?(): number
+  usableBytes?(): number
   /** Whether other partitions may refuse writes, now or in a moment. */
   isShortAnywhere?(): boolean
   /** Returns undefined, at next to no cost, if all replicas have room. */
@@ -87,7 +88,9 @@ interface Broker {
 
 export interface StateMemoryOptions {
   readonly self: Broker
-  readonly memory: { readonly fullness: Fullness, readonly leftBytes?: number, readonly isShort?: boolean }
+  readonly memory:
+    { readonly fullness: Fullness } &
+    Partial<Pick<MemoryBudget, 'leftBytes' | 'usableBytes' | 'isShort'>>
   /** Returns the cluster's brokers, as the same list until it changes. */
   readonly brokers: () => readonly Broker[] | undefined
   readonly monotonicMs: () => number
@@ -117,6 +120,7 @@ export class StateMemory {
     const leftBytes = (): number => this.#options.memory.leftBytes ?? Infinity
     return {
       leftBytes,
+      usableBytes: () => this.#options.memory.usableBytes ?? Infinity,
       shortage,
       isShortAnywhere: this.#isShortAnywhere,
       refusal: (kind, growth) => this.#refusal(shortage(), kind, growth)

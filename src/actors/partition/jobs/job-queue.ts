@@ -151,7 +151,7 @@ export class JobQueue {
     const reservations = this.#reservations
     const access = this.#access = new JobAccess(options.tubeRights)
     const entries = this.#entries = new JobEntries(replica, busy, () => tables.rows)
-    const bodies = this.#bodies = new JobBodies(replica, reads)
+    const bodies = this.#bodies = new JobBodies(replica, reads, options.stateMemory?.isShortAnywhere)
     const responses = this.#responses = new JobResponses(replica)
     const histories = this.#histories = new JobHistories(jobLimits.historiesMax)
     const progress = this.#progress = new Progress(() => jobLimits.progressBytesMax)
@@ -183,6 +183,7 @@ export class JobQueue {
     const statuses = new Statuses({ replica, access, tables, time, responses, bodies, histories, progress, results })
     const waiters: Waiters = this.#waiters = new Waiters({ jobLimits, tables, responses, statuses })
     const views = this.#views = new JobViews({
+      usableBytes: () => options.stateMemory?.usableBytes?.() ?? Infinity,
       replica,
       busy,
       access,

@@ -66,3 +66,13 @@ t.test('a piece is freed with its last job, unless it still takes new ones, and 
   t.same(held(8195, 8196), [false, true], 'a body beyond the whole budget is kept alone')
   bodies.checkInvariants()
 })
+
+t.test('the cache shrinks while memory is short', async t => {
+  let isShort = false
+  const body = new Uint8Array(10)
+  const cache = new NewestBodies(16 * body.length, body.length, () => isShort)
+  for (const id of [1, 2, 3]) cache.add(id, body)
+  isShort = true
+  cache.add(4, body)
+  t.same([1, 2, 3, 4].filter(id => cache.get(id) !== undefined), [3, 4])
+})

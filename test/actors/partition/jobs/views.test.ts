@@ -1,5 +1,7 @@
 /** What operators and clients read about jobs and tubes, field by field. A call of the kit takes 10 ms. */
 import t from 'tap'
+import { unlimitedMemory } from '../../../../src/actors/common/state-memory.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { JobBodies } from '../../../../src/actors/partition/jobs/queue/job-bodies.ts'
 import { takenBackErrors } from '../../../../src/actors/partition/jobs/queue/job-changes.ts'
 import { JobResponses } from '../../../../src/actors/partition/jobs/job-responses.ts'
@@ -217,4 +219,13 @@ t.test('a large body is read for one request at a time', async t => {
   t.same(replies.map(reply => reply().jobs[0].body.length), [bytes, bytes])
   t.same(events, ['read', 'received', 'read', 'received'])
   t.equal(checks().length, replies.length, 'a waiting request does not start over')
+})
+
+t.test('a large body is not looked up while its copies would not fit', async t => {
+  const bytes = 2 ** 20 + 1
+  const jobs = await open(t, {}, { partition: { stateMemory: { ...unlimitedMemory, usableBytes: () => 2 * bytes } } })
+  const request = { kind: 'find-job', id: await jobs.put('x'.repeat(bytes)), tube: '', state: 'ready', limit: 1 }
+  const replies = [true, false].map(withBody => jobs.send({ ...request, withBody }))
+  await jobs.cluster.run(1000)
+  t.same(replies.map(reply => reply().errorCode), [ErrorCode.THROTTLING_QUOTA_EXCEEDED, ErrorCode.NONE])
 })

@@ -32,10 +32,11 @@ export interface JobBodiesRead extends Message {
 export class JobBodies {
   readonly #replica: PendingReplica
   readonly #reads: PendingReads
-  readonly #newest = new NewestBodies(newestBytesMax, pieceBytes)
+  readonly #newest: NewestBodies
   readonly #readings = new Set<Reading>()
 
-  constructor (replica: PendingReplica, reads: PendingReads) {
+  constructor (replica: PendingReplica, reads: PendingReads, isMemoryShort?: () => boolean) {
+    this.#newest = new NewestBodies(newestBytesMax, pieceBytes, isMemoryShort)
     this.#replica = replica
     this.#reads = reads
   }

@@ -56,6 +56,7 @@ type Parts = JobParts<
 export interface JobViewsOptions extends Parts {
   readonly results: Results
   readonly statuses: Statuses
+  readonly usableBytes: () => number
 }
 
 export class JobViews {
@@ -157,6 +158,10 @@ export class JobViews {
     const { found, ...next } = this.#select(request)
     if (found.length === 0) return responses.succeed(request, { jobs: [], ...next }, out)
     const isLarge = rows.bodyBytes(found[0]!) > foundBytesMax
+    // Replies are copied on their way, and pile up before a slow thread although their requests have timed out.
+    if (isLarge && (withBody ? 3 : 1) * rows.bodyBytes(found[0]!) > this.#options.usableBytes()) {
+      return responses.reject(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
+    }
     if (isLarge && this.#isReadingLarge) {
       if (this.#waiting.length < waitingMax) this.#waiting.push(request)
       else responses.reject(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)

@@ -19,12 +19,14 @@ const pieceJobsMax = 8192
 export class NewestBodies {
   readonly #bytesMax: number
   readonly #pieceBytes: number
+  readonly #isMemoryShort: () => boolean
   /** The buffers, oldest first. New bodies go into the last one. */
   #pieces: Piece[] = []
   #bytes = 0
 
   /** @param pieceBytes the size of each of the cache's buffers; a larger body gets a buffer of its own */
-  constructor (bytesMax: number, pieceBytes: number) {
+  constructor (bytesMax: number, pieceBytes: number, isMemoryShort = () => false) {
+    this.#isMemoryShort = isMemoryShort
     this.#bytesMax = bytesMax
     this.#pieceBytes = pieceBytes
   }
@@ -72,7 +74,8 @@ export class NewestBodies {
   #begin (firstId: number, bodyBytes: number): Piece {
     const bytes = Math.max(this.#pieceBytes, bodyBytes)
     if (this.#pieces.at(-1)?.count === 0) this.#forget(this.#pieces.length - 1)
-    while (this.#pieces.length > 0 && this.#bytes + bytes > this.#bytesMax) this.#forget(0)
+    const bytesMax = this.#isMemoryShort() ? this.#bytesMax / 8 : this.#bytesMax
+    while (this.#pieces.length > 0 && this.#bytes + bytes > bytesMax) this.#forget(0)
     const piece: Piece = { memory: new Uint8Array(bytes), firstId, ends: [], count: 0 }
     this.#pieces.push(piece)
     this.#bytes += bytes
