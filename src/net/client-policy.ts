@@ -34,7 +34,8 @@ export const connectionsMin = 128
 /** Returns why the memory allows no further client beside `count` others of all protocols, or undefined if it does. */
 export function memoryShortageOf (count: number, memory: MemoryBudget): string | undefined {
   // What the connections hold is measured. This margin is for the small responses that all may get at once.
-  if (count < connectionsMin || count * connectionBytes(false) < memory.leftBytes) return undefined
+  const freeBytes = memory.isOverloaded ? memory.usableBytes : memory.leftBytes
+  if (count < connectionsMin || count * connectionBytes(false) < freeBytes) return undefined
   return `the broker is short of memory for more than ${count} connections; close idle clients, or raise its memory ` +
     `limit of ${formatBytes(memory.limitBytes)}`
 }

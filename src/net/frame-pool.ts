@@ -46,6 +46,7 @@ export interface Upload extends Required<FrameWaiter> {
 /** See upload-watch.ts. */
 export interface PoolWatch {
   readonly isShort: boolean
+  readonly isOverloaded: boolean
   readonly threads: number
   /** Returns undefined while the broker lacks the memory. */
   allocateLarge(bytes: number): Uint8Array | undefined
@@ -277,7 +278,7 @@ export class FramePool {
     const kept = this.#kept
     const isOversized = keptBytes > Math.min(kept.bytesMax, oversizedBytes) && kept.oversized === undefined
     const counted = isOversized ? 0 : keptBytes
-    if (counted > 0 && !this.#fits(kept.bytes + counted, kept.bytesMax) && !this.#evictFor(wantedBytes, counted)) {
+    if (counted > 0 && !this.#mayKeep(counted) && !this.#evictFor(wantedBytes, counted)) {
       return false
     }
     assert(!this.#waits.has(waiter), 'a connection waits for one request at a time')
@@ -289,12 +290,17 @@ export class FramePool {
     return true
   }
 
-  /** Evicts the waiters with the largest requests, until the others keep no more than the pool may lend. */
+  #mayKeep (addedBytes: number): boolean {
+    const { bytes, bytesMax } = this.#kept
+    return this.#fits(bytes + addedBytes, bytesMax, this.#watch?.isOverloaded === true ? 2 * this.#sharers : 1)
+  }
+
+  /** Evicts the waiters with the largest requests, until the others keep no more than they may. */
   shed (): void {
     const kept = this.#kept
     const waits = [...kept.pools].flatMap(pool => Array.from(pool.#waits, ([waiter, wait]) => ({ pool, waiter, wait })))
     for (const { pool, waiter } of waits.sort((a, b) => b.wait.wantedBytes - a.wait.wantedBytes)) {
-      if (this.#fits(kept.bytes, kept.bytesMax, this.#sharers)) return
+      if (this.#mayKeep(0)) return
       if (!pool.#waits.has(waiter)) continue
       pool.#remove(waiter)
       waiter.evict?.()

@@ -1,7 +1,7 @@
 /**
  * The last defence of a thread against its clients of all protocols. Their input waits once a turn has lasted long, and
- * only trickles in at the brink of the memory limit, or while another thread lags. In each turn, one small request of
- * each connection passes anyway.
+ * only trickles in while the broker is overloaded or another thread lags. In each turn, one small request of each
+ * connection passes anyway.
  */
 import type { Scheduler } from '../runtime/actors/scheduler.ts'
 import type { MemoryBudget } from '../runtime/memory-budget.ts'
@@ -11,6 +11,8 @@ export const gateLimits = {
   /** Requests that time out return their credit, so nothing else keeps work from piling up for a slow thread. */
   lagMsMax: 500,
   smallBytes: 2048,
+  /** A larger request has to claim its memory, and soon begins or is refused. Here it would only hold its buffer. */
+  claimedBytes: 8 * 2 ** 20,
   /** The gate looks at the clock after this much input, in which each request counts `smallBytes` more. */
   lookBytes: 64 * 1024,
   /** Near the limit, a busy thread measures the process this often. */
@@ -18,8 +20,10 @@ export const gateLimits = {
   /** The trickle never stops, because only clients can drain a broker. */
   bytesPerSecondMin: 128 * 1024,
   pauseMsMax: 2000,
-  /** While memory is short, each input waits this long for a slow thread, before which even a trickle piles up. */
-  holdMsMax: 3000
+  /** While memory is short, input waits this long for a slow thread, before which even a trickle piles up. */
+  holdMsMax: 3000,
+  /** This much passes between two such waits. */
+  unheldBytes: 128 * 1024
 } as const
 const calmTurns = { min: 4, max: 16 }
 
@@ -53,6 +57,7 @@ export class InputGate {
   #pausedUntilMs = -Infinity
   /** 0 unless the next input waits for another thread. */
   #heldUntilMs = 0
+  #unheldBytes = 0
   #isLagging = false
   #isWary = false
   #willServe = false
@@ -67,7 +72,7 @@ export class InputGate {
   announce (input: GatedInput, bytes: number): void {
     const costBytes = bytes + gateLimits.smallBytes
     if (input.turn !== this.#turn) input.calmTurns = Math.min(input.calmTurns + 1, calmTurns.max)
-    const isFree = input.turn !== this.#turn && bytes <= gateLimits.smallBytes
+    const isFree = (input.turn !== this.#turn && bytes <= gateLimits.smallBytes) || bytes > gateLimits.claimedBytes
     input.turn = this.#turn
     if ((this.#unseenBytes += costBytes) < gateLimits.lookBytes && !this.#isWary) return
     const isOpen = this.#look()
@@ -94,6 +99,10 @@ export class InputGate {
     return Math.max(0, this.#memory.leftBytes - 4 * this.#memory.writingBytes)
   }
 
+  get #isOverloaded (): boolean {
+    return this.#memory.isOverloaded || this.#leftBytes < this.#memory.brinkBytes
+  }
+
   get #isAwaited (): boolean {
     return this.#calm.size + this.#others.size > 0
   }
@@ -116,7 +125,7 @@ export class InputGate {
     const isLate = nowMs - this.#turnBeganMs >= gateLimits.turnMs
     const lagMs = this.#lagMs(nowMs)
     this.#isLagging = lagMs > gateLimits.lagMsMax
-    const isPaced = this.#isLagging || this.#leftBytes < memory.brinkBytes
+    const isPaced = this.#isLagging || this.#isOverloaded
     this.#isWary = isLate || isPaced || this.#isAwaited
     this.#heldUntilMs = lagMs > 0 && isPaced && memory.isShort ? this.#heldUntilMs || nowMs + gateLimits.holdMsMax : 0
     if (nowMs < this.#heldUntilMs) this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + gateLimits.measureMs)
@@ -125,10 +134,10 @@ export class InputGate {
 
   /** The less is left, the longer the pause in which this input's garbage can go, and its state can be judged. */
   #pace (bytes: number): void {
-    this.#heldUntilMs = 0
+    if ((this.#unheldBytes += bytes) >= gateLimits.unheldBytes) this.#heldUntilMs = this.#unheldBytes = 0
     const { brinkBytes, threads } = this.#memory
     const leftBytes = this.#isLagging ? 0 : this.#leftBytes
-    if (leftBytes >= brinkBytes && !this.#isLagging) return
+    if (!this.#isLagging && !this.#isOverloaded) return
     const bytesPerSecond = Math.max(gateLimits.bytesPerSecondMin, (leftBytes - brinkBytes / 2) / 4 / threads)
     const fromMs = Math.max(this.#pausedUntilMs, this.#scheduler.clock.monotonicMs() - gateLimits.measureMs)
     this.#pausedUntilMs = fromMs + Math.min(gateLimits.pauseMsMax, 1000 * bytes / bytesPerSecond)

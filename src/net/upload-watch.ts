@@ -44,12 +44,20 @@ export class UploadWatch implements PoolWatch {
     pool.watchWith(this)
     this.#registrations = [
       memory.report('requests', () => pool.heldBytes + this.#asideBytes),
-      memory.onPressure(() => pool.dropIdle())
+      memory.onPressure(() => {
+        pool.dropIdle()
+        // Stalled uploads that were set aside must go, even if nobody waits for the pool.
+        if (this.#aside.size > 0) this.awaited()
+      })
     ]
   }
 
   get isShort (): boolean {
     return this.#memory.isShort
+  }
+
+  get isOverloaded (): boolean {
+    return this.#memory.isOverloaded
   }
 
   get threads (): number {
@@ -60,7 +68,8 @@ export class UploadWatch implements PoolWatch {
     this.#memory.measure()
     const { usableBytes } = this.#memory
     if (usableBytes >= 8 * bytes) return new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer)
-    const claim = usableBytes >= 1.25 * bytes ? this.#memory.tryClaim(bytes, 'requests', this) : undefined
+    const fits = usableBytes >= 1.25 * bytes && !this.isOverloaded
+    const claim = fits ? this.#memory.tryClaim(bytes, 'requests', this) : undefined
     if (claim === undefined) return undefined
     // Filled pages show in the measurement, so the claim need not last as long as a slow upload.
     this.#timers.later(measuredMs, () => claim.release())
@@ -108,7 +117,7 @@ export class UploadWatch implements PoolWatch {
       loan.pool.writeOff(buffer.length)
     }
     for (const upload of stalled) upload.evict('the client stalled within a request while others waited for its memory')
-    if (this.#memory.leftBytes < this.#memory.brinkBytes) this.#pool.shed()
+    if (this.isOverloaded) this.#pool.shed()
     this.#cancelCheck = undefined
     if (this.#pool.serveAll(hasQuiet)) this.awaited()
   }

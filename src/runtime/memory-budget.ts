@@ -99,6 +99,11 @@ export class MemoryBudget {
     return this.leftBytes < Math.min(this.limitBytes / 4, shortBytesMax) || this.#board.fact('recovering') !== 0
   }
 
+  /** Whether the broker is at the brink, or was there a moment ago although it refused new state. */
+  get isOverloaded (): boolean {
+    return this.leftBytes < this.brinkBytes || this.#board.fact('recovering') !== 0
+  }
+
   /** What a single step may take without endangering the process. */
   get usableBytes (): number {
     return Math.max(0, this.leftBytes - this.brinkBytes * 3 / 4)

@@ -87,3 +87,18 @@ t.test("a calm client's large request does not queue behind a flood", async t =>
   await scheduler.advance(pauseMsMax)
   t.same(resumed, ['calm'])
 })
+
+t.test('input stays paced for a while after the brink, but a very large request does not wait here', async t => {
+  const { board, passes } = setUp(100 * mib)
+  board.publish('recovering', 1)
+  t.same([passes(mib), passes(mib), passes(gateLimits.claimedBytes + 1)], [true, false, true])
+})
+
+t.test('requests of a few kilobytes share one wait for a lagging thread', async t => {
+  const { scheduler, truth, resumed, passes } = setUp(100 * mib)
+  truth.lagMs = gateLimits.lagMsMax + 1
+  const sizes = [gateLimits.lookBytes, 2 * smallBytes, 2 * smallBytes]
+  for (const bytes of sizes) passes(bytes)
+  await scheduler.advance(2 * gateLimits.holdMsMax - measureMs)
+  t.equal(resumed.length, sizes.length)
+})

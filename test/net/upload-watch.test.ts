@@ -157,7 +157,7 @@ t.test('at the brink, the waiters give up what they were allowed to keep before'
   stall(100)
   kit.measure(500 * mib)
   check(1)
-  t.equal(pool.heldBytes - pool.lentBytes, poolBytes / 4)
+  t.equal(pool.heldBytes - pool.lentBytes, poolBytes / 8)
 })
 
 t.test('an upload that was set aside, and has stalled, loses its connection once memory is short', async t => {
@@ -215,4 +215,15 @@ t.test('while memory is short, a backlog beyond its lower limit takes only small
   kit.measure(500 * mib)
   t.ok(backlog.add(kib, 0))
   t.notOk(backlog.add(kib, 4 * kib))
+})
+
+t.test('a very large request gets no buffer until the overload is over', async t => {
+  const { kit, pool, check } = open()
+  kit.measure(420 * mib)
+  kit.board.publish('recovering', 1)
+  const sender = new Sender(pool, 19 * mib).send()
+  t.ok(sender.cutter.waits)
+  kit.board.publish('recovering', 0)
+  check(1)
+  t.equal(sender.send().state, 'served')
 })

@@ -23,9 +23,8 @@ const kernelEveryMs = 1000
 const recoveryMs = 30_000
 /** The next measurement comes before memory that grows this fast could need attention. */
 const growthBytesPerMs = 2 * 2 ** 20
-/** A cgroup kills about 10 MiB below its limit, and evicts Node's mapped code even earlier. */
-const brinkBytesOf = (limitBytes: number): number =>
-  Math.min(128 * 2 ** 20, 36 * 2 ** 20 + limitBytes * 3 / 64, limitBytes / 8)
+/** The brink lies within the reserve, or clients would be slowed for good before the broker refuses anything. */
+const brinkBytesOf = (reserveBytes: number): number => Math.min(128 * 2 ** 20, reserveBytes * 5 / 8)
 
 export function createMemoryBoard ({ config, threads }: Sizing, { limit, memoryBytes }: Machine): MemoryBoard {
   // A process may exceed a soft limit, so that is no reason to refuse anything.
@@ -84,7 +83,7 @@ export function watchMemory (board: MemoryBoard, { rows, logger, consoleProcess 
   let kernel = { sockets: 0, other: 0, atMs: -Infinity }
   let brinkMs = -Infinity
   let timer: NodeJS.Timeout
-  if (budgetBytes < limitBytes) board.publishBytes('brink', brinkBytesOf(limitBytes))
+  board.publishBytes('brink', brinkBytesOf(limitBytes - budgetBytes))
 
   function measure (): void {
     const nowMs = systemClock.monotonicMs()

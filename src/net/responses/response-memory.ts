@@ -16,7 +16,7 @@ const lookupBytes = { min: mib, unknown: 16 * mib }
 /** A poll takes its memory only later, so nothing else would keep a whole queue of them from beginning at once. */
 const turnsMax = 16
 /** Looking up as much as the free memory must take `freeMemoryMs`. Shorter pauses than `msMin` are left out. */
-const pause = { freeMemoryMs: 6000, msMin: 20, msMax: 1000 }
+const pause = { freeMemoryMs: 6000, msMin: 20, msMax: 5000 }
 
 /** Clients by what they have read. Each lane has memory of its own, so a flood in one does not stop the others. */
 export const Lane = { newcomer: 0, unproven: 1, reader: 2 } as const
@@ -80,7 +80,7 @@ export class ResponseMemory {
 
   /** The other half of the budget's room is left to requests and garbage. */
   get allowedBytes (): number {
-    if (this.#memory.leftBytes < this.#memory.brinkBytes) return allowedBytesMin / Math.min(2, this.#memory.threads)
+    if (this.#memory.isOverloaded) return allowedBytesMin / Math.min(2, this.#memory.threads)
     return Math.max(allowedBytesMin, Math.max(roomBytesMin, this.#memory.roomBytes / 2) / this.#memory.threads)
   }
 
@@ -141,8 +141,11 @@ export class ResponseMemory {
 
   /** Pauses a kind after a large lookup. Fast clients would otherwise pile up its copies before a collection. */
   pace (kind: ResponseKind, bytes: number): void {
-    if (bytes < lookupBytes.min || kind.isPaused) return
-    const pauseMs = Math.ceil(pause.freeMemoryMs * kind.open.size * bytes / Math.max(1, this.#memory.leftBytes))
+    if (bytes <= ordinaryBytesMax || kind.isPaused) return
+    const { isShort, isOverloaded, leftBytes, usableBytes, threads } = this.#memory
+    if (bytes < lookupBytes.min && !isOverloaded) return
+    const freeBytes = Math.max(allowedBytesMin, isShort ? usableBytes / threads : leftBytes)
+    const pauseMs = Math.ceil(pause.freeMemoryMs * kind.open.size * bytes / freeBytes)
     if (pauseMs < pause.msMin) return
     kind.isPaused = true
     this.#later(Math.min(pauseMs, pause.msMax), () => {

@@ -132,3 +132,14 @@ t.test('a large lookup that a slow thread holds up keeps further ones from pilin
   check()
   t.ok(account.admits(kind), 'until it is forgotten')
 })
+
+t.test('under overload, a lookup of less than a MiB is followed by a pause too', async t => {
+  const { kit, memory, connect } = fullBroker()
+  const kind = memory.kind('offsetFetch')
+  kind.open.add({})
+  for (const isOverloaded of [false, true]) {
+    kit.board.publish('recovering', Number(isOverloaded))
+    connect().account.responded(kind, mib / 2)
+    t.equal(kind.isPaused, isOverloaded)
+  }
+})
