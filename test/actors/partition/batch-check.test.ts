@@ -249,6 +249,14 @@ t.test('the clock is read only for a batch that lies ahead of its last reading',
   }
 })
 
+t.test("old batches read the machine's clock once in each turn", async t => {
+  let readings = 0
+  const check = new BatchCheck(() => now, () => now + readings++)
+  const old = batch({ timestamp: now - week, records: [{ value: 'x' }] }, none)
+  for (const turnMs of [1, 1, 1, 2, 2]) check.check(old, limits, turnMs)
+  t.equal(readings, 2)
+})
+
 t.test("a record may be as far ahead as either the broker's clock or its machine's allows", async t => {
   for (const [wallMs, machineMs] of [[now, now - week], [now - week, now]] as const) {
     const check = new BatchCheck(() => wallMs, () => machineMs)

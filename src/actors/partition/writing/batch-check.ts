@@ -73,6 +73,8 @@ export class BatchCheck {
    * single-record batches a reading costs as much as the rest of the check.
    */
   #clockMs = -Infinity
+  /** The machine's time, which batches with old timestamps need, and the turn in which it was read. */
+  #machine = { ms: 0, readAt: -Infinity }
   /**
    * Only a sample of compressed batches is decompressed and checked. `#unopened` is how many to skip before the next
    * check. `#unopenedNext` is the following gap, which doubles with each passed check. A failed one resets both to 0.
@@ -212,7 +214,8 @@ export class BatchCheck {
   /** Whether a producer has booted with this machine's old date, by which retention would soon delete its records. */
   #sharesStaleClock (ms: number, now: number): boolean {
     if (ms >= this.#clockMs - freshMs) return false
-    const machineMs = this.#machineMs(now)
+    if (this.#machine.readAt !== now) this.#machine = { ms: this.#machineMs(now), readAt: now }
+    const machineMs = this.#machine.ms
     // While no broker has the time, a producer may have booted much later, and the estimate may be ahead.
     const spreadMs = this.#isEstimate() ? Infinity : bootSpreadMs
     if (machineMs >= this.#clockMs - freshMs || Math.abs(ms - machineMs) > spreadMs) return false
