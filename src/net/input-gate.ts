@@ -15,6 +15,8 @@ export const gateLimits = {
   claimedBytes: 8 * 2 ** 20,
   /** The gate looks at the clock after this much input, in which each request counts `smallBytes` more. */
   lookBytes: 64 * 1024,
+  /** A look costs a few microseconds, so they are this far apart while more than a GiB is free. */
+  lookBytesMax: 256 * 1024,
   /** Near the limit, a busy thread measures the process this often. */
   measureMs: 10,
   /** The trickle never stops, because only clients can drain a broker. */
@@ -51,6 +53,7 @@ export class InputGate {
   #served = 0
   #turn = 0
   #turnBeganMs: number | undefined
+  #lookBytes: number = gateLimits.lookBytes
   #unseenBytes = 0
   #unmeasuredBytes = 0
   #measuredMs = -Infinity
@@ -74,7 +77,7 @@ export class InputGate {
     if (input.turn !== this.#turn) input.calmTurns = Math.min(input.calmTurns + 1, calmTurns.max)
     const isFree = (input.turn !== this.#turn && bytes <= gateLimits.smallBytes) || bytes > gateLimits.claimedBytes
     input.turn = this.#turn
-    if ((this.#unseenBytes += costBytes) < gateLimits.lookBytes && !this.#isWary) return
+    if ((this.#unseenBytes += costBytes) < this.#lookBytes && !this.#isWary) return
     const isOpen = this.#look()
     if (isFree) return
     if (isOpen && !this.#isAwaited) return this.#pace(costBytes)
@@ -86,7 +89,7 @@ export class InputGate {
 
   /** Counts input that has passed, but has waited elsewhere since, and is now decoded again. */
   repeat (bytes: number): void {
-    if ((this.#unseenBytes += bytes) >= gateLimits.lookBytes) this.#look()
+    if ((this.#unseenBytes += bytes) >= this.#lookBytes) this.#look()
   }
 
   leave (input: GatedInput): void {
@@ -122,6 +125,7 @@ export class InputGate {
       this.#unmeasuredBytes = 0
       this.#measuredMs = nowMs
     }
+    this.#lookBytes = memory.leftBytes > 2 ** 30 ? gateLimits.lookBytesMax : gateLimits.lookBytes
     const isLate = nowMs - this.#turnBeganMs >= gateLimits.turnMs
     const lagMs = this.#lagMs(nowMs)
     this.#isLagging = lagMs > gateLimits.lagMsMax
