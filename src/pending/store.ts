@@ -72,11 +72,29 @@ export class PendingStore {
   /** The state that each message will enter when its transaction commits. Messages not listed enter `waiting`. */
   readonly #statesAtCommit = new Map<number, RowState>()
   #end: number
+  /** If this is a scout, the store whose rows it removes. */
+  readonly #scouted: PendingStore | undefined
+  /** The rows that end below this offset may have been removed ahead of the replay; see {@link scout}. */
+  scoutedEnd = 0
 
   /** @param from  the offset of the first batch to apply; no earlier batch in the log concerns this store */
-  constructor (from: number, holdsJobs = false) {
+  constructor (from: number, holdsJobs = false, scouted?: PendingStore) {
     this.#end = from
-    this.rows = new Rows(holdsJobs)
+    this.#scouted = scouted
+    this.rows = scouted?.rows ?? new Rows(holdsJobs)
+  }
+
+  /**
+   * Returns a store that reads on from here, but only removes this store's rows where they end. Entries for unknown
+   * rows are skipped, so this store is the same as without a scout once it has reached {@link scoutedEnd}.
+   */
+  scout (): PendingStore {
+    return new PendingStore(this.appliedEnd, false, this)
+  }
+
+  /** Whether rows are missing that existed at {@link end}. Nothing may then rely on the store, or save it. */
+  get isPartial (): boolean {
+    return this.#end < this.scoutedEnd
   }
 
   /** How far the store has applied the log: the next offset to apply. */
@@ -203,6 +221,7 @@ export class PendingStore {
     if (!cursor.open(batchType, bytes, valueAt, baseOffset)) {
       throw new Error('the log has entries of pending messages in a format of a later version of RingMQ')
     }
+    if (this.#scouted !== undefined) return this.#scouted.#removeEnded(cursor, baseOffset)
     // A `deliver` log entry does not say which offset its message got. The delivered messages are in the next batch, in
     // the same order as these entries, so count up from that batch's base offset.
     let deliveredAt = baseOffset
@@ -219,6 +238,18 @@ export class PendingStore {
         if (row !== -1) this.#change(row, cursor)
       } else if (type === ControlType.deliver) this.#ended(row, cursor.id, PendingStatus.delivered, deliveredAt++)
       else this.#ended(row, cursor.id, cursor.outcome as PendingStatus, rows.jobs === undefined ? -1 : cursor.token)
+    }
+  }
+
+  #removeEnded (cursor: EntryCursor, offset: number): void {
+    while (cursor.next()) {
+      const row = cursor.type === ControlType.end || cursor.type === ControlType.deliver
+        ? this.rows.find(cursor.id)
+        : -1
+      // The row of an open transaction must stay until the replay reaches its marker.
+      if (row === -1 || this.rows.state(row) === RowState.open) continue
+      this.rows.remove(row)
+      this.scoutedEnd = Math.max(this.scoutedEnd, offset + 1)
     }
   }
 

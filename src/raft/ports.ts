@@ -144,6 +144,8 @@ export interface RaftPort {
   readonly maySeal?: (() => boolean) | undefined
   /** Whether a member's broker should lead only if no other can. This is a hint, and safety does not depend on it. */
   readonly isUnfit?: ((member: MemberId) => boolean) | undefined
+  /** Whether this member should lead only if no other can, for a reason that the others do not know. */
+  isReluctant?(): boolean
   /** Returns a uniformly distributed number in [0, 1). */
   random(): number
 }

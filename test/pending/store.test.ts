@@ -251,3 +251,29 @@ t.test('how a message ended is known also where the log begins behind its put', 
     [0, PendingStatus.delivered, data, PendingStatus.rolledBack]
   )
 })
+
+t.test('a scout changes nothing of the result, wherever it begins and ends', async t => {
+  const log = new WrittenLog()
+  const first = log.put([10, 20, 30])
+  const open = log.put([40, 50], { flags: transactionFlag, producer: { id: 7, epoch: 1, baseSequence: 0 } })
+  log.append(marker(7, true), 1)
+  log.write(ControlType.change, entries => entries.change(first, Changed.due, { due: fixedDeadline(99) }))
+  for (const id of [first, open]) log.write(ControlType.end, entries => entries.finish(id, PendingStatus.cancelled, 0))
+  log.write(ControlType.deliver, entries => entries.deliver(first + 1), { flags: joinedFlag })
+  log.data()
+  const resultOf = (store: PendingStore): unknown => [rowsOf(store), store.outcomes.offsetOf(first + 1)]
+  const apply = (store: PendingStore, count: number): void =>
+    store.apply(new Uint8Array(Buffer.concat(log.batches.slice(0, count))), 100, 0)
+  for (let from = 0; from < log.batches.length; from++) {
+    for (let to = from; to <= log.batches.length; to++) {
+      const store = new PendingStore(100)
+      apply(store, from)
+      const { count } = store.rows
+      apply(store.scout(), to)
+      store.checkInvariants()
+      t.equal(store.isPartial, store.rows.count < count)
+      apply(store, Infinity)
+      t.same(resultOf(store), resultOf(applied(log)))
+    }
+  }
+})

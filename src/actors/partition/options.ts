@@ -67,6 +67,9 @@ export interface PartitionOptions extends JobSettings, Omit<PendingMessagesOptio
   readonly config: PartitionConfig
   readonly checkpoints?: CheckpointPace
   readonly tableMemory?: TableMemory
+  /** See pending/replay-pause.ts. */
+  readonly replayMemory?: { readonly leftBytes: number, readonly brinkBytes: number }
+  readonly onReplayBehind?: (isBehind: boolean) => void
   /** The state derived from the log. It is the same object that the replica's {@link ReplicaState} was created with. */
   readonly state: PartitionState
   /** Returns the configuration for a topic's settings, with the broker's defaults for the rest. */

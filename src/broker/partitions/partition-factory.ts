@@ -454,6 +454,8 @@ export class PartitionFactory {
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
         checkpoints: this.#checkpoints,
         tableMemory: this.#tableMemory,
+        replayMemory: this.#options.memory,
+        onReplayBehind: isBehind => this.#logReplay(topic, partition, isBehind),
         share: this.#share,
         leaders: networkId(context.thread),
         loadShareGroups: this.#shareGroups.loaderOf(topic, logs.directory(topicId, partition)),
@@ -615,6 +617,15 @@ export class PartitionFactory {
         if (!closes()) logger.info({ topic, partition }, 'partition accepts writes again')
       }
     }
+  }
+
+  #logReplay (topic: string, partition: number, isBehind: boolean): void {
+    const { logger } = this.#options
+    if (!isBehind) return logger.info({ topic, partition }, 'the replica no longer waits for memory')
+    logger.warn(
+      { topic, partition },
+      'the replica lacks the memory for its backlog, and lets others lead; drain the backlog, or raise the memory limit'
+    )
   }
 
   #logDebouncedKick (tube: string, count: number): void {

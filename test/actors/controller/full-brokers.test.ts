@@ -4,7 +4,7 @@ import { fullnessReportMs, spareReplicas } from '../../../src/actors/controller/
 import { fullnessLevel } from '../../../src/base/versions.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { Fullness } from '../../../src/runtime/memory-budget.ts'
-import { Cluster } from './cluster-kit.ts'
+import { Cluster, shown } from './cluster-kit.ts'
 
 const beatMs = 1000
 
@@ -121,4 +121,17 @@ t.test('a move to a full broker waits, and one away from it does not', async t =
   set('room')
   cluster.advance(3 * beatMs)
   t.same(replicasOf('to'), [3])
+})
+
+t.test('leadership returns to a preferred leader only when it has memory', async t => {
+  const { cluster, set, ask } = open()
+  const topic = { name: 'orders', partitions: -1, replicas: -1, config: {}, assignments: [[3, 1, 2]] }
+  ask({ kind: 'create-topics', topics: [topic] })
+  const leader = (): number => shown(cluster.node(1).topics.values().find(({ name }) => name === 'orders'))[0]![0]
+  ask({ kind: 'transfer-leaders', partitions: [{ topic: 'orders', partition: 0, to: 1 }], timeoutMs: beatMs })
+  cluster.advance(fullnessReportMs)
+  t.equal(leader(), 1)
+  set('room')
+  cluster.advance(fullnessReportMs)
+  t.equal(leader(), 3)
 })

@@ -11,9 +11,9 @@ import { growAll, type Options, prepare } from './rounds.ts'
 import { Stage, times } from './stage.ts'
 import { batchSize, job, jobs, keyOf, messages, partitions } from './state-loads.ts'
 
-const topic = 'reminders'
+export const topic = 'reminders'
 /** Long keys fill a broker with the least work. */
-const keyLength = 250
+export const keyLength = 250
 export const backlogs = [
   jobs('jobs', (step, index) => ({ ownId: keyOf(step, index, keyLength), body: Buffer.from(String(index)) })),
   // These messages are on hold, so that the trial decides when they fall due.

@@ -3,8 +3,8 @@
  * delays or refuses it, and then asks for ten times as much. The broker must live, and no send, fetch or commit of a
  * healthy client may fail. The trial needs Linux and 20,000 open files.
  *
- * `npm run trial growth -- [--part alone,together,full,drain,failover] [--load NAMES] [--threads 1,3] [--memory 512]
- * [--seconds 12] [--watched] [--root CHECKOUT]`
+ * `npm run trial growth -- [--part alone,together,full,drain,failover,absence] [--load NAMES] [--threads 1,3]
+ * [--memory 512] [--seconds 12] [--watched] [--root CHECKOUT]`
  *
  * - **`alone`:** Each load gets a new broker. At the end, the trial prints how much of each has fitted.
  * - **`together`:** All loads grow at once, each with an eighth of its connections and pace.
@@ -13,14 +13,16 @@
  *   workers that retry, write dead letters and put follow-ups drain it, until it accepts again.
  * - **`failover`:** A broker is filled through a leader with twice its memory, and takes over when that is killed. The
  *   pressure causes no election among the three brokers. This part needs an otherwise idle machine.
+ * - **`absence`:** That small broker returns to a backlog that exceeds its memory, and catches up after a drain.
  *
  * `--memory` is in MiB. The limit is a real cgroup if the machine allows one. Otherwise, or with `--watched`, the trial
  * kills a broker whose anonymous memory exceeds it. `--seconds` bounds the CPU time in which a load grows alone, and
- * the other parts get four times as much. It does not bound the filling in the last three parts. The output says
+ * the other parts get four times as much. It does not bound the filling in the last four parts. The output says
  * which bound has ended a load. An unknown name in `--load` lists the loads.
  */
 import { parseArgs } from 'node:util'
 import t, { type Test } from 'tap'
+import { absence } from './absence.ts'
 import { backlogs, drain, failover } from './backlogs.ts'
 import type { Load } from './grow.ts'
 import { type Options, round } from './rounds.ts'
@@ -71,7 +73,8 @@ const parts = chosen<(t: Test, options: Options) => Promise<unknown>>(values.par
   together: async (t, options) => await round(t, { ...options, share }, loads),
   full: async (t, options) => await round(t, { ...options, share }, backlogs, loads),
   drain,
-  failover
+  failover,
+  absence
 })
 
 t.setTimeout(0)

@@ -556,7 +556,9 @@ export class Active {
     this.#changeVoters(out)
     for (const { topic, partition } of this.state.moving()) this.leaderChanged(topic.id, partition, out)
     this.#move(out)
-    const mayLead = (member: MemberId): boolean => this.#mayLead(member) && !this.#parts.isShaky(member)
+    // A broker that is short of memory may have paused its replay, and each transfer that it declines stalls writes.
+    const mayLead = (member: MemberId): boolean =>
+      this.#mayLead(member) && !this.#parts.isShaky(member) && this.#parts.fullBrokers.fullnessOf(member) === 'room'
     this.#tellHandOvers(this.#balance.check({ ...this.#leaderContext, mayLead }, now), out)
     for (const [to, partitions] of Map.groupBy(
       this.#unreachableLeaders.check(this.#leaderContext, this.#committed, now),

@@ -31,6 +31,7 @@ import { looksLikeControl } from '../../../record/hidden-batch.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { PendingReads } from './reads.ts'
+import { pauseLimits, type ReplayPause } from './replay-pause.ts'
 import type { TurnShare } from './turn-share.ts'
 
 const readBytes = 1 << 20
@@ -81,7 +82,11 @@ export interface PendingRowsStep extends Message {
   readonly kind: 'pending-rows-step'
   readonly writer: RowsWriter
 }
-export type ReplayMessage = PendingLogRead | PendingReadAgain | PendingRowsRead | PendingRowsStep
+interface PauseCheck extends Message {
+  readonly kind: 'pending-pause-check'
+  readonly scout: PendingStore
+}
+export type ReplayMessage = PauseCheck | PendingLogRead | PendingReadAgain | PendingRowsRead | PendingRowsStep
 
 /** A store, as it moves to another thread. It is a rows file that is never written, so the move waits for no disk. */
 export interface MovedStore {
@@ -95,6 +100,8 @@ export interface MovedStore {
 
 export class LogReplay {
   store: PendingStore
+  /** Undefined while the replay must not pause, because the leader serves from the store. */
+  pause: ReplayPause | undefined
   readonly #replica: PendingReplica
   readonly #reads: PendingReads
   readonly #fresh: FreshEntries
@@ -159,38 +166,46 @@ export class LogReplay {
 
   /** Estimates a move's work in the same units. It includes what the store has yet to apply. */
   get movedRows (): number {
-    if (this.#isLoading || this.#awaitsRetry) return Infinity
+    if (this.#isLoading || this.#awaitsRetry || this.pause?.isBehind === true) return Infinity
     const unapplied = Math.max(0, this.#replica.highWatermark - this.store.end)
     return this.weight + this.store.outcomes.count + unappliedWeight * unapplied
   }
 
   /** Whether the store has applied everything before `offset`, and will not be replaced by a loading snapshot. */
   hasReached (offset: number): boolean {
-    return !this.#isLoading && this.store.end >= offset
+    return !this.#isLoading && this.store.end >= offset && !this.store.isPartial && this.#target === this.store
   }
 
   /** Applies as much of the log as possible. */
   advance (out: Outbox): void {
     if (this.#isLoading) return
-    const { log, highWatermark } = this.#replica
-    const end = Math.min(highWatermark, log.durableEndOffset) as Offset
+    const { log } = this.#replica
+    const end = this.#end
     if (
       !this.#isSaving &&
       this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)
     ) this.#save(out)
-    while (this.store.end < end && this.#plan === undefined && !this.#awaitsRetry) {
-      if (this.#fresh.applyTo(this.store, end)) continue
-      const plan = log.readStored(this.store.end as Offset, readBytes, this.#fresh.readEnd(this.store.end, end))
+    while (this.#target.end < end && this.#plan === undefined && !this.#awaitsRetry) {
+      this.#maybePause(out)
+      const target = this.#target
+      if (this.#fresh.applyTo(target, end)) continue
+      const plan = log.readStored(target.end as Offset, readBytes, this.#fresh.readEnd(target.end, end))
       if (plan === undefined) return
       if (plan.memory === undefined) return this.#read(plan, out)
       this.#apply(plan.memory, plan, plan.position)
     }
+    if (this.pause?.isBehind === true && this.hasReached(end)) this.pause.caughtUp()
   }
 
   received (message: ReplayMessage, out: Outbox): void {
     switch (message.kind) {
       case 'pending-read-again':
         this.#awaitsRetry = false
+        break
+      case 'pending-pause-check':
+        if (message.scout !== this.pause?.scout) break
+        if (this.pause.maybeEnd(out)) this.#plan = undefined
+        else out.timer(pauseLimits.checkMs, message)
         break
       case 'pending-rows-read':
         this.#load(message, out)
@@ -213,7 +228,8 @@ export class LogReplay {
     const { firstOffset } = this.#replica.log
     this.#plan = undefined
     this.#truncatedTo = Math.min(this.#truncatedTo, end)
-    if (end >= store.end && firstOffset <= store.end) return false
+    if (end >= Math.max(store.end, store.scoutedEnd, this.#target.end) && firstOffset <= store.end) return false
+    this.pause?.reset()
     this.store = new PendingStore(Math.max(from, firstOffset), this.#holdsJobs)
     this.store.watcher = store.watcher
     this.#writer = undefined
@@ -241,7 +257,7 @@ export class LogReplay {
 
   /** Returns the store for the partition's next thread, which also takes on the writing of the next rows file. */
   handOver (): MovedStore | undefined {
-    if (this.#isLoading) return undefined
+    if (this.#isLoading || this.store.isPartial) return undefined
     const unsavedBytes = this.#bytes
     this.#bytes = 0
     const { transactions } = this.store
@@ -258,7 +274,7 @@ export class LogReplay {
   async close (share: TurnShare, keepsOutcomes = false): Promise<void> {
     const isNeeded = this.#bytes >= replayLimits.unsavedBytesMax ||
       (keepsOutcomes && (this.#writer !== undefined || this.#wouldForget(0)))
-    if (this.#isLoading || this.#awaitsRetry || !isNeeded) return
+    if (this.#isLoading || this.#awaitsRetry || this.store.isPartial || !isNeeded) return
     const { rows, outcomes } = this.store
     if (rows.end + outcomes.count <= replayLimits.smallRowsMax) await this.#saveLast()
     else await share.oneAtATime(async () => await this.#saveLast())
@@ -268,6 +284,21 @@ export class LogReplay {
     this.store.checkInvariants()
     this.#fresh.checkInvariants()
     assert(!this.#isLoading || this.#plan === undefined, 'the replay waits for the snapshot')
+  }
+
+  get #end (): Offset {
+    return Math.min(this.#replica.highWatermark, this.#replica.log.durableEndOffset) as Offset
+  }
+
+  /** The store that gets the next batches. */
+  get #target (): PendingStore {
+    return this.pause?.scout ?? this.store
+  }
+
+  #maybePause (out: Outbox): boolean {
+    if (this.pause?.maybeBegin(this.store, this.#end) !== true) return false
+    out.timer<PauseCheck>(pauseLimits.checkMs, { kind: 'pending-pause-check', scout: this.#target })
+    return true
   }
 
   get #isSaving (): boolean {
@@ -283,6 +314,7 @@ export class LogReplay {
   }
 
   #save (out: Outbox): void {
+    if (this.store.isPartial || this.#target !== this.store) return
     this.#fileStart = this.store.settledEnd
     if (this.#needsParts) this.#replica.log.saveRows(this.#firstPart(), out)
     else this.#write(this.#writer = new RowsWriter(this.store), out)
@@ -304,7 +336,9 @@ export class LogReplay {
       const isLast = writer.step()
       const part = { offset: store.end as Offset, bytes: writer.finish() }
       this.#fileBytes += part.bytes.length
-      return isLast ? part : { ...part, following: () => store === this.store ? makePart() : undefined }
+      return isLast
+        ? part
+        : { ...part, following: () => store === this.store && !store.isPartial ? makePart() : undefined }
     }
     return makePart()
   }
@@ -369,6 +403,7 @@ export class LogReplay {
 
   #onRead ({ plan, batches, position }: PendingLogRead, out: Outbox): void {
     this.#plan = undefined
+    if (this.#maybePause(out)) return
     if (batches !== undefined && areIntact(batches)) return this.#apply(batches, plan, position)
     this.#replica.cannotRead(plan.offset, out, `entries ${plan.offset}`)
     this.#awaitsRetry = true
@@ -376,11 +411,12 @@ export class LogReplay {
   }
 
   #apply (batches: Uint8Array, { segmentBase }: ReadPlan, position: number): void {
-    this.store.apply(batches, segmentBase, position)
+    this.#target.apply(batches, segmentBase, position)
     this.#bytes += batches.length
   }
 
   #write (writer: RowsWriter, out: Outbox): void {
+    if (this.store.isPartial) this.#writer = undefined
     if (writer !== this.#writer) return
     if (!writer.step()) {
       out.timer<PendingRowsStep>(stepMs, { kind: 'pending-rows-step', writer })

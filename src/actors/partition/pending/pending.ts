@@ -35,6 +35,7 @@ import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.t
 import { doubtedDelaysLevel } from '../../../base/versions.ts'
 import { beganInDoubt, DoubtedDelays } from './doubted-delays.ts'
 import { QueueTime } from './queue-time.ts'
+import type { ReplayPause } from './replay-pause.ts'
 
 /** An empty store, for partitions that never had a pending message, job or schedule. */
 export const noStore = new PendingStore(Infinity)
@@ -70,6 +71,7 @@ export interface PendingOptions extends RelocationOptions, Dates {
   /** Returns the cluster's feature level as this broker knows it. */
   readonly featureLevel?: () => number
   readonly tableMemory?: Pick<TableMemory, 'isFull' | 'isCrowded'> | undefined
+  readonly replayPause?: ReplayPause | undefined
 }
 
 export abstract class Pending implements RowsWatcher {
@@ -211,6 +213,7 @@ export abstract class Pending implements RowsWatcher {
         this.space.received(event, this.store!, now, out)
         break
       case 'pending-log-read':
+      case 'pending-pause-check':
       case 'pending-read-again':
       case 'pending-rows-read':
       case 'pending-rows-step':
@@ -257,6 +260,7 @@ export abstract class Pending implements RowsWatcher {
       const { reads, holdsJobs = false, featureLevel } = this.#options
       this.replay = new LogReplay(this.replica, reads, replayFrom, holdsJobs, out, moved, featureLevel)
       this.replay.store.watcher = this
+      this.replay.pause = this.#options.replayPause
     }
     if (this.#isReset) this.stop(out)
     const { role, term, log } = this.replica
@@ -275,7 +279,7 @@ export abstract class Pending implements RowsWatcher {
   releaseFiles (out: Outbox, isCompacted = false): void {
     const { store } = this
     if (store === undefined) return
-    this.#keptFiles.release(store, isCompacted)
+    if (!store.isPartial) this.#keptFiles.release(store, isCompacted)
     const { archive, bodiesFrom } = this.#options.state
     // The archive holds no entries about pending messages, so only a snapshot outlasts the local retention.
     if (archive?.hasRows === true) this.replay!.keepOutcomes(Math.min(archive.known.end, bodiesFrom), out)
@@ -354,6 +358,8 @@ export abstract class Pending implements RowsWatcher {
     const isEstablished = this.term !== 0 && this.replica.established
     if (!this.isReady && isEstablished && this.replay?.hasReached(this.#ledFrom) === true) {
       this.isReady = true
+      this.replay.pause?.reset()
+      this.replay.pause = undefined
       this.begin(out)
     }
     if (this.doubted !== undefined && this.isLeading && !this.isLeaving) this.#correctDelays(out)
@@ -364,6 +370,7 @@ export abstract class Pending implements RowsWatcher {
   /** Discards all work in flight, because the leader was deposed or the store was reset. */
   protected stop (out: Outbox): void {
     this.isReady = this.#isReset = false
+    if (this.replay !== undefined) this.replay.pause = this.#options.replayPause
     this.#stopSchedules(out)
     this.#keptFiles.stop()
     this.relocation.stop()

@@ -1,0 +1,99 @@
+/** A replica whose log holds a larger backlog than its memory. */
+import t, { type Test } from 'tap'
+import { pauseLimits } from '../../../src/actors/partition/pending/replay-pause.ts'
+import { override } from '../../support/override.ts'
+import { open } from './jobs/kit.ts'
+import type { Replying } from './replicated-kit.ts'
+
+const [capacity, backlog] = [4, 12]
+const { checkMs, offersMax } = pauseLimits
+
+/** Fills a queue whose followers, or one of them, reach the brink above `capacity` jobs. */
+async function fill (t: Test, smallCount: 1 | 2) {
+  override(t, pauseLimits, { spareRows: 0 })
+  const memories: Array<{ leftBytes: number, brinkBytes: number }> = []
+  const partition = {
+    get replayMemory () {
+      return memories[memories.push({ leftBytes: 2, brinkBytes: 1 }) - 1]!
+    }
+  }
+  const jobs = await open(t, {}, { initial: [1, 2, 3], partition, config: { segmentBytesMax: 256 } })
+  const { cluster } = jobs
+  await cluster.even()
+  const storeOf = ({ member }: Replying) => cluster.partitions.get(member)!.tables.store!
+  const followers = cluster.live.filter(node => node !== jobs.leader)
+  const limit = (node: Replying, rowsMax: number): unknown =>
+    Object.defineProperty(memories[[...cluster.partitions.keys()].indexOf(node.member)], 'leftBytes', {
+      get: () => storeOf(node).rows.count > rowsMax ? 0 : 2
+    })
+  for (const node of followers.slice(0, smallCount)) limit(node, capacity)
+  const ids: number[] = []
+  for (let index = 0; index < backlog; index++) {
+    ids.push(await jobs.put(String(index)))
+    await cluster.even()
+  }
+  async function loseLeader (): Promise<void> {
+    jobs.leader.crash(false)
+    cluster.tellPeers(jobs.leader.member, false)
+    await cluster.until(() => followers.some(isServing), 'a leader serves', 10 * offersMax * checkMs)
+    jobs.leader = followers.find(isServing)!
+  }
+  const isServing = ({ member }: Replying): boolean => cluster.partitions.get(member)!.jobCounts !== undefined
+  return { jobs, cluster, ids, small: followers[0]!, large: followers[1]!, storeOf, limit, loseLeader }
+}
+
+t.test('it stops at the brink, and passes the peak once the backlog has drained', async t => {
+  const { jobs, cluster, ids, small, storeOf } = await fill(t, 1)
+  await cluster.run(2 * checkMs)
+  t.equal(storeOf(small).rows.count, capacity + 1)
+  t.equal(small.log.logEndOffset, jobs.leader.log.logEndOffset, 'it still copies the log')
+  for (const id of ids.slice(1, -1)) await jobs.finish(id, 0, 'deleted')
+  let peak = 0
+  await cluster.until(
+    () => {
+      peak = Math.max(peak, storeOf(small).rows.count)
+      return !small.replica.isReluctant
+    },
+    'it catches up',
+    backlog * checkMs
+  )
+  t.ok(peak < backlog, 'it never holds the whole backlog')
+  t.same(ids.filter(id => storeOf(small).rows.find(id) !== -1), [ids[0], ids.at(-1)])
+})
+
+t.test('it goes on when other memory is freed', async t => {
+  const { cluster, small, storeOf, limit } = await fill(t, 1)
+  limit(small, backlog)
+  await cluster.run(2 * checkMs)
+  t.equal(storeOf(small).rows.count, backlog)
+})
+
+t.test('it lets the other follower lead, and makes up its majority', async t => {
+  const { jobs, ids, large, loseLeader } = await fill(t, 1)
+  await loseLeader()
+  t.equal(jobs.leader.member, large.member)
+  t.ok(await jobs.finish(ids[0]!, 0, 'deleted'))
+})
+
+t.test('if its longer log wins the election, it passes the leadership on', async t => {
+  const { jobs, cluster, small, large, storeOf, loseLeader } = await fill(t, 1)
+  const { member } = jobs.leader
+  cluster.links.lose = ({ from, to }) => from === member && to === large.member
+  await jobs.put('last')
+  await loseLeader()
+  t.equal(jobs.leader.member, large.member)
+  t.equal(storeOf(small).rows.count, capacity + 1)
+})
+
+t.test('if all replicas have paused, one leads anyway, so that workers can drain the queue', async t => {
+  const { jobs, loseLeader } = await fill(t, 2)
+  await loseLeader()
+  t.equal((await jobs.claim({ limit: backlog })).length, backlog)
+})
+
+t.test('a leader that serves never pauses', async t => {
+  const { jobs, storeOf, limit } = await fill(t, 1)
+  limit(jobs.leader, 0)
+  for (let index = 0; index < capacity; index++) await jobs.put('follow-up')
+  t.equal(storeOf(jobs.leader).rows.count, backlog + capacity)
+})
