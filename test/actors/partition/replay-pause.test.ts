@@ -3,13 +3,14 @@ import t, { type Test } from 'tap'
 import { pauseLimits } from '../../../src/actors/partition/pending/replay-pause.ts'
 import { override } from '../../support/override.ts'
 import { open } from './jobs/kit.ts'
+import { done, later, put, setUp } from './pending/kit.ts'
 import type { Replying } from './replicated-kit.ts'
 
 const [capacity, backlog] = [4, 12]
 const { checkMs, offersMax } = pauseLimits
 
 /** Fills a queue whose followers, or one of them, reach the brink above `capacity` jobs. */
-async function fill (t: Test, smallCount: 1 | 2) {
+async function fill (t: Test, smallCount: 1 | 2, seals = false) {
   override(t, pauseLimits, { spareRows: 0 })
   const memories: Array<{ leftBytes: number, brinkBytes: number }> = []
   const partition = {
@@ -17,7 +18,7 @@ async function fill (t: Test, smallCount: 1 | 2) {
       return memories[memories.push({ leftBytes: 2, brinkBytes: 1 }) - 1]!
     }
   }
-  const jobs = await open(t, {}, { initial: [1, 2, 3], partition, config: { segmentBytesMax: 256 } })
+  const jobs = await open(t, {}, { initial: [1, 2, 3], seals, partition, config: { segmentBytesMax: 256 } })
   const { cluster } = jobs
   await cluster.even()
   const storeOf = ({ member }: Replying) => cluster.partitions.get(member)!.tables.store!
@@ -52,7 +53,7 @@ t.test('it stops at the brink, and passes the peak once the backlog has drained'
   await cluster.until(
     () => {
       peak = Math.max(peak, storeOf(small).rows.count)
-      return !small.replica.isReluctant
+      return !small.replica.isReluctant()
     },
     'it catches up',
     backlog * checkMs
@@ -89,6 +90,27 @@ t.test('if all replicas have paused, one leads anyway, so that workers can drain
   const { jobs, loseLeader } = await fill(t, 2)
   await loseLeader()
   t.equal((await jobs.claim({ limit: backlog })).length, backlog)
+})
+
+t.test('a declined offer ends a sealed term, but not the leadership, even if elections are slow', async t => {
+  // An election among reluctant replicas now outlasts their memory of earlier offers.
+  override(t, pauseLimits, { followerChecks: 1 })
+  const { jobs, loseLeader } = await fill(t, 2, true)
+  await loseLeader()
+  t.equal((await jobs.claim({ limit: backlog })).length, backlog)
+})
+
+t.test('delayed messages that it has not loaded push no others out of a partition with a limited size', async t => {
+  override(t, pauseLimits, { spareRows: 0 })
+  const { cluster, leader } = await setUp({
+    config: { segmentBytesMax: 10_000, retentionBytes: 30_000 },
+    partition: { replayMemory: { leftBytes: 0, brinkBytes: 1 } }
+  })
+  await put(cluster, leader, { value: 'unread' })
+  for (let index = 0; index < 20; index++) await put(cluster, leader, later('x'.repeat(4000), 200_000))
+  await cluster.run(70_000)
+  t.same(cluster.followers.map(({ log }) => log.logStartOffset), [0, 0])
+  await done(cluster)
 })
 
 t.test('a leader that serves never pauses', async t => {

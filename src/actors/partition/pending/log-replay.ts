@@ -171,6 +171,14 @@ export class LogReplay {
     return this.weight + this.store.outcomes.count + unappliedWeight * unapplied
   }
 
+  /** The size of the segments that a pause has kept from the store. They may hold nothing but pending messages. */
+  get postponedBytes (): number {
+    if (this.pause?.isBehind !== true) return 0
+    return this.#replica.log.readableSegments
+      .filter((_, index, segments) => (segments[index + 1]?.base ?? Infinity) > this.store.end)
+      .reduce((bytes, { size }) => bytes + size, 0)
+  }
+
   /** Whether the store has applied everything before `offset`, and will not be replaced by a loading snapshot. */
   hasReached (offset: number): boolean {
     return !this.#isLoading && this.store.end >= offset && !this.store.isPartial && this.#target === this.store

@@ -153,7 +153,8 @@ export abstract class Pending implements RowsWatcher {
   /** The total size of the undelivered messages, not counting segments that retention has closed to consumers. */
   get hiddenBytes (): number {
     const rows = this.store?.rows
-    return rows === undefined ? 0 : rows.bytes - rows.bytesBefore(this.replica.log.readableSegments[0]!.base)
+    if (rows === undefined) return 0
+    return rows.bytes - rows.bytesBefore(this.replica.log.readableSegments[0]!.base) + this.replay!.postponedBytes
   }
 
   /** Whether the leader is writing, or is about to write, a change to any pending message, job or schedule. */

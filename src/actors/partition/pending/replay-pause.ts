@@ -41,7 +41,7 @@ export class ReplayPause {
   #offers = 0
   #followerChecks = 0
 
-  constructor (replica: PausedReplica, memory: Memory, onBehind: (isBehind: boolean) => void) {
+  constructor (replica: PausedReplica, memory: Memory, onBehind = (_isBehind: boolean): void => {}) {
     this.#replica = replica
     this.#memory = memory
     this.#onBehind = onBehind
@@ -50,6 +50,11 @@ export class ReplayPause {
   /** During a pause, it gets the log's batches in place of the store. */
   get scout (): PendingStore | undefined {
     return this.#pause?.scout
+  }
+
+  /** Whether others should be elected first. A declined offer may end the term, and its leader must then go on. */
+  get isReluctant (): boolean {
+    return this.isBehind && this.#offers === 0
   }
 
   /** Call it before each step of a replay towards `end`. Returns whether a pause has begun. */
