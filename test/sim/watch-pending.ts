@@ -40,6 +40,8 @@ export function watchPending ({ folded, rowsSaved }: PendingEvents): () => void 
     const store = pendings.get(this)?.store
     const log = logs.get(this)
     if (store === undefined || log === undefined || seen.get(store) === store.end) return
+    // A scout has removed rows ahead of the replay, so the store is judged once it has passed their ends.
+    if (store.isPartial) return
     seen.set(store, store.end)
     folded(log, store)
   }
