@@ -3,7 +3,7 @@
  * the kernel's "CFS Bandwidth Control" and "Control Group v2".
  */
 import { availableParallelism } from 'node:os'
-import { readText } from './soft-memory-limit.ts'
+import { readText } from './memory-limits.ts'
 
 /** Returns a file's text, which is empty if the file cannot be read. */
 type Read = (path: string) => string

@@ -10,7 +10,7 @@ import {
   peerAssemblyBytes
 } from '../../src/broker/reactor/thread-budgets.ts'
 import { diskQuotas } from '../../src/disk/real-disk.ts'
-import { isSoftMemoryLimit } from '../../src/linux/soft-memory-limit.ts'
+import { isSoftMemoryLimit } from '../../src/linux/memory-limits.ts'
 
 const mib = 2 ** 20
 const machine = (cores: number, memoryMib: number, limit: Machine['limit'] = 'hard'): Machine => ({

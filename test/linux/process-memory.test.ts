@@ -1,7 +1,7 @@
 /** The kernel's accounts of memory, from made-up files. */
 import t from 'tap'
 import { watchKernelMemory, watchOwnMemory } from '../../src/linux/process-memory.ts'
-import { hardMemoryLimit } from '../../src/linux/soft-memory-limit.ts'
+import { hardMemoryLimit, isSoftMemoryLimit, memoryLimit } from '../../src/linux/memory-limits.ts'
 
 const files: Record<string, string> = {
   '/proc/self/cgroup': '0::/ringmq\n',
@@ -19,7 +19,7 @@ t.test('only anonymous memory counts, and a failed reading repeats the last one'
   t.equal(measure(), 40 * 1024)
 })
 
-t.test("the kernel's memory counts only in the cgroup that sets the limit", async t => {
+t.test("the kernel's memory counts only if a cgroup sets the limit", async t => {
   t.same(watchKernelMemory(4096, read)(), { sockets: 50, other: 1 + 2 + 4 })
   t.same(watchKernelMemory(8192, read)(), { sockets: 0, other: 0 })
 })
@@ -27,4 +27,31 @@ t.test("the kernel's memory counts only in the cgroup that sets the limit", asyn
 t.test('the hard limit is found', async t => {
   t.equal(hardMemoryLimit(read), 4096)
   t.equal(hardMemoryLimit(() => 'max\n'), Infinity)
+})
+
+const readerOf = (groups: string, files: Record<string, string>) => (path: string): string =>
+  path === '/proc/self/cgroup' ? groups : files[path.replace('/sys/fs/cgroup/', '')] ?? ''
+
+t.test("a slice's limit binds its service", async t => {
+  const read = readerOf('0::/outer/inner/ringmq\n', {
+    'outer/memory.max': '4096\n',
+    'outer/memory.stat': 'sock 70\n',
+    'outer/inner/memory.max': '8192\n',
+    'outer/inner/ringmq/memory.max': 'max\n',
+    'outer/inner/ringmq/memory.high': '4096\n',
+    'outer/inner/ringmq/memory.stat': 'sock 50\n'
+  })
+  for (const reported of [0, 8192, 2 ** 64]) t.equal(memoryLimit(read, reported), 4096, `Node.js reports ${reported}`)
+  t.equal(memoryLimit(read, 2048), 2048, 'a lower limit of the service prevails')
+  t.notOk(isSoftMemoryLimit(4096, read), 'an equal soft limit does not hide it')
+  t.equal(watchKernelMemory(4096, read)().sockets, 50, "only the service's sockets count")
+})
+
+t.test("an ancestor's limit is found in version 1", async t => {
+  const read = readerOf('4:memory:/outer/ringmq\n0::/\n', {
+    'memory/outer/memory.limit_in_bytes': '4096\n',
+    'memory/outer/ringmq/memory.limit_in_bytes': '9223372036854771712\n'
+  })
+  t.equal(memoryLimit(read, 2 ** 64), 4096)
+  t.equal(watchKernelMemory(4096, read)(2).other, 2 * 4096, "the kernel's memory is estimated")
 })

@@ -7,7 +7,7 @@ import { largestUses, type MemoryUse, memoryUses } from '../../base/metrics/memo
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { anonymousBytes, watchKernelMemory, watchOwnMemory } from '../../linux/process-memory.ts'
-import { hardMemoryLimit } from '../../linux/soft-memory-limit.ts'
+import { hardMemoryLimit } from '../../linux/memory-limits.ts'
 import type { ConsoleProcess } from '../../net/http/console/console-process.ts'
 import { MemoryBoard } from '../../runtime/memory-board.ts'
 import { judgeLimits, MemoryJudge } from '../../runtime/memory-judge.ts'

@@ -6,7 +6,7 @@ import { totalmem } from 'node:os'
 import { type BrokerConfig, brokerConfig, type SettingName, settings } from '../../config/config.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { usableCores } from '../../linux/cpu-quotas.ts'
-import { isSoftMemoryLimit } from '../../linux/soft-memory-limit.ts'
+import { isSoftMemoryLimit, memoryLimit } from '../../linux/memory-limits.ts'
 import { threadsMax } from '../../runtime/actors/placement.ts'
 import { processBytes, threadBytes, usualHeapBytes, usualRequestBytes } from '../reactor/thread-budgets.ts'
 
@@ -47,7 +47,7 @@ export interface Sizing {
 }
 
 /** @param limitBytes the process's memory limit; if there is none, Node reports 0 or a number near 2^63 or 2^64 */
-export function thisMachine (limitBytes = process.constrainedMemory()): Machine {
+export function thisMachine (limitBytes = memoryLimit()): Machine {
   const cores = usableCores()
   // `totalmem` returns 0 if the system hides the machine's memory size. Treat that as unlimited.
   const totalBytes = totalmem() || Number.MAX_SAFE_INTEGER

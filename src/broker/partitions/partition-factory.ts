@@ -59,12 +59,13 @@ import { type Service, StallWatch } from '../../health/stall-watch.ts'
 import { jobHeapBytes } from '../reactor/thread-budgets.ts'
 import { StateMemory, type StateMemoryOptions } from '../../actors/common/state-memory.ts'
 import { LimitWatch } from '../../health/limit-watch.ts'
+import { memoryLimit } from '../../linux/memory-limits.ts'
 
 /** A partition with more unflushed bytes rejects appends. This is several times one thread's limit in flight. */
 const pendingBytesMax = 64 * 1024 * 1024
 /** The most bytes of produced batches, per thread, that may wait for a reply from their transaction coordinator. */
 const joinBytesMax = 4 * 1024 * 1024
-export const jobLimits = jobLimitsOf(jobHeapBytes(heapBytesMax(), process.constrainedMemory())) // lower in simulations
+export const jobLimits = jobLimitsOf(jobHeapBytes(heapBytesMax(), memoryLimit())) // lower in simulations
 
 /**
  * How long a gauge shows that schedules have missed runs. Runs are typically missed just after a start, before the

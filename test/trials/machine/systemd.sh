@@ -82,6 +82,15 @@ after_reboot() {
   systemctl --quiet disable --now ringmq
 }
 
+part_slice() {
+  local login; install_service
+  systemctl set-property --runtime small.slice MemoryMax=512M
+  printf '[Service]\nSlice=small.slice\n' | systemctl edit --stdin ringmq
+  check 'it starts' '' start_service
+  check "it sees the slice's limit" 'a memory limit of 512' grep --recursive memory /var/log/ringmq
+  systemctl stop ringmq; systemctl --quiet revert ringmq
+}
+
 part_other_folder() {
   local login; install_service
   install --directory --owner ringmq /srv/ringmq
