@@ -206,3 +206,9 @@ t.test('existing files become private, or readable by the group of a set-group-I
     t.equal(statSync(dir).mode & 0o7777, folderMode, 'an existing folder may have other uses')
   }
 })
+
+t.test('events begin on a new line after the zeros that a power loss has left', async t => {
+  const folder = t.testdir({ 'audit.log': '\0\0' })
+  await onDisk(folder).close()
+  t.equal(readFileSync(join(folder, 'audit.log'), 'utf8'), '\0\0\n')
+})

@@ -3,7 +3,17 @@
  * thread then notices that the path refers to another file, and reopens it. Lines written in between go to the rotated
  * file, so none is lost. A rotated file is compressed only after all threads have had time to reopen.
  */
-import { closeSync, createReadStream, createWriteStream, existsSync, mkdirSync, openSync, statSync } from 'node:fs'
+import {
+  appendFileSync,
+  closeSync,
+  createReadStream,
+  createWriteStream,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readSync,
+  statSync
+} from 'node:fs'
 import { chmod, readdir, rename, stat, unlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
@@ -38,6 +48,23 @@ export function prepareLogFile ({ path, folderMode }: LogFileOptions, isPrivate 
     return mode
   } catch (error) {
     throw new Error(`cannot write the log ${path}: ${(error as Error).message}`)
+  }
+}
+
+/** Ends the partial line or the zeros that a power loss may leave, which would make the next line invalid JSON. */
+export function endTornLine (path: string): void {
+  let file: number | undefined
+  try {
+    const found = statSync(path)
+    if (!found.isFile() || found.size === 0) return
+    const last = Buffer.alloc(1)
+    file = openSync(path, 'r')
+    readSync(file, last, 0, 1, found.size - 1)
+    if (last.toString() !== '\n') appendFileSync(path, '\n')
+  } catch {
+    // A full disk or an unreadable log must not stop the broker.
+  } finally {
+    if (file !== undefined) closeSync(file)
   }
 }
 

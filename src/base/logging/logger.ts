@@ -4,7 +4,7 @@ import { isatty } from 'node:tty'
 import { type Logger as PinoLogger, pino } from 'pino'
 import { logText } from './log-text.ts'
 import { LogWriter } from './log-writer.ts'
-import { type LogFileOptions, prepareLogFile, watchLogFile } from './log-file.ts'
+import { endTornLine, type LogFileOptions, prepareLogFile, watchLogFile } from './log-file.ts'
 import { type LogLevel, SharedLevel } from './shared-level.ts'
 
 export type { LogLevel }
@@ -88,6 +88,7 @@ export function loggerOptions (config: LoggingSettings): LoggerOptions {
 export function openLog (options: LoggerOptions, fields: Fields = {}, keeper = true): LogOutput {
   const { file } = options
   if (file !== undefined) prepareLogFile(file)
+  if (file !== undefined && keeper) endTornLine(file.path)
   const writer = new LogWriter(file?.path)
   const stopWatching = file === undefined ? undefined : watchLogFile(file, keeper, () => writer.reopen())
   const logger = pino(

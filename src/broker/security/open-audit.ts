@@ -3,7 +3,7 @@
  * rotated like the broker's log, but is private. This module is loaded only if security is not off.
  */
 import { join } from 'node:path'
-import { prepareLogFile, setLogFileModes, watchLogFile } from '../../base/logging/log-file.ts'
+import { endTornLine, prepareLogFile, setLogFileModes, watchLogFile } from '../../base/logging/log-file.ts'
 import { LogWriter } from '../../base/logging/log-writer.ts'
 import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
@@ -39,6 +39,7 @@ export function openAudit (
   const file = logDir === '' ? undefined : { ...init.logger.file!, path: join(logDir, 'audit.log') }
   const mode = file && prepareLogFile(file, true)
   if (file !== undefined && thread === 0) {
+    endTornLine(file.path)
     setLogFileModes(file.path, mode!).catch(({ message: reason }: Error) =>
       log.logger.warn(
         { reason },

@@ -36,6 +36,17 @@ t.test('lines are JSON with their level, time, fields and message', async t => {
   silentLogger.error({}, 'dropped')
 })
 
+t.test('a line that a power loss has torn does not spoil the next one', async t => {
+  const path = join(t.testdir({ 'ringmq.log': '{"level' }), 'ringmq.log')
+  for (const message of ['first', 'second']) {
+    const log = openLog({ level: 'info', file: { ...options, path } })
+    log.logger.info({}, message)
+    await log.close()
+  }
+  const [, ...lines] = readFileSync(path, 'utf8').trim().split('\n')
+  t.same(lines.map(line => JSON.parse(line).msg), ['first', 'second'])
+})
+
 t.test('flush writes the last words at once', async t => {
   const path = join(t.testdir(), 'ringmq.log')
   const log = openLog({ level: 'info', file: { ...options, path } })
