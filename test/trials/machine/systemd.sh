@@ -63,7 +63,7 @@ part_reboot() {
   COLLECTOR=collector check 'the audit log is shared' '' manual LogsDirectoryMode
   check 'it starts' '' eventually is_ready
   check 'it restarts after a thread has hung' '' restarts_after hang_thread
-  check 'the log says why' 'thread stuck' grep --recursive thread /var/log/ringmq
+  check 'the log says why' 'thread stuck' grep --text --recursive thread /var/log/ringmq
   sync
   check 'it takes messages' '' produce
   reset_machine after_reboot
@@ -87,7 +87,7 @@ part_slice() {
   systemctl set-property --runtime small.slice MemoryMax=512M
   printf '[Service]\nSlice=small.slice\n' | systemctl edit --stdin ringmq
   check 'it starts' '' start_service
-  check "it sees the slice's limit" 'a memory limit of 512' grep --recursive memory /var/log/ringmq
+  check "it sees the slice's limit" 'a memory limit of 512' grep --text --recursive memory /var/log/ringmq
   systemctl stop ringmq; systemctl --quiet revert ringmq
 }
 
