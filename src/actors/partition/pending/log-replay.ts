@@ -171,11 +171,12 @@ export class LogReplay {
     return this.weight + this.store.outcomes.count + unappliedWeight * unapplied
   }
 
-  /** The size of the segments that a pause has kept from the store. They may hold nothing but pending messages. */
+  /** The size of the segments that a paused or long replay has yet to apply. They may hold only pending messages. */
   get postponedBytes (): number {
-    if (this.pause?.isBehind !== true) return 0
-    return this.#replica.log.readableSegments
-      .filter((_, index, segments) => (segments[index + 1]?.base ?? Infinity) > this.store.end)
+    const segments = this.#replica.log.readableSegments
+    if (this.pause?.isBehind !== true && this.hasReached(segments.at(-1)!.base)) return 0
+    return segments
+      .filter((_, index) => (segments[index + 1]?.base ?? Infinity) > this.store.end)
       .reduce((bytes, { size }) => bytes + size, 0)
   }
 

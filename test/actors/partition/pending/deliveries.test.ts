@@ -242,6 +242,12 @@ t.test('the messages in files that consumers no longer read do not count towards
   t.equal(site.pending.hiddenBytes, site.pending.store!.rows.bytes / 3)
 })
 
+t.test('files do not count towards retention until a restarted replica has replayed them', async t => {
+  const site = leaderWith('ab', { hasSmallFiles: true })
+  site.restart(false)
+  t.equal(site.pending.hiddenBytes, Buffer.concat(site.log.batches.slice(1)).length, 'the files of both puts')
+})
+
 t.test('a taken key is refused for good, also in a transaction, once the store has applied the log', async t => {
   const site = leaderWith('')
   site.put('a', false, 'key')
