@@ -13,6 +13,7 @@
  * When the pool is exhausted, the connection waits with a copy of the bytes received so far. It holds no pool memory
  * meanwhile, so waiting connections cannot deadlock each other.
  */
+import { bufferOf } from '../base/buffers.ts'
 import type { FrameMemory, Upload } from './frame-pool.ts'
 
 const lengthBytes = 4
@@ -169,6 +170,11 @@ export class FrameCutter implements Upload {
 
   arrivedIn (buffer: Uint8Array): number | undefined {
     return buffer === this.#assembly && !this.#stalled ? this.#filled : undefined
+  }
+
+  get isPipelined (): boolean {
+    if (!this.#stalled || this.#assembly === undefined) return false
+    return this.#stalledAt + lengthBytes + bufferOf(this.#assembly).readInt32BE(this.#stalledAt) < this.#filled
   }
 
   evict (reason?: string): void {

@@ -41,6 +41,8 @@ export interface FrameWaiter {
 export interface Upload extends Required<FrameWaiter> {
   /** Returns the bytes that `buffer` has received, or undefined if it does not wait for the client. */
   arrivedIn(buffer: Uint8Array): number | undefined
+  /** Whether further requests lie behind one that the broker has postponed. */
+  readonly isPipelined?: boolean
 }
 
 /** See upload-watch.ts. */

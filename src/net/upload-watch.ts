@@ -14,6 +14,8 @@ const checkMs = 500
 export const asideChecks = 2
 /** An upload has stalled if it has not advanced by `advanceBytes` in this many checks. */
 export const stallChecks = 4
+/** Requests that are pipelined behind long polls or a quota could keep their buffer for hours. */
+export const pipelineChecks = 20
 const advanceBytes = 16 * 1024
 const asideBytesMax = 256 * 2 ** 20
 /** New memory shows in the measurement within this time. */
@@ -107,7 +109,8 @@ export class UploadWatch implements PoolWatch {
       noteProgress(buffer, loan)
       if (++loan.checks < asideChecks || !loan.pool.isAwaited) continue
       if (this.#asideBytes + buffer.length > allowedBytes) {
-        if (loan.quietChecks < stallChecks) continue
+        const isStuck = loan.checks >= pipelineChecks && loan.upload.isPipelined === true
+        if (loan.quietChecks < stallChecks && !isStuck) continue
         stalled.push(loan.upload)
       }
       hasQuiet ||= loan.quietChecks > 0
@@ -116,10 +119,13 @@ export class UploadWatch implements PoolWatch {
       this.#asideBytes += buffer.length
       loan.pool.writeOff(buffer.length)
     }
-    for (const upload of stalled) upload.evict('the client stalled within a request while others waited for its memory')
+    for (const upload of stalled) {
+      const cause = upload.isPipelined === true ? 'sent requests too far ahead' : 'stalled within a request'
+      upload.evict(`the client ${cause} while others waited for its memory`)
+    }
     if (this.isOverloaded) this.#pool.shed()
     this.#cancelCheck = undefined
-    if (this.#pool.serveAll(hasQuiet)) this.awaited()
+    if (this.#pool.serveAll(hasQuiet || stalled.length > 0)) this.awaited()
   }
 }
 

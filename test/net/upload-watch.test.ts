@@ -4,7 +4,7 @@ import { Backlog, shortBacklogBytes } from '../../src/net/backlog.ts'
 import { Input } from '../../src/net/beanstalk/input.ts'
 import { FrameCutter } from '../../src/net/frame-cutter.ts'
 import { FramePool } from '../../src/net/frame-pool.ts'
-import { asideChecks, stallChecks, UploadWatch } from '../../src/net/upload-watch.ts'
+import { asideChecks, pipelineChecks, stallChecks, UploadWatch } from '../../src/net/upload-watch.ts'
 import { MemoryKit } from '../runtime/memory-kit.ts'
 
 const [kib, mib] = [2 ** 10, 2 ** 20]
@@ -226,4 +226,22 @@ t.test('a very large request gets no buffer until the overload is over', async t
   kit.board.publish('recovering', 0)
   check(1)
   t.equal(sender.send().state, 'served')
+})
+
+t.test('requests that are pipelined behind long polls do not keep the pool for good', async t => {
+  const { pool, check } = open(tinyBytes)
+  const postpone = (frameBytes: number): Sender => {
+    const sender = Object.assign(new Sender(pool, frameBytes), { isPostponed: true })
+    new DataView(shared.buffer).setInt32(0, frameBytes - 4)
+    sender.cutter.take(shared.length, shared)
+    return sender
+  }
+  const single = postpone(shared.length)
+  const fitting = poolBytes / pool.lentBytes
+  const pipelined = Array.from({ length: 1.5 * fitting }, () => postpone(kib))[fitting / 2]
+  const healthy = new Sender(pool, batchBytes).send()
+  check(pipelineChecks - 1)
+  t.same([pipelined!.state, healthy.send().state], ['open', 'open'])
+  check(1)
+  t.same([pipelined!.state, single.state, healthy.send().state], ['closed', 'open', 'served'])
 })
