@@ -16,6 +16,9 @@ import type { MetadataState } from '../metadata/state.ts'
 import type { TieringContext } from './tiering-decisions.ts'
 import type { FullBrokers } from '../degraded/full-brokers.ts'
 
+/** After this many topics in a row have found no room, the thousands that a request may still name are not placed. */
+export const refusalsMax = 100
+
 export interface TopicContext extends Pick<TieringContext, 'archive'> {
   readonly state: MetadataState
   /** Returns the live brokers that may be assigned partitions. */
@@ -47,6 +50,8 @@ export class Draft {
   #spare: Candidate[] | undefined
   #partitions = 0
   readonly #reserved = new Map<MemberId, number>()
+  /** The refusals for lack of room since the last success, and the size and reason of the latest. */
+  #refused: { readonly count: number, readonly partitions: number, readonly problem: Problem } | undefined
 
   constructor (context: TopicContext) {
     this.#context = context
@@ -75,6 +80,10 @@ export class Draft {
     if (state.partitionCount + added > partitionsMax) {
       return problem(ErrorCode.INVALID_PARTITIONS, `a cluster holds at most ${partitionsMax} partitions`)
     }
+    const refused = this.#refused
+    if (refused !== undefined && refused.count >= refusalsMax && partitions >= refused.partitions) {
+      return refused.problem
+    }
     return this.shortage(1)
   }
 
@@ -86,8 +95,12 @@ export class Draft {
       const held = state.loadOf(member).replicas + (this.#reserved.get(member) ?? 0) + partitionsToCome(state)
       const shortage = capacities?.shortage(member, held, length, state) ??
         fullBrokers?.shortage(member, held, length, drains)
-      if (shortage !== undefined) return problem(ErrorCode.INVALID_PARTITIONS, shortage)
+      if (shortage === undefined) continue
+      const refusal = problem(ErrorCode.INVALID_PARTITIONS, shortage)
+      this.#refused = { count: (this.#refused?.count ?? 0) + 1, partitions: assignments.length, problem: refusal }
+      return refusal
     }
+    this.#refused = undefined
     for (const [member, { length }] of added) this.#reserved.set(member, (this.#reserved.get(member) ?? 0) + length)
     return undefined
   }

@@ -12,7 +12,7 @@ import type { Leadership } from '../../../../src/actors/controller/leaders-table
 import type { MemberId } from '../../../../src/base/ids.ts'
 import { brokersNeeded, neededMoves, replicasLeft } from '../../../../src/actors/controller/active/mover.ts'
 import { decideJoin, decideRegistration, isCurrent } from '../../../../src/actors/controller/registration.ts'
-import type { TopicContext } from '../../../../src/actors/controller/active/draft.ts'
+import { refusalsMax, type TopicContext } from '../../../../src/actors/controller/active/draft.ts'
 import {
   decideAlterConfigs,
   decideCreateTopics,
@@ -515,4 +515,14 @@ t.test('a founder that has not come yet counts where a level is asked for, as wh
   state.apply(registered(3, { features: { min: 1, max: 2 } }))
   t.equal(commonLevel(state), 2)
   t.match(decideFeature({ level: 2 }, state), { errorCode: ErrorCode.NONE })
+})
+
+t.test('a long request stops placing topics that find no room, but still tries smaller ones', async t => {
+  let refusals = 0
+  const shortage = (_member: number, _held: number, added: number) => added > 1 ? `no room (${++refusals})` : undefined
+  const sizes = [...new Array<number>(2 * refusalsMax).fill(2), 1]
+  const topics = sizes.map((partitions, index) => ({ name: `t${index}`, partitions, replicas: 3, config: {} }))
+  const { results } = decideCreateTopics({ topics }, context(cluster(3), { capacities: { shortage } as never }))
+  t.equal(refusals, refusalsMax)
+  t.same(results.slice(-2).map(({ errorCode }) => errorCode), [ErrorCode.INVALID_PARTITIONS, ErrorCode.NONE])
 })

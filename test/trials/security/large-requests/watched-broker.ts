@@ -68,7 +68,8 @@ export class WatchedBroker {
     const ends = await Promise.all(clients.map(async client => await exchange(client, frame, depth)))
     for (const client of clients.slice(1)) client.close()
     try {
-      const { topics } = await this.scene.admin.call(apis.metadata, 12, { topics: null })
+      // Like RingMQ's own clients, it asks to see new topics before they have leaders.
+      const { topics } = await this.scene.admin.call(apis.metadata, 12, { topics: null, comparesBrokers: true })
       // A thread reports a long turn only after it.
       if (performance.now() - startedMs > 200) await sleep(50)
       const { peakRssBytes: peakBytes } = memoryOfProcess(pid)
