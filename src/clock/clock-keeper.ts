@@ -156,7 +156,8 @@ export class ClockKeeper implements ComparedClock {
 
   readDates (): Pick<ClockResponse, 'expiryMs' | 'majorityExpiryMs' | 'estimateMs'> {
     const now = this.#machine.monotonicMs()
-    const estimate = this.#floor.isStale && { estimateMs: now + this.#wall }
+    // Peers deliver by an estimate at once, so it must not hold a jump for which this broker still waits.
+    const estimate = this.#floor.isStale && { estimateMs: now + this.#due }
     return { expiryMs: now + this.#expiry, majorityExpiryMs: Math.max(0, now + this.#majorityExpiry), ...estimate }
   }
 

@@ -216,6 +216,24 @@ t.test('only one of three has got the time: a short delay counts from the date t
   for (const { clock } of all.list) t.ok(clock.unconfirmedJump()!.leftMs >= deliveryWaitMs - settleMs)
 })
 
+t.test('a peer in 1970 hears the time first, and waits to deliver by it: nobody overtakes it', async t => {
+  const all = Machines.started(3)
+  const [a, b, c] = three(all)
+  const ask = (asker: Machine, { member, keeper }: Machine): void => {
+    const dates = { ...keeper.read(), ...keeper.readDates() }
+    asker.keeper.heard(member, { kind: 'clock-response', askedAt: asker.monotonicMs(), ...dates })
+  }
+  boot(all, all.list, month)
+  a.aheadMs = 0
+  a.keeper.tick()
+  ask(b, a)
+  ask(c, b)
+  all.run(settleMs)
+  for (const { errors: [, due] } of all.list) t.equal(due, -month / 1000)
+  all.run(deliveryWaitMs)
+  areAhead(t, all.list, 0)
+})
+
 t.test('the time arrives through a peer whose own clock is still in 1970: the gap stays', async t => {
   const all = Machines.started(3)
   const [a, b] = three(all)

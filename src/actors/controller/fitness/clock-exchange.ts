@@ -29,7 +29,7 @@ export interface ClockResponse extends Message {
   readonly expiryMs?: number
   /** The date by which the sender has seen a majority delete, plus the time since then, or 0 if it has seen none. */
   readonly majorityExpiryMs?: number
-  /** The date that the sender uses instead, if `wallMs` lies before its last run. */
+  /** The date by which the sender delivers instead, if `wallMs` lies before its last run. */
   readonly estimateMs?: number
 }
 
