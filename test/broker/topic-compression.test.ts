@@ -17,6 +17,7 @@ import {
 } from '../../src/record/record-batch.ts'
 import { Codec, decompress } from '../../src/record/compression.ts'
 import { buildBatch, readRecords } from '../../src/record/records.ts'
+import { costlyBatches } from '../trials/security/large-requests/batches.ts'
 import { openBroker, openClient } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf } from './requests.ts'
@@ -64,6 +65,13 @@ t.test('a thread compresses so much in a turn, and goes on in the next one', asy
   t.strictSame([isCompressed(), isCompressed(), isCompressed()], [true, true, false])
   turn++
   t.ok(isCompressed())
+})
+
+t.test('a small batch of very many blocks uses up the turn', async t => {
+  const compress = batchCompressor(0, () => 1)
+  const next = batchOf(values)
+  compress(costlyBatches['empty snappy blocks']!(), 'gzip')
+  t.equal(compress(next, 'gzip'), next)
 })
 
 t.test("new topics of clients begin with the broker's codec", async t => {

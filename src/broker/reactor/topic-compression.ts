@@ -3,7 +3,7 @@
  * and its replicas then treat a batch like one that its producer compressed.
  */
 import type { BrokerConfig } from '../../config/config.ts'
-import { Codec, compress, decompress } from '../../record/compression.ts'
+import { Codec, compress, decompress, excessWork } from '../../record/compression.ts'
 import {
   BatchFault,
   baseTimestampOf,
@@ -59,10 +59,11 @@ export function batchCompressor (
     ) return batch
     const payload = batch.subarray(batchHeaderBytes)
     try {
-      // The work depends on the decompressed size. A batch that fails to decompress counts as the largest.
+      // The work depends on the decompressed size and the number of blocks. A failed batch counts as the largest.
       bytes += unpackedBytesMax
+      const workBefore = excessWork()
       const records = decompress(codecOf(batch, 0), payload, unpackedBytesMax)
-      bytes -= unpackedBytesMax - Math.max(0, records.length - payload.length)
+      bytes -= unpackedBytesMax - Math.max(excessWork() - workBefore, records.length - payload.length)
       if (!scan.read(records, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))) return batch
       const packed = compress(codec, records)
       return packed.length < payload.length ? withRecords(batch, packed, codec) : batch

@@ -1,7 +1,7 @@
 /** Batches that grow very much when they are decompressed wait for a later turn once the thread has done enough. */
 import t from 'tap'
 import type { Append } from '../../../src/actors/partition/messages.ts'
-import { outgrowsMemory, UnpackQueue } from '../../../src/actors/partition/writing/unpack-queue.ts'
+import { outgrowsMemory, turnWorkMax, UnpackQueue } from '../../../src/actors/partition/writing/unpack-queue.ts'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { Codec, compress, decompress, excessWork } from '../../../src/record/compression.ts'
 import { frameBatch } from '../../../src/record/records.ts'
@@ -37,7 +37,7 @@ function setUp (awaitsDisk = () => false) {
 function exhaust (now: number): void {
   const { takes } = setUp()
   const before = excessWork()
-  while (excessWork() - before < 64 * mebibyte) {
+  while (excessWork() - before < turnWorkMax) {
     if (takes(0, growing, now)) throw new Error('a batch had to wait while the turn had budget left')
     decompress(Codec.zstd, zeros, 8 * mebibyte)
   }

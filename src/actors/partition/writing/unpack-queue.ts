@@ -13,7 +13,7 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import type { MemoryBudget } from '../../../runtime/memory-budget.ts'
 import type { Append } from '../messages.ts'
 
-const turnWorkMax = 64 * 2 ** 20
+export const turnWorkMax = 24 * 2 ** 20
 const waitMsMax = 5000
 /** For the waiting batches of all partitions of the thread. */
 const waitingBytesMax = 32 * 2 ** 20
