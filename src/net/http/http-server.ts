@@ -34,7 +34,7 @@ export type OpenConsole = () => Promise<Gate>
 interface Page {
   readonly status: number
   readonly contentType: string
-  readonly text: string
+  readonly body: Buffer
 }
 
 interface Route {
@@ -45,15 +45,24 @@ interface Route {
 const jsonPage = (status: number, value: object): Page => ({
   status,
   contentType: 'application/json',
-  text: JSON.stringify(value) + '\n'
+  body: Buffer.from(JSON.stringify(value) + '\n')
 })
 
 const healthPage = ({ healthy, text }: Health): Page => jsonPage(healthy ? 200 : 503, text)
 
+/** Simultaneous requests share one encoding of their page. Node would copy its megabytes twice for each of them. */
+const bodies = new WeakMap<object, Buffer>()
+
+async function renderMetrics (pages: HttpPages): Promise<Page> {
+  const page = await pages.metrics()
+  if (!bodies.has(page)) bodies.set(page, Buffer.from(page.text))
+  return { status: 200, contentType: page.contentType, body: bodies.get(page)! }
+}
+
 export const httpRoutes: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['/health', { isPublic: true, render: pages => healthPage(pages.health()) }],
   ['/ready', { isPublic: true, render: pages => healthPage(pages.readiness()) }],
-  ['/metrics', { isPublic: false, render: async pages => ({ status: 200, ...await pages.metrics() }) }],
+  ['/metrics', { isPublic: false, render: renderMetrics }],
   ['/cluster/status', { isPublic: false, render: pages => jsonPage(200, pages.clusterStatus()) }]
 ])
 
@@ -180,16 +189,16 @@ export class HttpServer {
     let page = await this.#render(request, response, hasConsole)
       .catch(() => jsonPage(500, { error: 'the page could not be rendered' }))
     if (response.destroyed) return
-    if (this.#unsentBytes > this.#limits.unsentBytesMax && Buffer.byteLength(page.text) > shortResponseBytes) {
+    if (this.#unsentBytes > this.#limits.unsentBytesMax && page.body.length > shortResponseBytes) {
       page = jsonPage(503, { error: 'too many responses are unsent' })
     }
-    const bytes = Buffer.byteLength(page.text)
+    const bytes = page.body.length
     this.#unsentBytes += bytes
     response.once('close', () => {
       this.#unsentBytes -= bytes
     })
     response.writeHead(page.status, { 'content-type': page.contentType, 'content-length': bytes, connection: 'close' })
-    response.end(page.text) // Node omits the body in a response to HEAD
+    response.end(page.body) // Node omits the body in a response to HEAD
   }
 
   /** Returns the page for a request, and sets the headers that go with an error. */

@@ -153,6 +153,18 @@ t.test('a stream that node gives up ends its connection', async t => {
   t.equal(await server.ask(t, request('GET /metrics') + request('CONNECT x:1')), '')
 })
 
+t.test('requests that share a page of metrics also share its encoding', async t => {
+  let encodings = 0
+  const page = {
+    contentType: 'text/plain',
+    get text () {
+      return `metric ${++encodings}\n`
+    }
+  }
+  const server = await Server.open(t, { metrics: async () => page })
+  for (let i = 0; i < 2; i++) t.equal(bodyOf(await server.ask(t, request('GET /metrics'))), 'metric 1\n')
+})
+
 t.test('a request has its time: to be sent, to be answered, to be read', async t => {
   for (
     const [name, bytes, own] of [
