@@ -1,4 +1,4 @@
-/** `npm run trial growth` with one thread. The failover is left out, because a busy machine causes elections. */
+/** `npm run trial growth`, mostly on one thread. The failover is left out, because a busy machine causes elections. */
 import t from 'tap'
 import { drain } from './backlogs.ts'
 import type { Load } from './grow.ts'
@@ -15,5 +15,8 @@ const options = { memoryMib: 512, threads: 1, seconds: 48 }
 for (const [name, load] of Object.entries(loads)) {
   t.test(name, { timeout, skip }, async t => await round(t, { ...options, seconds: 12 }, [load]))
 }
-t.test('together', { timeout, skip }, async t => await round(t, { ...options, share: 1 / 8 }, Object.values(loads)))
+for (const threads of [1, 3]) {
+  const together = { ...options, threads, share: 1 / 8 }
+  t.test(`together, threads: ${threads}`, { timeout, skip }, async t => await round(t, together, Object.values(loads)))
+}
 t.test('drain', { timeout, skip }, async t => await drain(t, options))
