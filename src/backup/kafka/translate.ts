@@ -62,8 +62,9 @@ export function wholeBatches ({ records, highWatermark }: Fetched, offset: numbe
       )
     }
     if (at + batchBytesOf(bytes, at) > bytes.length) break
-    // No checksum covers the base offset, and a damaged one must not pass for a hole.
-    const isInPlace = baseOffsetOf(bytes, at) >= next && baseOffsetOf(bytes, at) < highWatermark
+    // No checksum covers the base offset, and a damaged one must not pass for a hole. Kafka notes its high watermark
+    // before it reads, so batches that were committed meanwhile can follow it.
+    const isInPlace = baseOffsetOf(bytes, at) >= next && baseOffsetOf(bytes, at) <= Math.max(next, highWatermark)
     if (!isInPlace || validateStoredBatch(bytes, at, bytes.length) !== BatchFault.none) {
       throw new BackupError('damaged', `in Kafka, ${origin} has a damaged batch at offset ${Math.max(offset, next)}`)
     }

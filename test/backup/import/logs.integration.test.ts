@@ -144,6 +144,20 @@ t.test('old formats, damage and an old Kafka are refused', async t => {
   await refuses(/Kafka 3.1 or later/)
 })
 
+t.test('batches that Kafka commits during a fetch lie beyond its high watermark, and are no damage', async t => {
+  const { kafka, run, stored } = await openSite(t)
+  const log = kafka.create('orders').write('a')
+  const { topicId } = kafka.topics.get('orders')!
+  kafka.intercept = api => {
+    if (api !== 'fetch' || log.batches.length > 1) return undefined
+    const records = Buffer.concat(log.write('b').write('c').batches)
+    return { topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, highWatermark: 1, records }] }] }
+  }
+  await run()
+  await run()
+  t.equal(await stored('orders'), '0:a 1:b 2:c')
+})
+
 t.test('a throttled, tiered or failed fetch returns nothing: it is repeated, and proves no hole', async t => {
   const { kafka, run, refuses, stored } = await openSite(t)
   const log = kafka.create('orders').write('a').write('b')
