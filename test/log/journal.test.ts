@@ -1,6 +1,7 @@
 /** The journal's policy, format and damage. The walk in test/sim/models/journal-model.ts covers faults. */
 import t, { type Test } from 'tap'
 import { createShares, fairShare, type Share, wholeShare } from '../../src/base/fair-share.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { readChecked, writeChecked } from '../../src/disk/checked-file.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
@@ -8,6 +9,8 @@ import type { Disk } from '../../src/disk/disk.ts'
 import { RecordBuilder, recordsOf } from '../../src/log/journal/journal-format.ts'
 import { type FindGroups, JournalIndexes } from '../../src/log/journal/journal-indexes.ts'
 import { journalPace, ThreadJournals } from '../../src/log/journal/thread-journals.ts'
+import { BlockPool } from '../../src/log/writing/block-pool.ts'
+import { paddingPace } from '../../src/log/writing/padding.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { adjust } from '../sim/undo.ts'
 import { stored } from './compaction-kit.ts'
@@ -25,6 +28,7 @@ class Folder {
   isAllowed = true
   resources = { threads: 1, burstFactor: 1, share: wholeShare }
   readonly records: number[] = []
+  readonly pool = new BlockPool(1 << 20, 4096)
   #run = 0
 
   static async open (
@@ -61,8 +65,8 @@ class Folder {
   }
 
   async openLog (index: number): Promise<LogHost> {
-    const { disk, journals } = this
-    return await LogHost.open({ directory: `/d/topics/a-${index}`, disk, journals, clock: stoppedClock })
+    const { disk, journals, pool } = this
+    return await LogHost.open({ directory: `/d/topics/a-${index}`, disk, journals, pool, clock: stoppedClock })
   }
 
   /** Appends one batch to each log in the same turn, `rounds` times. */
@@ -86,6 +90,12 @@ class Folder {
     this.disk = this.disk.crash()
     this.hosts = []
     this.start()
+  }
+
+  /** How many bytes of a log's durable batches its file lacks. Each batch ends with one zero. */
+  deferredBytes (index: number): number {
+    const file = this.disk.peek(this.files('.log')[index]!)
+    return this.hosts[index]!.log.bytes - file.findLastIndex(byte => byte !== 0) - 2
   }
 
   get journalSizes (): number[] {
@@ -146,6 +156,90 @@ t.test('logs stay in the journal through a lull, and one that goes on writing al
   t.equal(folder.hosts[0]!.log.syncedEndOffset, 56)
   folder.losePower()
   for (let i = 0; i < 4; i++) t.equal((await folder.openLog(i)).log.durableEndOffset, i === 0 ? 56 : 46)
+})
+
+const unitBatches = 8
+const busyRounds = 4.5 * unitBatches
+const busyBytes = 100
+
+/** Returns a folder whose logs have passed their preallocated zeros, and are in the middle of a padded unit. */
+async function busyFolder (t: Test): Promise<Folder> {
+  const folder = await Folder.open(t, {}, { fileBytes: 256 << 10 })
+  const unitBytes = unitBatches * batchOf(1, busyBytes).length
+  t.teardown(adjust(paddingPace, { unitBytes }))
+  for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 3 * unitBytes })
+  await folder.write(3 * unitBatches, busyBytes)
+  for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 1 << 20 })
+  await folder.write(busyRounds - 3 * unitBatches, busyBytes)
+  t.ok(folder.deferredBytes(0) > 0, 'the file lacks acknowledged batches')
+  return folder
+}
+
+t.test('a busy journaled log writes to its segment twice for each padded unit', async t => {
+  const folder = await busyFolder(t)
+  const [segment] = folder.files('.log')
+  let writes = 0
+  folder.disk.fault = (operation, path) => {
+    if (operation === 'write' && path === segment) writes++
+    return undefined
+  }
+  await folder.write(3 * unitBatches, busyBytes)
+  t.equal(writes, 3 * 2)
+})
+
+const needsOfFile: Readonly<Record<string, (host: LogHost, folder: Folder) => unknown>> = {
+  'a read, even from memory': ({ log }) => log.read(busyRounds - 1 as Offset, 1, log.logEndOffset),
+  'a search by time': ({ log }) => log.timestampPlan(0, log.logEndOffset),
+  'a search for the visible end': ({ log }) => log.findVisibleEnd(log.logEndOffset),
+  'a checkpoint': host => host.log.checkpoint(host),
+  'a sync': host => host.log.maintain(0, host, true),
+  'the loss of their blocks': (_, { pool }) => {
+    for (let i = 0; i < (1 << 20) / pool.blockBytes; i++) pool.take({ blockLost: () => {} })
+  },
+  'a close': ({ log }) => log.close()
+}
+for (const [name, need] of Object.entries(needsOfFile)) {
+  t.test(`deferred groups are written before ${name}`, async t => {
+    const folder = await busyFolder(t)
+    const host = folder.hosts[0]!
+    await need(host, folder)
+    await host.rest()
+    t.equal(folder.deferredBytes(0), 0)
+  })
+}
+
+for (const [name, ending] of [['a kill', 'kill'], ['a power loss', 'crash']] as const) {
+  t.test(`deferred groups survive ${name}`, async t => {
+    const folder = await busyFolder(t)
+    folder.disk = folder.disk[ending]()
+    folder.start()
+    t.equal((await stored(await folder.openLog(0), folder.disk)).length, busyRounds)
+  })
+}
+
+t.test('a full disk rejects only the group that needs more space, and the deferred ones stay readable', async t => {
+  const folder = await busyFolder(t)
+  const host = folder.hosts[0]!
+  folder.disk.capacity = folder.disk.usedBytes
+  await folder.write(5 * unitBatches - busyRounds, busyBytes)
+  host.append(batchOf(1, busyBytes))
+  host.log.flush(host)
+  await host.rest()
+  t.equal(host.log.rejection, 'full')
+  t.equal((await stored(host, folder.disk)).length, 5 * unitBatches)
+})
+
+t.test('after a deferred write fails, nothing is read until the journal has restored its groups', async t => {
+  const folder = await busyFolder(t)
+  const host = folder.hosts[0]!
+  folder.disk.fault = operation => operation === 'write' ? 'EIO' : undefined
+  await t.rejects(stored(host, folder.disk), { code: 'EIO' })
+  folder.disk.fault = undefined
+  await t.rejects(stored(host, folder.disk), { code: 'EIO' }, 'also once the disk works again')
+  await host.waitFor('broken')
+  await host.log.close()
+  folder.losePower()
+  t.equal((await stored(await folder.openLog(0), folder.disk)).length, busyRounds)
 })
 
 /** Four batches of `burstBytes` make a record that fills a file. */

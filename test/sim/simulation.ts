@@ -8,6 +8,7 @@
 import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import { groupsTopic, internalReplicas, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
 import { firstFeatureLevel } from '../../src/base/versions.ts'
+import { journalPace } from '../../src/log/journal/thread-journals.ts'
 import { check } from '../system/cluster/checker.ts'
 import { ArchiveJudge } from './archive/archive-judge.ts'
 import { cacheSlots } from './archive/archive-pace.ts'
@@ -57,7 +58,7 @@ import { type Shape, shapeOf } from './swarm.ts'
 import { ThreadMoves } from './threads/thread-moves.ts'
 import { dedupSettings, delaysSettings, delaysTopic, prunedTopic, topicsOfSubjects, transfersTopic } from './topics.ts'
 import type { Trace } from './trace.ts'
-import { undoAll } from './undo.ts'
+import { adjust, undoAll } from './undo.ts'
 import { Watch } from './watch.ts'
 import { zoneTableOf } from './zone-tables.ts'
 import { World } from './world.ts'
@@ -196,6 +197,8 @@ export class Simulation {
     const restorePace = undoAll(
       pace(this.world, this.brokers, this.shape),
       paceJournals(this.world, this.#journalCounts, (isEager && this.shape.isBrief !== true) || !!this.#moves),
+      // A scenario may plan a fault for the write of a certain batch, which must then not be deferred.
+      adjust(journalPace, this.#scenario === undefined ? {} : { deferredGroupBytes: 0 }),
       this.#moves?.watch() ?? undoAll()
     )
     this.#watch.begin()

@@ -21,6 +21,8 @@ export const journalPace = {
   recordBytes: 1 << 20,
   groupBytes: 64 << 10,
   burstRecordsMax: 256,
+  /** A group up to this size shares its write to the segment with others; see {@link DeferredWrite}. */
+  deferredGroupBytes: 16 << 10,
   /** A journaled group is written twice, so one above `groupBytes` gains only if this many logs sync at a time. */
   crowdLogsMin: 16,
   /** The journal is used once this many logs sync at the same time. With fewer, separate syncs are faster. */

@@ -69,6 +69,8 @@ export class Appender implements BlockHolder {
   /** The file position and the offset at which the current write ends. The offset is -1 if that is the log end. */
   groupEndPosition = 0
   groupEndOffset = -1
+  /** Called while a block that is about to be dropped can still be read. */
+  beforeDrop: ((block: Block) => void) | undefined
 
   constructor (pool: BlockPool) {
     this.#pool = pool
@@ -216,6 +218,17 @@ export class Appender implements BlockHolder {
     this.#groupLast = undefined
   }
 
+  /** Returns views of a segment's bytes from position `start` to `end`, which must be in memory. */
+  between (segmentBase: Offset, start: number, end: number): Uint8Array[] {
+    const parts: Uint8Array[] = []
+    for (let block = this.#first; block !== undefined; block = block.next) {
+      const from = Math.max(0, start - block.position)
+      const to = Math.min(block.used, end - block.position)
+      if (block.segmentBase === segmentBase && from < to) parts.push(block.bytes.subarray(from, to))
+    }
+    return parts
+  }
+
   /** Discards the blocks of the closed segments below `end`, so that reads go to their files. */
   dropBelow (end: Offset): void {
     for (let block = this.#first; block !== undefined && block.segmentBase < end; block = this.#first) {
@@ -228,6 +241,7 @@ export class Appender implements BlockHolder {
   /** Discards all buffered bytes, written or not. */
   clear (): void {
     assert(this.#groupLast === undefined, 'no group is being written')
+    for (let block = this.#first; block !== undefined; block = block.next) this.beforeDrop?.(block)
     for (let block = this.#first; block !== undefined;) {
       const next: Block | undefined = block.next
       this.#pool.give(block)
@@ -393,6 +407,7 @@ export class Appender implements BlockHolder {
   }
 
   #forgetFirst (block: Block): void {
+    this.beforeDrop?.(block)
     this.#first = block.next
     if (this.#last === block) this.#last = undefined
     if (this.#hintBlock === block) this.#hintBlock = undefined

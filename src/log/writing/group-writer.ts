@@ -3,7 +3,7 @@
  * flush mode `always`, a group becomes durable in one of three ways:
  *
  * ```
- *  small, while other logs sync too    plain write, then a record of the journal
+ *  small, while other logs sync too    plain write, which may be deferred, and a record of the journal
  *  behind such groups                  plain write, then the log syncs the whole file
  *  otherwise                           synced write
  * ```
@@ -20,7 +20,8 @@ import { journalPace, type ThreadJournals } from '../journal/thread-journals.ts'
 import type { LogConfig } from '../log-config.ts'
 import type { LogFiles } from '../log-files.ts'
 import type { LogWritten } from '../log-message.ts'
-import { Padding } from './padding.ts'
+import { DeferredWrite } from './deferred-write.ts'
+import { Padding, paddingPace } from './padding.ts'
 import type { Segment } from '../segments/segment.ts'
 
 /** A synced write up to this size that grows the file also preallocates space by appending zeros. */
@@ -40,7 +41,7 @@ const slowTotalMsMax = 50
 const slowWindowMs = 1000
 const slowCheckpointsMs = 30_000
 
-/** Reports each write of batches for metrics: its size, its duration, and whether it was synced. */
+/** Reports each write of batches for metrics: its size, its duration if it was synced, and whether it was. */
 export type OnGroup = (bytes: number, tookMs: number, synced: boolean) => void
 
 export interface GroupWriterOptions {
@@ -56,6 +57,7 @@ export class GroupWriter {
   readonly #clock: Clock
   readonly #onGroup: OnGroup
   readonly #padding = new Padding()
+  readonly #deferred: DeferredWrite
   #startMs = 0
   readonly #message: LogWritten = { kind: 'log-written', error: undefined }
   #post: Post | undefined
@@ -78,7 +80,7 @@ export class GroupWriter {
   #isAlways = false
   /** Set if the current write must also be copied to the shared journal. */
   #ticket: Ticket | undefined
-  /** The bytes of the last write that went through the pool. */
+  /** The batches of the last write that went through the pool. */
   #parts: readonly Uint8Array[] = []
   /** How many writes could have shared an fsync with other logs. Once there are enough, the log joins the journal. */
   #sharableGroups = 0
@@ -92,6 +94,7 @@ export class GroupWriter {
     this.#journals = journals
     this.#onGroup = onGroup
     this.end = files.written
+    this.#deferred = new DeferredWrite(appender, files, (parts, at) => this.#writeNow(parts, at, clock.monotonicMs()))
   }
 
   /** Returns the shared journal if the log should start to use it before its next write; usually undefined. */
@@ -128,6 +131,14 @@ export class GroupWriter {
     this.#ticket = isSharable ? ticket : undefined
     this.needsSync = sync && ticket !== undefined && (isSharable || !canWriteSynced)
     this.synced = sync && !this.needsSync
+    const mayDefer = this.#ticket !== undefined && !isSlow && this.bytes <= journalPace.deferredGroupBytes
+    if (mayDefer && groupEndPosition <= segment.preallocatedEnd) {
+      this.#deferred.add(position, groupEndPosition)
+      if (!this.#addToJournal(parts, undefined)) this.#complete()
+      return
+    }
+    this.#deferred.flush()
+    let padded = parts
     if (this.synced) {
       const isLast = groupEndPosition === segment.size
       // When thousands of logs get their first few bytes together, the zeros would be nearly all that the disk writes.
@@ -135,23 +146,32 @@ export class GroupWriter {
       if (isLast && !mayStaySmall && this.bytes <= smallGroupBytes && groupEndPosition > segment.preallocatedEnd) {
         this.#addZeros(segment, parts, config)
       }
-    } else if (!sync) {
-      const padBytes = this.#padding.bytesAfter(position, groupEndPosition, startMs)
-      if (padBytes > 0 && groupEndPosition + padBytes <= config.segmentBytesMax) parts.push(zerosOf(padBytes))
+    } else if (!sync || mayDefer) {
+      const unitMsMax = mayDefer ? paddingPace.journaledUnitMsMax : paddingPace.unitMsMax
+      const padBytes = this.#padding.bytesAfter(position, groupEndPosition, startMs, unitMsMax)
+      if (padBytes > 0 && groupEndPosition + padBytes <= config.segmentBytesMax) {
+        padded = [...parts, zerosOf(padBytes)]
+        if (mayDefer) segment.preallocatedEnd = groupEndPosition + padBytes
+      }
     }
     if (this.synced || isSlow) {
       this.#parts = parts
-      return segment.file!.write(parts, position, this.synced, this.#onWritten)
+      return segment.file!.write(padded, position, this.synced, this.#onWritten)
     }
+    if (!this.#addToJournal(parts, this.#writeNow(padded, position, startMs))) this.#complete()
+  }
+
+  /** Writes to the newest file on this thread, and returns the error, if any. */
+  #writeNow (parts: readonly Uint8Array[], position: number, startMs: number): unknown {
     let error: unknown
     try {
-      segment.file!.writeNow(parts, position)
+      this.#files.writing.file!.writeNow(parts, position)
     } catch (thrown) {
       error = thrown
     }
     const endMs = this.#clock.monotonicMs()
     if (endMs - startMs > slowWriteMs) this.#noteSlow(endMs, endMs - startMs)
-    if (!this.#addToJournal(parts, error)) this.#complete(endMs)
+    return error
   }
 
   /** Counts the current write among the thread's syncs, and returns whether the journal is the better way for it. */
@@ -199,7 +219,7 @@ export class GroupWriter {
   }
 
   readonly #onWritten = (error: Error | undefined): void => {
-    if (!this.#addToJournal(this.#parts, error)) this.#complete(this.#clock.monotonicMs())
+    if (!this.#addToJournal(this.#parts, error)) this.#complete()
   }
 
   /** Copies a successful write to the journal, if the log uses one. Returns true if `#onRecorded` will be called. */
@@ -213,13 +233,14 @@ export class GroupWriter {
 
   readonly #onRecorded = (isDurable: boolean): void => {
     this.needsSync = !isDurable
-    this.#complete(this.#clock.monotonicMs())
+    this.#complete()
   }
 
-  #complete (endMs: number): void {
+  #complete (): void {
     this.#inFlight = false
     if (this.#isAlways) this.#journals?.groupEnded()
-    this.#onGroup(this.bytes, endMs - this.#startMs, this.#isAlways && !this.needsSync)
+    const isSynced = this.#isAlways && !this.needsSync
+    this.#onGroup(this.bytes, isSynced ? this.#clock.monotonicMs() - this.#startMs : 0, isSynced)
     this.#post!(this.#message)
     this.#settled?.()
   }

@@ -14,7 +14,9 @@ export const paddingPace = {
    * A log is padded only if it grows by `unitBytes` within this time. A slower log would gain little, and the kernel
    * would often write the zeros to disk before real data replaces them.
    */
-  unitMsMax: 100
+  unitMsMax: 100,
+  /** The same for a journaled log, which gains more, because it can defer the writes that replace the zeros. */
+  journaledUnitMsMax: 60_000
 }
 /** Writes of more than this many `unitBytes` need no padding, because the kernel caches them in large chunks anyway. */
 const writeUnitsMax = 4
@@ -25,9 +27,9 @@ export class Padding {
   #unitBeganMs = -Infinity
 
   /** Returns the number of zeros to add to a write of the file's bytes from `start` to `end`. */
-  bytesAfter (start: number, end: number, nowMs: number): number {
+  bytesAfter (start: number, end: number, nowMs: number, unitMsMax = paddingPace.unitMsMax): number {
     if (end <= roundedUp(start)) return 0
-    const { unitBytes, unitMsMax } = paddingPace
+    const { unitBytes } = paddingPace
     const isBusy = start > unitBytes && nowMs - this.#unitBeganMs <= unitMsMax
     this.#unitBeganMs = nowMs
     return isBusy && end - start <= writeUnitsMax * unitBytes ? roundedUp(end) - end : 0

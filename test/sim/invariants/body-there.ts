@@ -9,6 +9,7 @@ import { unpack } from '../../../src/pending/packs.ts'
 import type { PendingStore } from '../../../src/pending/store.ts'
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
+import { filesOf } from '../models/journaled-log.ts'
 
 export class BodyThere implements Invariant {
   readonly #violate: Violate
@@ -42,6 +43,12 @@ export class BodyThere implements Invariant {
     for (let row = 0; row < rows.end; row++) {
       if (rows.state(row) === 0 || rows.id(row) < from) continue
       const { segment, position, bytes, packed } = placeToRead(rows, row)
+      // As for any read, the log first writes its deferred groups. If that fails, it reopens instead of reading.
+      try {
+        filesOf(log).deferred!.flushForRead()
+      } catch {
+        return
+      }
       const file = files.get(segment) ?? read(segment)
       files.set(segment, file)
       const stored = file.subarray(position, position + bytes)

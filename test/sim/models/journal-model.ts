@@ -6,8 +6,9 @@
 import { seededRandom } from '../../../src/base/prng.ts'
 import { DataDirectory } from '../../../src/disk/data-directory.ts'
 import { journalPace } from '../../../src/log/journal/thread-journals.ts'
+import { paddingPace } from '../../../src/log/writing/padding.ts'
 import { fromLoop } from '../microtasks.ts'
-import { adjust } from '../undo.ts'
+import { adjust, undoAll } from '../undo.ts'
 import { Draws } from './draws.ts'
 import { dataDir, JournalMachine } from './journal-machine.ts'
 import { JournaledLog } from './journaled-log.ts'
@@ -160,10 +161,11 @@ export async function walkJournals (walk: JournalWalk): Promise<{ problem: strin
     idleTicks: draws.pick([2, 50]),
     retryTicks: 1
   })
+  const undoPadding = adjust(paddingPace, { unitBytes: 2048 })
   const model = new JournalModel(walk.seed, draws)
   await fromLoop(() => model.run(walk)).catch((error: unknown) => {
     model.problem = String((error as Error).stack ?? error)
-  }).finally(undo)
+  }).finally(undoAll(undo, undoPadding))
   const { problem, deeds, machine } = model
   return {
     problem: problem === undefined ? undefined : `${problem}\n    after ${deeds.slice(-12).join('; ')}`,

@@ -4,6 +4,7 @@ import { Journal } from '../../../src/log/journal/journal.ts'
 import { journalPace } from '../../../src/log/journal/thread-journals.ts'
 import { LogFiles } from '../../../src/log/log-files.ts'
 import { Log } from '../../../src/log/log.ts'
+import { DeferredWrite } from '../../../src/log/writing/deferred-write.ts'
 import { FaultyDisk, OpenFaultyFile } from '../../disk/faulty-disk.ts'
 import { filesOf } from '../models/journaled-log.ts'
 import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
@@ -29,6 +30,12 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
     name: 'reuse-unsynced-file',
     bug: 'a journal reuses its oldest file before the logs in it are synced',
     inject: () => override(Journal.prototype, 'syncLogs', () => async () => {})
+  },
+  {
+    name: 'sync-without-deferred',
+    bug: 'a segment counts as synced although it lacks deferred groups',
+    inject: () =>
+      overrideWithin(LogFiles.prototype, 'sync', () => override(DeferredWrite.prototype, 'flush', () => () => {}))
   },
   {
     name: 'skip-replay',
@@ -79,7 +86,7 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
   {
     name: 'cut-journaled-groups',
     bug: 'after a failed sync, a log with a ticket is cut back to its synced offset',
-    seed: 64,
+    seed: 71,
     inject: () => override(Log.prototype, 'handle', truth =>
       function (this: Log, message, out) {
         const files = filesOf(this)
@@ -108,7 +115,7 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
   {
     name: 'continue-failed-journal',
     bug: 'a journal takes more records after a failure',
-    seed: 73,
+    seed: 84,
     inject: () => override(Journal.prototype, 'fail', () => () => {})
   }
 ]

@@ -66,9 +66,10 @@ export class ColdSearches {
     while (this.#runningCount < runningMax && this.#now < deadline && !this.#isClosed) {
       const [start, localStart] = [offsets.logStart, log.logStartOffset]
       const search = { timestamp, start, end: Math.min(end, log.visibleStart) as Offset, deadline }
-      const local = { ...log.timestampPlan(timestamp, end), startOffset: Math.max(start, localStart) as Offset }
+      const startOffset = Math.max(start, localStart) as Offset
+      const run = async () => await this.#search(search, { ...log.timestampPlan(timestamp, end), startOffset })
       this.#runningCount++
-      const result = await this.#search(search, local).then(
+      const result = await run().then(
         found => ({ errorCode: ErrorCode.NONE, found }),
         error => ({
           errorCode: error instanceof NotYet ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.KAFKA_STORAGE_ERROR
