@@ -4,6 +4,7 @@ import type { Offset } from '../base/ids.ts'
 import type { ArchiveChunk, ArchiveLoss, ArchiveRow, Grace, TopicNote } from '../domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
 import type { ScannedIndex } from '../log/recovery/scan.ts'
+import type { Spans } from '../log/visible-spans.ts'
 import type { DeletionReason } from '../store/archive-notes.ts'
 
 /** The cluster's present brokers. Markers of removed or replaced ones do not count. */
@@ -121,8 +122,8 @@ export interface ArchiveResults {
   readonly thaw: {
     readonly scan: ScannedIndex
     readonly fileId: number
-    /** The position after the last gap. */
-    readonly visibleFrom: number
+    /** The offsets between the gaps. */
+    readonly spans: Spans
     /** The aborted transactions, for `AbortedRanges.from`. */
     readonly aborted: readonly number[]
     /** The space that is left on the disk. */

@@ -6,6 +6,7 @@ import type { Disk } from '../disk/disk.ts'
 import type { ArchiveChunk } from '../domain/archive.ts'
 import { AbortedRanges } from '../log/aborted-ranges.ts'
 import { segmentSpanMax } from '../log/segments/offset-index.ts'
+import { VisibleSpans } from '../log/visible-spans.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -13,6 +14,7 @@ import {
   isHidden,
   isTransactional,
   maxTimestampOf,
+  nextOffsetOf,
   producerIdOf
 } from '../record/record-batch.ts'
 import { isMarker, markerOf } from '../record/transaction-marker.ts'
@@ -49,21 +51,22 @@ async function write (disk: Disk, path: string, bytes: Uint8Array): Promise<Pick
 }
 
 /** Reads only the headers. The upload has checked each batch, and the chunk's CRC shows that none has changed. */
-function indexOf (bytes: Uint8Array, { start }: ArchiveChunk): Pick<Thawed, 'scan' | 'visibleFrom'> {
+function indexOf (bytes: Uint8Array, { start }: ArchiveChunk): Pick<Thawed, 'scan' | 'spans'> {
   const index: number[] = []
-  let [maxTimestamp, maxTimestampOffset, visibleFrom] = [-1, start, 0]
+  const spans = new VisibleSpans()
+  let [maxTimestamp, maxTimestampOffset] = [-1, start]
   for (let at = 0, indexedAt = 0; at < bytes.length; at += batchBytesOf(bytes, at)) {
     const offset = baseOffsetOf(bytes, at) as Offset
     if (at - indexedAt >= indexIntervalBytes && offset - start <= segmentSpanMax) {
       index.push(offset, at, maxTimestamp, maxTimestampOffset)
       indexedAt = at
     }
-    if (isHidden(bytes, at)) visibleFrom = at + batchBytesOf(bytes, at)
+    if (!isHidden(bytes, at)) spans.append(offset, nextOffsetOf(bytes, at), batchBytesOf(bytes, at))
     if (isControl(bytes, at) || maxTimestampOf(bytes, at) <= maxTimestamp) continue
     maxTimestamp = maxTimestampOf(bytes, at)
     maxTimestampOffset = offset
   }
-  return { scan: { index, maxTimestamp, maxTimestampOffset, endPosition: bytes.length }, visibleFrom }
+  return { scan: { index, maxTimestamp, maxTimestampOffset, endPosition: bytes.length }, spans: spans.longest() }
 }
 
 function abortedIn (bytes: Uint8Array, { end, aborting }: ArchiveChunk): number[] {

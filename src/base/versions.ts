@@ -199,6 +199,9 @@ export const surveyLevel = 17
 /** From this level on, a large `.rows` file is written in parts. Earlier versions skip it, and replay the log. */
 export const rowsInPartsLevel = 17
 
+/** From this level on, a log's checkpoint lists offsets that hold no hidden batch. Earlier versions ignore the list. */
+export const savedSpansLevel = 17
+
 /** From this level on, brokers tell each other the dates by which they delete, and those that they estimate. */
 export const sharedExpiryLevel = 17
 
@@ -278,6 +281,7 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'brokers compare their stores, and one that cannot use the archive gives way; ' +
     'large backlogs are saved without a copy in memory; ' +
     'backups skip unchanged partitions; ' +
+    'fetches stay cheap after a restart; ' +
     'brokers reject the copy of a running broker; ' +
     'brokers that boot with an old date agree on the date of their last run; ' +
     'delays that begin while the date is in doubt keep their length; ' +

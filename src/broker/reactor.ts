@@ -23,7 +23,7 @@ import { defaultListenerName } from '../config/listener-names.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { metricRows, MetricRow, metrics, type Metric } from '../base/metrics/metrics.ts'
 import { TopicMetrics } from '../base/metrics/topic-metrics.ts'
-import { journalLevel } from '../base/versions.ts'
+import { journalLevel, savedSpansLevel } from '../base/versions.ts'
 import { requestSettings } from './reactor/request-settings.ts'
 import { ThreadJournals } from '../log/journal/thread-journals.ts'
 import { readBurstMs, ReadThrottle } from '../log/reading/read-throttle.ts'
@@ -264,6 +264,7 @@ class Reactor {
       onCacheTurnover: () => this.#replicas.gathering.releaseAll(),
       journals: this.#journals,
       spares: descriptors?.spares,
+      savesSpans: () => featureLevel() >= savedSpansLevel,
       scans: this.#scans,
       cleaner: this.#cleaners.cleaner,
       metrics: this.#metrics,

@@ -1,14 +1,19 @@
 /**
  * Finds where a log's client-visible batches (messages and transaction markers) end. It uses {@link HiddenRuns}, the
- * index of broker-only batches, or else reads the segments backwards. See docs/internals/storage.md.
+ * index of broker-only batches, or else reads the segments backwards. It also keeps the log's {@link VisibleSpans}
+ * current. See docs/internals/storage.md.
  */
 import type { Offset } from '../base/ids.ts'
 import type { Disk } from '../disk/disk.ts'
 import { baseOffsetOf, isHidden, nextOffsetOf } from '../record/record-batch.ts'
 import { HiddenRuns } from './hidden-runs.ts'
+import type { SeenSpans } from './reading/seen-spans.ts'
+import type { LogPoint } from './recovery/checkpoint.ts'
 import type { RecoveredLog } from './recovery/recovery.ts'
 import { type LogReplay, walkLog } from './recovery/replay.ts'
+import { decodeSpans, encodeSpans } from './recovery/saved-spans.ts'
 import type { Segment } from './segments/segment.ts'
+import { spanBytesMin, type Spans, VisibleSpans } from './visible-spans.ts'
 
 /**
  * Before an expired segment is deleted, it is read to find its last batch that clients can see. A failed read is
@@ -20,20 +25,31 @@ type OpenTransactions = NonNullable<LogReplay['openTransactions']>
 
 export class Visibility {
   readonly runs = new HiddenRuns()
+  readonly spans = new VisibleSpans()
+  /** Whether a read or a compaction has changed the spans since the last periodic checkpoint. */
+  hasUnsavedSpans = false
   readonly #disk: Disk
   readonly #directory: string
   /** The log's own array of segments, not a copy, so it is always current. */
   readonly #segments: readonly Segment[]
   readonly #openTransactions: OpenTransactions
+  readonly #savesSpans: () => boolean
   #logStart = 0 as Offset
   #start = 0 as Offset
   #failedSearches = 0
 
-  constructor (disk: Disk, directory: string, segments: readonly Segment[], open: OpenTransactions = () => []) {
+  constructor (
+    disk: Disk,
+    directory: string,
+    segments: readonly Segment[],
+    open: OpenTransactions = () => [],
+    savesSpans: () => boolean = () => false
+  ) {
     this.#disk = disk
     this.#directory = directory
     this.#segments = segments
     this.#openTransactions = open
+    this.#savesSpans = savesSpans
   }
 
   /** The end of the last client-visible batch below the log start. A consumer at this offset has missed nothing. */
@@ -67,15 +83,52 @@ export class Visibility {
       if (end <= from) runs.add(await this.findEnd(end), end)
     }
     runs.completeFrom = runs.visibleEnd(from) - 1
-    if (from >= logEndOffset) return
+    if (saved !== undefined) this.spans.add(decodeSpans(saved, this.#segments, trusted))
+    if (from < logEndOffset) await this.#readTail(from, logEndOffset)
+  }
+
+  async #readTail (from: Offset, logEndOffset: Offset): Promise<void> {
+    /** It becomes -1 if a header is damaged. */
+    let readTo: number = from
     await walkLog(this.#disk, this.#directory, this.#segments, from, batch => {
-      if (isHidden(batch, 0)) runs.add(baseOffsetOf(batch, 0), nextOffsetOf(batch, 0))
+      const base = baseOffsetOf(batch, 0)
+      const end = nextOffsetOf(batch, 0)
+      const isInSequence = Math.max(base, from) === readTo && end > readTo
+      if (isHidden(batch, 0)) this.runs.add(base, end)
+      else if (isInSequence) this.spans.append(readTo, end, batch.length)
+      readTo = isInSequence ? end : -1
     })
+    if (readTo !== logEndOffset) this.spans.forget(from, Infinity)
+  }
+
+  /** Returns the spans for a checkpoint with this log start and synced end, if checkpoints may hold any. */
+  spansToSave (logStartOffset: Offset, durable: LogPoint): Uint8Array | undefined {
+    return this.#savesSpans() ? encodeSpans(this.spans, this.#segments, { logStartOffset, durable }) : undefined
+  }
+
+  /** Records what a read has found, unless its segment has changed since the read was planned. */
+  noteSeen ({ fileId, version, spans }: SeenSpans, highWatermark: Offset): void {
+    const index = this.#segments.findIndex(segment => segment.version === version && segment.fileId === fileId)
+    if (index < 0 || spans.at(-1)! > Math.min(highWatermark, this.#segments[index + 1]?.base ?? Infinity)) return
+    if (this.spans.add(spans)) this.hasUnsavedSpans = this.#savesSpans()
+  }
+
+  /** Replaces what is known about a segment's offsets. Call it in the step that puts a compacted copy into the log. */
+  replaceSpans (segment: Segment, spans: Spans): void {
+    const segments = this.#segments
+    this.spans.forget(segment.base, segments[segments.indexOf(segment) + 1]?.base ?? Infinity)
+    this.spans.add(spans)
+    if (segments.some(({ size }) => size >= spanBytesMin)) this.hasUnsavedSpans = this.#savesSpans()
+  }
+
+  truncate (end: number): void {
+    this.runs.truncate(end)
+    this.spans.forget(end, Infinity)
   }
 
   /** Forgets all known ranges of broker-only batches, for a log that is opened or reset. */
   reset (logStart: Offset, start: Offset): void {
-    this.runs.truncate(0)
+    this.truncate(0)
     this.startMoved(logStart, start)
   }
 
@@ -84,6 +137,7 @@ export class Visibility {
     this.#logStart = logStart
     this.#start = start
     this.runs.add(start, logStart)
+    this.spans.forget(0, logStart)
   }
 
   /**

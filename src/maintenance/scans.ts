@@ -163,7 +163,9 @@ export class Scans {
     })
     const damage = result === undefined ? undefined : scrubber.done(request, result)
     // Retention may have removed the segment meanwhile, in which case the damage is not real.
-    if (damage !== undefined && log.segments.some(segment => segment.base === damage.segmentBase)) {
+    const segment = damage && log.segments.find(({ base }) => base === damage.segmentBase)
+    if (segment !== undefined) {
+      log.distrust(segment)
       this.#onDamage()
       this.#logger.error(
         { partition: name, ...damage },

@@ -42,7 +42,7 @@ async function openLog (t: Test, segmentBytesMax: number) {
   }
   const pathOf = ({ segmentBase }: ReadPlan): string => segmentPath(directory, segmentBase, 'log')
   /** Returns undefined if the batches were copied. */
-  const lend = async (plan: ReadPlan, maxBytes: number): Promise<{ bytes: Buffer, nextOffset: number } | undefined> => {
+  const lend = async (plan: ReadPlan, maxBytes: number) => {
     const lease = await new Promise<ReadLease | SegmentRange | undefined>(resolve => {
       reader.readOrLend(directory, plan, maxBytes, true, (_error, lease) => resolve(lease))
     })
@@ -52,7 +52,7 @@ async function openLog (t: Test, segmentBytesMax: number) {
     const file = fs.openSync(pathOf(plan), 'r')
     fs.readSync(file, bytes, 0, bytes.length, lease.position)
     fs.closeSync(file)
-    return { bytes, nextOffset: lease.nextOffset }
+    return { bytes, nextOffset: lease.nextOffset, hasJumped: lease.hasJumped }
   }
   const reopen = async (): Promise<void> => {
     await state.host.log.close()
@@ -88,7 +88,7 @@ t.test('a range is whole visible batches within its limits, after truncations, r
     const allowed = below(4) === 0 ? maxBytes - below(100_000) : maxBytes
     const range = await lend(planned, allowed)
     if (range === undefined) continue
-    counts[planned.landmark === undefined ? 'walking' : 'skipping']++
+    counts[range.hasJumped ? 'skipping' : 'walking']++
     const batches = splitBatches(range.bytes)
     const isRight = batches.every(({ base, bytes }, index) => base === offset + index && !isHidden(bytes, 0)) &&
       sizes.some(({ length }) => length === batches.at(-1)!.bytes.length) &&

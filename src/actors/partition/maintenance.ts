@@ -217,7 +217,8 @@ export class Maintenance {
     }
     if (this.#isScheduled) return
     const isWaiting = log.needsMaintenance || this.#deletions.isWaiting || this.#canSaveSnapshot() ||
-      this.#isDeletedUnsaved() || this.#mayFreeArchived() || this.#options.tableMemory?.wantsRoll(log) === true
+      this.#isDeletedUnsaved() || this.#mayFreeArchived() || this.#options.tableMemory?.wantsRoll(log) === true ||
+      log.hasUnsavedSpans
     if (this.#written || isWaiting || this.#pending.needsMaintenance || this.#compaction.isPreparing) {
       this.#schedule(out, now)
     }

@@ -3,6 +3,7 @@
  * limits what they need beyond their entries, since that growth has no request which could be refused.
  */
 import type { Log } from '../../log/log.ts'
+import { savedSpansMax } from '../../log/recovery/saved-spans.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 import type { PartitionState } from './partition-state.ts'
@@ -12,7 +13,7 @@ export interface Tables {
   readonly state: Pick<PartitionState, 'producers' | 'dedup'>
   readonly store: PendingStore | undefined
   readonly leads: boolean
-  readonly log?: Pick<Log, 'indexBytes'>
+  readonly log?: Pick<Log, 'indexBytes' | 'spans'>
 }
 
 /** What the leader adds to each job, to keep the tubes in order. */
@@ -93,13 +94,15 @@ export class TableMemory {
   }
 
   measure (): void {
+    const { isFull } = this
     const bytes = this.#bytes = { ...noBytes }
     const outcomes: Array<PendingStore['outcomes']> = []
     let expectedBytes = this.producerCount = 0
     let count = 0
     for (const { state: { producers, dedup }, store, leads, log } of this.#tables()) {
       count++
-      bytes.partitions += log?.indexBytes ?? 0
+      if (isFull) log?.spans.shrink(savedSpansMax)
+      if (log !== undefined) bytes.partitions += log.indexBytes + log.spans.memoryBytes
       this.producerCount += producers.size
       bytes.producers += producers.memoryBytes
       bytes.deduplication += dedupEntryBytes * (dedup?.size ?? 0)

@@ -9,12 +9,13 @@ import type { Offset } from '../../base/ids.ts'
 import { syncFile } from '../../disk/checked-file.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { type Gap, gapBatch, isGap } from '../../record/gap-batch.ts'
-import { baseOffsetOf, isControl, leaderEpochOf, maxTimestampOf, nextOffsetOf } from '../../record/record-batch.ts'
+import { baseOffsetOf, isControl, isHidden, leaderEpochOf, maxTimestampOf, nextOffsetOf } from '../../record/record-batch.ts'
 import type { Pace } from './input-batches.ts'
 import { segmentSpanMax } from '../segments/offset-index.ts'
 import { type Input, Interruption, type MapRequest } from './round.ts'
 import type { Output } from './segment-swap.ts'
 import { copyPath, segmentPath } from '../segments/segment.ts'
+import { VisibleSpans } from '../visible-spans.ts'
 
 const writeBytes = 1 << 20
 /** The copy is synced after this many bytes, so that the syncs of other logs do not wait behind one large sync. */
@@ -39,6 +40,7 @@ export class SegmentCopy {
   #size = 0
   readonly #index: number[] = []
   #indexed = 0
+  readonly #spans = new VisibleSpans()
   #maxTimestamp = -1
   #maxTimestampOffset: Offset
 
@@ -97,6 +99,7 @@ export class SegmentCopy {
     return {
       endPosition: this.#size,
       index: this.#index,
+      spans: this.#spans.longest(),
       maxTimestamp: this.#maxTimestamp,
       maxTimestampOffset: this.#maxTimestampOffset,
       modifiedMs
@@ -122,6 +125,7 @@ export class SegmentCopy {
       this.#maxTimestamp = maxTimestampOf(batch, 0)
       this.#maxTimestampOffset = offset
     }
+    if (!isHidden(batch, 0)) this.#spans.append(offset, nextOffsetOf(batch, 0), batch.length)
     this.#size += batch.length
     if (this.#sameBytes === undefined) return
     const end = this.#buffered + batch.length

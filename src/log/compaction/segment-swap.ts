@@ -13,11 +13,14 @@ import { type Disk, isDiskFull } from '../../disk/disk.ts'
 import type { Scan, ScannedIndex } from '../recovery/scan.ts'
 import { removeSegments, saveIndexes } from '../segments/segment-files.ts'
 import { copyPath, offsetOfName, Segment, segmentPath } from '../segments/segment.ts'
+import type { Visibility } from '../visibility.ts'
+import type { Spans } from '../visible-spans.ts'
 
 /** Describes the compacted copy of one or more segments, once it is fully written and synced. */
 export interface Output extends ScannedIndex {
   readonly modifiedMs: number
   readonly hasAborted: boolean
+  readonly spans: Spans
 }
 
 /**
@@ -36,6 +39,7 @@ export async function swapSegments (
   disk: Disk,
   directory: string,
   segments: Segment[],
+  visibility: Visibility,
   inputs: readonly Segment[],
   output: Output
 ): Promise<void> {
@@ -53,6 +57,7 @@ export async function swapSegments (
     for (const input of inputs) input.isReplaced = true
     await disk.rename(copyPath(directory, base), segmentPath(directory, base, 'log'))
     segments.splice(segments.indexOf(inputs[0]!), inputs.length, segment)
+    visibility.replaceSpans(segment, output.spans)
     await disk.syncFolder(directory)
     if (!output.hasAborted) await disk.remove(segmentPath(directory, base, 'aborted'))
     await removeSegments(disk, directory, inputs.slice(1))

@@ -6,7 +6,9 @@ import { partitionPoint } from '../../base/collections/partition-point.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { baseOffsetOf } from '../../record/record-batch.ts'
 import { type AbortedRange, noneAborted } from '../aborted-range.ts'
+import type { OffsetIndex } from '../segments/offset-index.ts'
 import type { Segment } from '../segments/segment.ts'
+import type { VisibleSpans } from '../visible-spans.ts'
 
 export interface ReadPlan {
   readonly segmentBase: Offset
@@ -34,10 +36,11 @@ export interface ReadPlan {
   readonly visibleOnly: boolean
   /**
    * The position of a batch near the read's end, to which the reader may jump without checking each batch header; see
-   * {@link OffsetIndex.landmark}. It is set only if no batch after `position` must be hidden from clients, and is 0
-   * unless `indexed`.
+   * {@link OffsetIndex.landmark}. It is 0 unless `indexed`, and undefined if the jump could pass a hidden batch.
    */
   readonly landmark: number | undefined
+  /** The first offset from `offset` on that is hidden or unknown; undefined if there is none below `endOffset`. */
+  readonly spanEnd?: Offset | undefined
   /**
    * The offset ranges of aborted transactions between `offset` and `endOffset`, sorted by first offset. A
    * read-committed consumer must not get their records. If null, they are loaded from the segment's `.aborted` file.
@@ -67,6 +70,7 @@ const hotBytes = 32 << 20
  */
 export function planRead (
   segments: readonly Segment[],
+  spans: VisibleSpans,
   offset: Offset,
   maxBytes: number,
   endOffset: Offset,
@@ -81,6 +85,8 @@ export function planRead (
   const segment = segments[index]!
   const exact = memory !== undefined
   const position = exact ? memoryPosition : segment.index === undefined ? 0 : segment.index.floorPosition(offset)
+  const knownEnd = spans.endOf(offset) as Offset
+  const spanEnd = knownEnd < endOffset ? knownEnd : undefined
   return {
     segmentBase: segment.base,
     fileId: segment.fileId,
@@ -96,16 +102,26 @@ export function planRead (
     highWatermark,
     hot: position >= segment.coldEnd && segment === newest && position >= segment.size - hotBytes,
     visibleOnly,
-    landmark: position < segment.visibleFrom
-      ? undefined
-      : exact
+    landmark: exact || segment.index === undefined
       ? 0
-      : segment.index?.landmark(position + maxBytes, endOffset) ?? 0,
+      : landmarkIn(segment.index, position + maxBytes, endOffset, spanEnd),
+    spanEnd,
     aborted,
     continues: segment !== newest && segments[index + 1]!.base < endOffset,
     fillerTerm: undefined,
     memory
   }
+}
+
+/** Computes {@link ReadPlan.landmark}, for a read that may reach `positionEnd`. */
+export function landmarkIn (
+  index: OffsetIndex,
+  positionEnd: number,
+  endOffset: Offset,
+  spanEnd: Offset | undefined
+): number | undefined {
+  const landmark = index.landmark(positionEnd, endOffset)
+  return spanEnd === undefined || landmark <= index.floorPosition(spanEnd) ? landmark : undefined
 }
 
 /** The most offsets that one batch can span. */

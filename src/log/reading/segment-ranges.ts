@@ -26,7 +26,7 @@ import {
 import type { DiskDone } from '../../disk/disk.ts'
 import { AbortedBatches } from '../aborted-range.ts'
 import type { ReadBuffers, ReadLease } from './read-buffers.ts'
-import type { ReadPlan } from './read-plan.ts'
+import { landmarkIn, type ReadPlan } from './read-plan.ts'
 import { baseAtStart, type OpenFile } from './segment-reading.ts'
 
 /** The minimum size for `sendfile`. For a smaller range, the extra system calls cost more than copying it. */
@@ -144,7 +144,9 @@ export class SegmentRanges {
     // Check that the file holds the whole range by reading its last byte, unless the header after it was just read.
     if (peekedAt < at && this.parts.cache.peek(fd, at - 1, 1) === undefined) return undefined
     this.#lent.set(open, lent + 1)
-    return new SegmentRange(this, open, start, at - start, last)
+    const range = new SegmentRange(this, open, start, at - start, last)
+    range.hasJumped = countMax < Infinity
+    return range
   }
 
   released (open: OpenFile): void {
@@ -158,13 +160,15 @@ export class SegmentRanges {
 /** Returns the file position to which a read may jump without checking the batch headers in between, or 0. */
 function landmarkOf (open: OpenFile, plan: ReadPlan, positionEnd: number): number {
   if (plan.landmark === undefined) return 0
-  return plan.indexed ? plan.landmark : open.index!.landmark(positionEnd, plan.endOffset)
+  return plan.indexed ? plan.landmark : landmarkIn(open.index!, positionEnd, plan.endOffset, plan.spanEnd) ?? 0
 }
 
 /** A `FileRange` of whole batches for the network layer to send. The file stays open until `release` is called. */
 export class SegmentRange {
   readonly position: number
   readonly length: number
+  /** Whether some of its headers were not read. */
+  hasJumped = false
   readonly #ranges: SegmentRanges
   readonly #open: OpenFile
   readonly #last: LastBatch

@@ -26,6 +26,7 @@ import type { AbortedRanges } from '../aborted-ranges.ts'
 import { OffsetIndex, segmentSpanMax } from '../segments/offset-index.ts'
 import { ReadBuffers, type ReadLease, unpooledLease } from './read-buffers.ts'
 import { ReadPace } from './read-pace.ts'
+import { type LendDone, notingSpans } from './seen-spans.ts'
 import { type CachedFiles, type SegmentRange, SegmentRanges } from './segment-ranges.ts'
 import { type OpenFile, type ReadDone, Reading, slackBytes } from './segment-reading.ts'
 import { segmentPath } from '../segments/segment.ts'
@@ -132,9 +133,10 @@ export class SegmentReader {
     plan: ReadPlan,
     maxBytes: number,
     minOneBatch: boolean,
-    done: (error: Error | undefined, lease: ReadLease | SegmentRange | undefined) => void
+    done: LendDone
   ): void {
-    this.#read(directory, plan, maxBytes, minOneBatch, done, done)
+    const noting = this.#ranges === undefined ? done : notingSpans(plan, done)
+    this.#read(directory, plan, maxBytes, minOneBatch, noting, noting)
   }
 
   #read (

@@ -14,14 +14,16 @@
  * 116 start time of the written segment f64 | 124 crc32c of 0..124 u32
  * 128 visible start f64 | 136 visible end of the high watermark f64 | 144 sequence f64
  * 152 start of the longest hidden run f64 | 160 its end f64, 0: none | 168 crc32c of 128..168 u32
+ * 172 crc32c of 176 to the end of the spans u32 | 176 copy of bytes 112..116 | 180 length of the spans u16 | 182 spans
  * ```
  * The log below `durable` was synced. The log below `written` was handed to the operating system, so recovery reports a
  * loss if it ends earlier. Version 0.2 added the fields from byte 116 on, and 0.3 those from 128 on. Earlier versions
- * leave stale data there, so the fields from 128 on are valid only if both sequence fields match.
+ * leave stale data there, so the fields from 128 on are valid only if both sequence fields match. Likewise, those from
+ * 172 on, which feature level 17 added, are valid only if the copy matches.
  */
 import { join } from 'node:path'
 import type { SpareFiles, SpareHolder } from '../../disk/spare-files.ts'
-import { crc32c } from '../../base/encoding/crc32c.ts'
+import { crc32c, crc32cOfRange } from '../../base/encoding/crc32c.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { readWhole, replaceWhole, syncFile, writeAt } from '../../disk/checked-file.ts'
@@ -32,7 +34,9 @@ const formatVersion = 1
 const slotBytes = 512
 const requiredBytes = 116
 const visibleAt = 128
-const usedBytes = 172
+const visibleEndAt = 172
+const spansAt = 182
+export const spansBytesMax = slotBytes - spansAt
 
 /** A point in the log, given by its exclusive end offset, its segment, and its byte position in that segment. */
 export interface LogPoint {
@@ -67,6 +71,8 @@ export interface CheckpointState {
   readonly visible?: { readonly start: Offset, readonly end: Offset } | undefined
   /** The longest stretch of broker-only batches, saved so that fetches can skip it. Set only along with `visible`. */
   readonly longestRun?: HiddenRun | undefined
+  /** The offsets without hidden batches; see saved-spans.ts. Set only along with `visible`. */
+  readonly spans?: Uint8Array | undefined
 }
 
 export function checkpointPath (directory: string): string {
@@ -152,7 +158,7 @@ export class Checkpoint implements SpareHolder {
   }
 }
 
-const encoded = new Uint8Array(usedBytes)
+const encoded = new Uint8Array(slotBytes)
 const encodedView = new DataView(encoded.buffer)
 
 /** Returns bytes that are valid until the next call. */
@@ -170,17 +176,29 @@ function encodeSlot (state: CheckpointState, sequence: number, boot: number): Ui
   view.setFloat64(96, state.indexEntries)
   view.setUint32(104, boot)
   view.setUint32(108, state.ordered ? 1 : 0)
-  view.setUint32(112, crc32c(encoded.subarray(0, 112)))
+  view.setUint32(112, crc32cOfRange(encoded, 0, 112, view))
   view.setFloat64(116, state.firstMs ?? Infinity)
-  view.setUint32(124, crc32c(encoded.subarray(0, 124)))
+  view.setUint32(124, crc32cOfRange(encoded, 0, 124, view))
   if (state.visible === undefined) return encoded.fill(0, visibleAt)
   view.setFloat64(128, state.visible.start)
   view.setFloat64(136, state.visible.end)
   view.setFloat64(144, sequence)
   view.setFloat64(152, state.longestRun?.start ?? 0)
   view.setFloat64(160, state.longestRun?.end ?? 0)
-  view.setUint32(168, crc32c(encoded.subarray(visibleAt, 168)))
+  view.setUint32(168, crc32cOfRange(encoded, visibleAt, 168, view))
+  encoded.fill(0, visibleEndAt)
+  if (state.spans === undefined) return encoded
+  view.setUint32(176, view.getUint32(112))
+  view.setUint16(180, state.spans.length)
+  encoded.set(state.spans, spansAt)
+  view.setUint32(172, crc32cOfRange(encoded, 176, spansAt + state.spans.length, view))
   return encoded
+}
+
+function spansIn (slot: Uint8Array, view: DataView): Uint8Array | undefined {
+  if (slot.length < slotBytes || view.getUint32(176) !== view.getUint32(112)) return undefined
+  const end = spansAt + view.getUint16(180)
+  return crc32c(slot.subarray(176, end)) === view.getUint32(172) ? slot.subarray(spansAt, end) : undefined
 }
 
 function encodePoint ({ offset, segmentBase, segmentSize }: LogPoint, at: number): void {
@@ -195,7 +213,7 @@ function readSlot (bytes: Uint8Array): { sequence: number, boot: number, state: 
   if (view.getUint32(0) !== magic || view.getUint32(4) > formatVersion) return undefined
   if (crc32c(bytes.subarray(0, 112)) !== view.getUint32(112)) return undefined
   const hasFirstMs = bytes.length >= visibleAt && crc32c(bytes.subarray(0, 124)) === view.getUint32(124)
-  const hasVisible = bytes.length >= usedBytes && crc32c(bytes.subarray(visibleAt, 168)) === view.getUint32(168) &&
+  const hasVisible = bytes.length >= visibleEndAt && crc32c(bytes.subarray(visibleAt, 168)) === view.getUint32(168) &&
     view.getFloat64(144) === view.getFloat64(8)
   const offset = (at: number): Offset => view.getFloat64(at) as Offset
   return {
@@ -212,7 +230,8 @@ function readSlot (bytes: Uint8Array): { sequence: number, boot: number, state: 
       indexEntries: view.getFloat64(96),
       firstMs: hasFirstMs ? view.getFloat64(116) : undefined,
       visible: hasVisible ? { start: offset(128), end: offset(136) } : undefined,
-      longestRun: hasVisible && offset(160) > 0 ? { start: offset(152), end: offset(160) } : undefined
+      longestRun: hasVisible && offset(160) > 0 ? { start: offset(152), end: offset(160) } : undefined,
+      spans: spansIn(bytes, view)
     }
   }
 }

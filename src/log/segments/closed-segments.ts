@@ -6,6 +6,7 @@ import type { Offset } from '../../base/ids.ts'
 import type { Disk } from '../../disk/disk.ts'
 import { type Cleaned, writeCleaned } from '../compaction/cleaned-file.ts'
 import { type Output, SwapError, swapSegments } from '../compaction/segment-swap.ts'
+import type { Visibility } from '../visibility.ts'
 import { type SegmentAborted, writeAborted } from './aborted-files.ts'
 import { saveIndexes } from './segment-files.ts'
 import type { Segment } from './segment.ts'
@@ -15,6 +16,7 @@ interface Segments {
   readonly directory: string
   readonly segments: Segment[]
   readonly writing: Segment
+  readonly visibility: Visibility
 }
 
 export class ClosedSegments {
@@ -88,10 +90,10 @@ export class ClosedSegments {
    */
   async swap (inputs: readonly Segment[], output: Output): Promise<boolean> {
     return await this.run(async () => {
-      const { directory, segments } = this.#log
+      const { directory, segments, visibility } = this.#log
       if (!segments.includes(inputs[0]!)) return false
       this.#isSwapping = true
-      await swapSegments(this.#disk, directory, segments, inputs, output).catch((error: unknown) => {
+      await swapSegments(this.#disk, directory, segments, visibility, inputs, output).catch((error: unknown) => {
         // After a SwapError, the files on disk may not match `segments`. Leave `#isSwapping` set, so that no segment is
         // deleted until the log is reopened.
         this.#isSwapping = error instanceof SwapError

@@ -53,11 +53,6 @@ export class Segment {
   /** Bytes below this position existed when the log was opened, so they may not be in the page cache. */
   coldEnd = 0
   /**
-   * Clients may see all batches from this position on: none is a broker-only control batch. This is known only for
-   * batches that were appended since the log was opened.
-   */
-  visibleFrom = Infinity
-  /**
    * The largest timestamp of the segment's batches. It is -1 if none has one, and undefined for a closed segment until
    * it is loaded.
    */

@@ -17,7 +17,7 @@ import { assert } from '../../base/assert.ts'
 import type { Effect, EffectSink, Post } from '../../base/effect.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { type Disk, isDiskFull } from '../../disk/disk.ts'
-import { isControl, isHidden } from '../../record/record-batch.ts'
+import { isControl } from '../../record/record-batch.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { LogConfig } from '../log-config.ts'
 import type { LogFiles } from '../log-files.ts'
@@ -132,8 +132,6 @@ export class LogWriter implements Effect {
       lender !== undefined && this.#busy === 'no'
     )
     this.onAppend?.(batch, base, term, segment.base, segment.size)
-    if (isHidden(batch, 0)) segment.visibleFrom = Infinity
-    else if (segment.visibleFrom > segment.size) segment.visibleFrom = segment.size
     // Control batches have no timestamp for retention or for searches by time.
     segment.add(base, bytes, isControl(batch, 0) ? -1 : maxTimestamp, indexIntervalBytes)
     this.#logEndOffset = end

@@ -55,6 +55,7 @@ const plan = {
   hot: true,
   visibleOnly: true,
   landmark: undefined,
+  spanEnd: undefined,
   aborted: [],
   continues: false,
   fillerTerm: undefined,
@@ -87,6 +88,7 @@ t.test('its cancellation', async t => {
 t.test('its answer', async t => {
   t.strictSame(through(fetched), fetched)
   t.strictSame(through({ ...fetched, plan }), { ...fetched, plan })
+  t.strictSame(through({ ...fetched, plan: { ...plan, spanEnd: 0 } }), { ...fetched, plan: { ...plan, spanEnd: 0 } })
   for (const landmark of [0, 70_000]) {
     t.strictSame(through({ ...fetched, plan: { ...plan, landmark } }), { ...fetched, plan: { ...plan, landmark } })
   }

@@ -31,7 +31,7 @@ t.test('idle leaders and followers free their indexes in turn, but only if memor
     return cluster.live.filter(({ replica }) => replica.log.indexBytes > 0).length
   }
   t.equal(await indexedAfterRound(), 3)
-  t.equal(memory.uses().get('partitions'), 3 * leader.replica.log.indexBytes)
+  t.equal(memory.uses().get('partitions'), 3 * (leader.replica.log.indexBytes + leader.replica.log.spans.memoryBytes))
   exhaust()
   t.equal(await indexedAfterRound(), 3 - earlyRolls.perSecond)
   t.equal(await indexedAfterRound(), 0)

@@ -10,6 +10,8 @@ import {
 import { activationsMax, activeBytes, freeReturns } from '../../../src/actors/partition/writing/producer-table.ts'
 import { resized } from '../../../src/base/collections/columns.ts'
 import { decodeArray, encode, encodeArray } from '../../../src/base/encoding/msgpack.ts'
+import { savedSpansMax } from '../../../src/log/recovery/saved-spans.ts'
+import { spansMax, VisibleSpans } from '../../../src/log/visible-spans.ts'
 import { Outcomes } from '../../../src/pending/outcomes.ts'
 import { RowsReader, RowsWriter } from '../../../src/pending/rows-file.ts'
 import { RowState } from '../../../src/pending/rows.ts'
@@ -151,6 +153,17 @@ t.test('with little room, large snapshots take turns, and messages get their tim
   t.ok(watch.admitSnapshot(stateWith(1)))
   for (let second = 0; second < 4; second++) watch.renew()
   t.ok(watch.admitSnapshot(tables.state))
+})
+
+t.test('a full broker keeps fewer visible spans', async t => {
+  const kit = new MemoryKit()
+  const log = { indexBytes: 0, spans: new VisibleSpans(range(2 * spansMax)) }
+  const watch = new TableMemory(kit.memory, 1, () => [{ state: stateWith(0), store: undefined, leads: true, log }])
+  watch.measure()
+  t.equal(kit.memory.uses().get('partitions'), 16 * spansMax)
+  kit.setFullness('full')
+  watch.measure()
+  t.equal(kit.memory.uses().get('partitions'), 16 * savedSpansMax)
 })
 
 t.test('a full broker keeps fewer outcomes of messages', async t => {

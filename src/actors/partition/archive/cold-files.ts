@@ -8,6 +8,7 @@ import type { ArchiveChunk } from '../../../domain/archive.ts'
 import { AbortedRanges } from '../../../log/aborted-ranges.ts'
 import type { TimestampFound, TimestampPlan } from '../../../log/reading/timestamp-search.ts'
 import { Segment, segmentPath } from '../../../log/segments/segment.ts'
+import { VisibleSpans } from '../../../log/visible-spans.ts'
 import { type CachePorts, ColdCache, coldLimits } from './cold-cache.ts'
 
 export interface ColdFilesOptions extends CachePorts {
@@ -28,6 +29,7 @@ export interface ThawedChunk {
   /** The file is named like a segment with this base. */
   readonly number: Offset
   readonly segment: Segment
+  readonly spans: VisibleSpans
   readonly aborted: AbortedRanges
 }
 
@@ -62,14 +64,13 @@ export class ColdFiles {
     const segment = new Segment(chunk.start, 0)
     segment.addScanned(result.scan)
     segment.fileId = result.fileId
-    segment.visibleFrom = result.visibleFrom
     this.#bytes += segment.size
     this.options.onSize(this.#bytes)
     this.chunks.bytesMax = Math.min(
       this.#bytesMax,
       this.#bytes + (result.freeBytes - coldLimits.freeBytesMin) / threads
     )
-    return { number, segment, aborted: AbortedRanges.from(result.aborted) }
+    return { number, segment, spans: new VisibleSpans(result.spans), aborted: AbortedRanges.from(result.aborted) }
   }
 
   discard ({ number, segment }: ThawedChunk): void {

@@ -53,12 +53,12 @@ export class ColdReads implements CacheOwner {
     if (chunk === undefined) return undefined
     const entry = this.#files.chunks.want(this.#downloadOf(chunk, bytesMax))
     if (entry.value === undefined) return undefined
-    const { number, segment, aborted } = entry.value
+    const { number, segment, spans, aborted } = entry.value
     const coldEnd = Math.min(chunk.end, readableEnd, this.#parts.replica.log.visibleStart) as Offset
     const { ranges, end } = committedOnly
       ? aborted.touching(offset, coldEnd, abortedRangesMax)
       : { ranges: noneAborted, end: coldEnd }
-    const plan = planRead([segment], offset, bytesMax, end as Offset, chunk.end, true, ranges, undefined, 0)
+    const plan = planRead([segment], spans, offset, bytesMax, end as Offset, chunk.end, true, ranges, undefined, 0)
     // The read begins before the index's next entry. It may pass any amount of aborted batches.
     const index = segment.index!
     const [next, last] = [index.floor(offset) + 1, index.floor(coldEnd - 1 as Offset)]

@@ -25,7 +25,7 @@ function open ({ rowCount = 1, rowChunks = 1, chunkBytes = 40_000, hasTransactio
   const counts = { index: 0, thaw: 0, rounds: 0 }
   const held: Array<() => void> = []
   const scan = { index: [], maxTimestamp: -1, maxTimestampOffset: 0, endPosition: chunkBytes }
-  const thawed = { scan, fileId: 1, visibleFrom: 0, aborted: [], freeBytes: Infinity }
+  const thawed = { scan, fileId: 1, spans: [], aborted: [], freeBytes: Infinity }
   const run = async (job: 'index' | 'thaw', { row }: { row: { start: number } }) => {
     counts[job]++
     await new Promise<void>(resolve => held.push(resolve))

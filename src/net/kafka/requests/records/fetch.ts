@@ -18,7 +18,7 @@
  * busy partitions, which would wait too.
  */
 import { noActor, noNode, type TopicImage } from '../../../../actors/controller/messages.ts'
-import type { Fetch, Fetched } from '../../../../actors/partition/messages.ts'
+import type { Fetch, Fetched, SpansSeen } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { isUint8Array } from '../../../../base/host/realms.ts'
 import { metrics } from '../../../../base/metrics/metrics.ts'
@@ -493,6 +493,8 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
       // some clients think that they have reached the end of the log.
       if (position < 0) return this.#planAgain(i, assignedBytes, retryMs)
       if (lease?.passed !== undefined) return this.#skip(i, lease, assignedBytes)
+      const seen = lease?.seen
+      if (seen !== undefined) this.#context.gateway.tell<SpansSeen>(part.actor, { kind: 'spans-seen', seen })
       part.lease = lease
       if (lease !== undefined) this.#hasRecords = true
       if (error !== undefined) part.errorCode = ErrorCode.KAFKA_STORAGE_ERROR
