@@ -26,7 +26,8 @@ t.test('a copied folder needs one read, whose findings outlast a kill', { skip: 
     stack.defer(() => client.close())
     const sentAfterRead = async (): Promise<number> => {
       await until(async () => {
-        return recordsIn(partitionsOf(await fetchFrom(client, [{ topic: 'orders' }])).get('orders/0')!.records).length > 0
+        return recordsIn(partitionsOf(await fetchFrom(client, [{ topic: 'orders' }])).get('orders/0')!.records).length >
+          0
       })
       return await metricOf({ port: Number(broker.address.split(':')[1]) }, 'sendfile_bytes_total')
     }

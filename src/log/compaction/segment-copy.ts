@@ -9,7 +9,14 @@ import type { Offset } from '../../base/ids.ts'
 import { syncFile } from '../../disk/checked-file.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { type Gap, gapBatch, isGap } from '../../record/gap-batch.ts'
-import { baseOffsetOf, isControl, isHidden, leaderEpochOf, maxTimestampOf, nextOffsetOf } from '../../record/record-batch.ts'
+import {
+  baseOffsetOf,
+  isControl,
+  isHidden,
+  leaderEpochOf,
+  maxTimestampOf,
+  nextOffsetOf
+} from '../../record/record-batch.ts'
 import type { Pace } from './input-batches.ts'
 import { segmentSpanMax } from '../segments/offset-index.ts'
 import { type Input, Interruption, type MapRequest } from './round.ts'

@@ -44,7 +44,10 @@ export function decodeSpans (state: CheckpointState, segments: readonly Segment[
   if (new DataView(bytes.buffer, bytes.byteOffset).getUint32(0) !== fingerprintOf(segments, state)) return []
   const spans = new VisibleSpans(readBounds(bytes))
   spans.forget(0, logStartOffset)
-  spans.forget(Math.min(trustedEnd, segments.find(({ base }) => base > durable.segmentBase)?.base ?? Infinity), Infinity)
+  spans.forget(
+    Math.min(trustedEnd, segments.find(({ base }) => base > durable.segmentBase)?.base ?? Infinity),
+    Infinity
+  )
   return spans.longest()
 }
 

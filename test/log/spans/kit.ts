@@ -83,22 +83,15 @@ export class Machine {
    */
   async read (report = this.host.log.noteSeen.bind(this.host.log)): Promise<{ wrong: number[], lentShare: number }> {
     const { log } = this.host
-    const reader = this.#openReader()
+    const reader = this.openReader()
     const received = new Set<number>()
     let lentCount = 0
     for (let offset: number = log.logStartOffset;;) {
-      const plan = log.read(log.skipHidden(offset), fetchBytes, log.highWatermark)
-      if (plan === undefined) break
-      const lease = await new Promise<Lent>((resolve, reject) => {
-        reader.readOrLend(directory, { ...plan, memory: undefined }, fetchBytes, true, (error, lease) => {
-          if (lease === undefined) reject(error ?? new Error(`nothing at offset ${offset}`))
-          else resolve(lease)
-        })
-      })
+      const fetched = await this.fetch(reader, offset)
+      if (fetched === undefined) break
+      const { lease, bytes } = fetched
       const isLent = lease instanceof SegmentRange
-      if (isLent) lease.sendTo(0, 0, lease.length)
-      const batches = splitBatches(isLent ? this.#sent : lease.bytes)
-      lease.release()
+      const batches = splitBatches(bytes)
       if (lease.seen !== undefined) report(lease.seen)
       if (isLent) lentCount += batches.length
       for (const { base } of batches) received.add(base)
@@ -111,7 +104,24 @@ export class Machine {
     return { wrong, lentShare: lentCount / Math.max(1, received.size) }
   }
 
-  #openReader (): SegmentReader {
+  /** Returns undefined at the end of the log. */
+  async fetch (reader: SegmentReader, offset: number): Promise<{ lease: Lent, bytes: Uint8Array } | undefined> {
+    const { log } = this.host
+    const plan = log.read(log.skipHidden(offset), fetchBytes, log.highWatermark)
+    if (plan === undefined) return undefined
+    const lease = await new Promise<Lent>((resolve, reject) => {
+      reader.readOrLend(directory, { ...plan, memory: undefined }, fetchBytes, true, (error, lease) => {
+        if (lease === undefined) reject(error ?? new Error(`nothing at offset ${offset}`))
+        else resolve(lease)
+      })
+    })
+    if (lease instanceof SegmentRange) lease.sendTo(0, 0, lease.length)
+    const bytes = lease instanceof SegmentRange ? this.#sent : lease.bytes.slice()
+    lease.release()
+    return { lease, bytes }
+  }
+
+  openReader (): SegmentReader {
     const { disk } = this
     this.#descriptors = []
     disk.open = async (path, mode) => {

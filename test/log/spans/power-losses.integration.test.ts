@@ -19,8 +19,9 @@ function change (host: LogHost, below: (end: number) => number): void {
   const { highWatermark, logEndOffset } = log
   const uncommitted = highWatermark + below(logEndOffset - highWatermark + 1) as Offset
   const kind = below(40)
-  if (highWatermark - log.logStartOffset > keptOffsets) log.deleteBefore(highWatermark - keptOffsets / 2 as Offset, host)
-  else if (kind < 14) {
+  if (highWatermark - log.logStartOffset > keptOffsets) {
+    log.deleteBefore(highWatermark - keptOffsets / 2 as Offset, host)
+  } else if (kind < 14) {
     for (const batch of [...messages(below(50)), below(3) === 0 ? hidden : update]) host.append(batch)
     log.flush(host)
   } else if (kind < 22) log.advanceHighWatermark(below(2) === 0 ? logEndOffset : uncommitted)
