@@ -107,7 +107,9 @@ export class SegmentRanges {
     let peekedAt = position
     /** The base offset that the next header must have, or -1 if that is unknown. */
     let expected = baseAtStart(open, plan, position)
-    for (let count = 0; count < countMax && end - at >= batchHeaderBytes && last.nextOffset < plan.endOffset; count++) {
+    for (let count = 0; count < countMax && end - at >= batchHeaderBytes; count++) {
+      // Only the next header can confirm the offsets of the batch at the landmark.
+      if (last.nextOffset >= plan.endOffset && (countMax === Infinity || last.position > landmark)) break
       if (count > smallBatchesMax + (at - position) / averageBatchBytesMin) return undefined
       const header = this.parts.cache.peek(fd, at, batchHeaderBytes)
       if (header === undefined || magicOf(header, 0) !== batchMagic) return undefined
