@@ -98,11 +98,13 @@ export class TableMemory {
     const bytes = this.#bytes = { ...noBytes }
     const outcomes: Array<PendingStore['outcomes']> = []
     let expectedBytes = this.producerCount = 0
+    let spanBytes = 0
     let count = 0
     for (const { state: { producers, dedup }, store, leads, log } of this.#tables()) {
       count++
       if (isFull) log?.spans.shrink(savedSpansMax)
-      if (log !== undefined) bytes.partitions += log.indexBytes + log.spans.memoryBytes
+      spanBytes += log?.spans.memoryBytes ?? 0
+      bytes.partitions += log?.indexBytes ?? 0
       this.producerCount += producers.size
       bytes.producers += producers.memoryBytes
       bytes.deduplication += dedupEntryBytes * (dedup?.size ?? 0)
@@ -118,6 +120,8 @@ export class TableMemory {
     // Under an even load, all indexes double at about the same time, and their old arrays remain until a collection.
     this.#excessIndexBytes = bytes.partitions - this.#roomBytes / 2
     this.#largeIndexBytes = Math.max(earlyRolls.indexBytesMin, bytes.partitions / Math.max(1, count))
+    // They are added last, because a roll does not free them.
+    bytes.partitions += spanBytes
     this.#memory.expect(expectedBytes - this.#expectedBytes)
     this.#expectedBytes = expectedBytes
     if (!this.isFull || outcomes.reduce((sum, { count }) => sum + count, 0) <= fullOutcomesMax) return

@@ -13,7 +13,6 @@ import { type Disk, isDiskFull } from '../../disk/disk.ts'
 import type { Scan, ScannedIndex } from '../recovery/scan.ts'
 import { removeSegments, saveIndexes } from '../segments/segment-files.ts'
 import { copyPath, offsetOfName, Segment, segmentPath } from '../segments/segment.ts'
-import type { Visibility } from '../visibility.ts'
 import type { Spans } from '../visible-spans.ts'
 
 /** Describes the compacted copy of one or more segments, once it is fully written and synced. */
@@ -39,7 +38,7 @@ export async function swapSegments (
   disk: Disk,
   directory: string,
   segments: Segment[],
-  visibility: Visibility,
+  visibility: { replaceSpans(segment: Segment, spans: Spans): void },
   inputs: readonly Segment[],
   output: Output
 ): Promise<void> {
