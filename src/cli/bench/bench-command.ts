@@ -4,6 +4,7 @@ import { formatBytes } from '../../base/text/units.ts'
 import type { LoadTarget, Work } from './load.ts'
 import { type BenchFlags, benchOptions, type BenchOptions } from './options.ts'
 import type { Measured, Round } from './round.ts'
+import { figures, medianRound, rangeOf, type Ratio, type RatioRange, ratiosOf } from './summary.ts'
 import { brokerText, short, whole, workloadText } from './wording.ts'
 import type { Session } from '../client-session.ts'
 import { CliError } from '../failure.ts'
@@ -35,22 +36,24 @@ export async function bench ({ config, credentials, cluster }: Session, work: Wo
     .map((target): Subject => ({ name: target.brokers.map(formatAddress).join(), target, rounds: [] }))
   await measureAll(subjects, options)
   if (work !== 'jobs' && flags.replicas === undefined) await noteDefaultReplicas(cluster)
-  const medians = subjects.map(({ rounds }) => medianOf(rounds.map(({ measured }) => measured)))
+  const measured = subjects.map(({ rounds }) => rounds.map(round => round.measured))
+  const ratios = measured[1] && ratiosOf(measured[0]!, measured[1])
+  const median = medianRound(ratios ?? measured[0]!, options.load)
   const results = subjects.map(({ name, rounds }, index) => ({
     broker: name,
     brokerThreads: rounds[0]!.brokerThreads,
     flush: rounds[0]!.flush,
-    ...medians[index]!
+    ...rounds[median]!.measured,
+    rounds: measured[index]!
   }))
-  const ratio = medians[1] === undefined ? undefined : ratioOf(medians[0]!, medians[1])
-  if (flags.json === true) {
-    return printJson({ ...describeOptions(options), results, ...ratio === undefined ? {} : { ratio } })
-  }
+  const comparison = ratios && { ratio: ratios[median]!, ratioRange: rangeOf(ratios) }
+  noteFlushes(results, options)
+  if (flags.json === true) return printJson({ ...describeOptions(options), results, ...comparison })
   console.log(workloadText(options))
   if (work !== 'jobs') {
     for (const result of results) printLine(`broker    ${result.broker}: ${brokerText(result)}`)
   }
-  printResults(work, results, ratio)
+  printResults(options, results, comparison)
   for (const { broker, messagesPerSecond } of results) {
     if (!missesRate(messagesPerSecond, options)) continue
     printNote(
@@ -66,6 +69,18 @@ async function noteDefaultReplicas (cluster: Session['cluster']): Promise<void> 
   const { replicas } = await planTopic(cluster, 'ringmq-bench-default', { partitions: 1, replicas: byDefault })
     .catch(() => ({ replicas: byDefault }))
   if (replicas > 1) printNote(`note: this run had 1 replica; for the broker's default, pass --replicas ${replicas}`)
+}
+
+/** Tells the user if a broker has not followed --flush, or if only one of two brokers had to sync its writes. */
+function noteFlushes (results: ReadonlyArray<{ broker: string, flush: string | null }>, options: BenchOptions): void {
+  const known = results.filter(({ flush }) => flush !== null)
+  if (options.flush !== undefined) {
+    for (const { broker, flush } of known) {
+      if (flush !== options.flush) printNote(`note: ${broker} has kept its own setting, which is flush ${flush}`)
+    }
+  } else if (options.load.work !== 'consume' && known.some(({ flush }) => flush !== known[0]!.flush)) {
+    printNote('note: the brokers differ in durability; to make them equal, pass --flush os or --flush always')
+  }
 }
 
 /** Whether the run fell clearly short of --rate. A few missing requests per connection may be mere chance. */
@@ -111,17 +126,9 @@ async function measureAll (subjects: readonly Subject[], options: BenchOptions):
   }
 }
 
-/** Returns the median of each field separately. */
-function medianOf (rounds: readonly Measured[]): Measured {
-  const names = Object.keys(rounds[0]!) as Array<keyof Measured>
-  const median = (name: keyof Measured): number | null =>
-    rounds.map(round => round[name]).sort((a, b) => (a ?? 0) - (b ?? 0))[Math.floor((rounds.length - 1) / 2)]!
-  return Object.fromEntries(names.map(name => [name, median(name)])) as unknown as Measured
-}
-
 function describeOptions (
   {
-    load: { work, threads, connections, valueBytes, rate, inFlight, batch, acks, compression },
+    load: { work, threads, connections, valueBytes, rate, inFlight, batch, acks, compression, isCompacted },
     durationMs,
     warmUpMs,
     rounds,
@@ -132,21 +139,13 @@ function describeOptions (
   const forAll = { work, durationMs, warmUpMs, rounds, threads, connections, valueBytes, rate }
   return work === 'jobs'
     ? forAll
-    : { ...forAll, partitions, replicas, inFlight, batch, acks: acks === -1 ? 'all' : acks, compression }
+    : { ...forAll, partitions, replicas, inFlight, batch, acks: acks === -1 ? 'all' : acks, compression, isCompacted }
 }
 
-type Ratio = { readonly [K in keyof Measured]: number | null }
-
-const ratioOf = (first: Measured, second: Measured): Ratio =>
-  Object.fromEntries(
-    (Object.keys(first) as Array<keyof Measured>)
-      .map(name => [name, first[name] === null || !second[name] ? null : first[name] / second[name]])
-  ) as unknown as Ratio
-
 function printResults (
-  work: Work,
+  { load: { work }, rounds }: BenchOptions,
   results: ReadonlyArray<Measured & { readonly broker: string }>,
-  ratio: Ratio | undefined
+  comparison: { readonly ratio: Ratio, readonly ratioRange: RatioRange } | undefined
 ): void {
   const what = work === 'jobs' ? 'jobs/s' : 'messages/s'
   const table = new Table(['broker', what, 'bytes/s', 'p50 ms', 'p99 ms', 'p99.9 ms', 'cores busy', `${what} per core`])
@@ -162,14 +161,13 @@ function printResults (
       messagesPerCore === null ? 'unknown' : whole(messagesPerCore)
     ])
   }
-  if (ratio !== undefined) {
-    const times = (value: number | null): string => value === null ? 'unknown' : `× ${short(value)}`
-    table.push([
-      'first to second',
-      ...(['messagesPerSecond', 'bytesPerSecond', 'p50Ms', 'p99Ms', 'p999Ms', 'cores', 'messagesPerCore'] as const).map(
-        name => times(ratio[name])
-      )
-    ])
+  const pushRatio = (title: string, ratio: Ratio): void => {
+    table.push([title, ...figures.map(name => ratio[name] === null ? 'unknown' : `× ${short(ratio[name])}`)])
+  }
+  if (comparison !== undefined) pushRatio('first to second', comparison.ratio)
+  if (comparison !== undefined && rounds > 1) {
+    pushRatio('lowest ratio', comparison.ratioRange.lowest)
+    pushRatio('highest ratio', comparison.ratioRange.highest)
   }
   console.log(table.toString())
 }

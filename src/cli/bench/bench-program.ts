@@ -6,6 +6,9 @@ import type { ScalingFlags } from './scaling/plan.ts'
 import { addClientCommand } from '../client-command.ts'
 import { examples } from '../help.ts'
 
+const flushHelp = 'always: sync before acknowledging; os: do not, like Kafka'
+const compactedHelp = 'use a compacted topic, and give the messages keys'
+
 export function addBenchCommands (program: Command): void {
   const bench = program.command('bench').description(
     'benchmark RingMQ or any other broker that speaks the protocol'
@@ -47,6 +50,7 @@ export function addBenchCommands (program: Command): void {
       .option('--partitions <n>', 'partitions of the temporary benchmark topic (default: 4)')
       .option('--replicas <n>', 'replicas of that topic (default: 1)')
       .option('--acks <acks>', 'required acknowledgements: all, 1 or 0 (default: all)')
+      .option('--flush <mode>', `${flushHelp} (default: the broker's setting)`)
   /** Adds a workload that sends many messages per request. */
   const addWithBatches = (work: Work, about: string, lines: readonly string[]): Command =>
     addWithTopic(work, about, lines)
@@ -57,6 +61,7 @@ export function addBenchCommands (program: Command): void {
     'produce',
     'produce --client-threads 2 --connections 16 --batch 1 --duration 1m'
   ])
+    .option('--compacted', compactedHelp)
     .option('--in-flight <n>', 'requests in flight per connection (default: 5)')
     .addHelpText(
       'after',
@@ -67,6 +72,7 @@ export function addBenchCommands (program: Command): void {
   addWithTopic('latency', 'send single messages at an even rate, and measure their end-to-end latency', [
     'latency --rate 500 --json'
   ])
+    .option('--compacted', compactedHelp)
   add('jobs', 'put, reserve and delete jobs over the beanstalkd protocol', ['jobs --connections 8'])
     .option('--jobs-port <port>', 'beanstalkd port on the host of the broker (default: 11300)')
   addScaling(bench)
@@ -84,7 +90,8 @@ function addScaling (bench: Command): void {
     .option('--size <bytes>', 'size of a message (default: 100)')
     .option('--batch <n>', 'messages per request (default: 1)')
     .option('--compression <codec>', 'none, gzip, snappy, lz4 or zstd (default: none)')
-    .option('--flush <mode>', 'always: sync before acknowledging; os: do not, like Kafka (default: os)')
+    .option('--flush <mode>', `${flushHelp} (default: os)`)
+    .option('--compacted', compactedHelp)
     .option('--partitions <n>', 'total number of partitions (default: 2 per broker thread)')
     .option(
       '--connections <n>',

@@ -17,12 +17,12 @@ export async function doJobs (load: ThreadLoad, counts: ThreadCounts): Promise<v
         await queue.request(`use ${tube}`, 'USING')
         await queue.request(`watch ${tube}`, 'WATCHING')
         await queue.request('ignore default', 'WATCHING')
-        const pace = new Pace(rate / connections, counts)
-        for (let dueMs; (dueMs = await pace.turn()) !== undefined;) {
+        const turn = new Pace(rate / connections, counts).sender()
+        for (let sinceMs; (sinceMs = await turn()) !== undefined;) {
           await queue.request(put, 'INSERTED')
           const [, id] = await queue.request(reserve, 'RESERVED')
           await queue.request(`delete ${id}`, 'DELETED')
-          counts.add(1, valueBytes, systemClock.monotonicMs() - dueMs)
+          counts.add(1, valueBytes, systemClock.monotonicMs() - sinceMs)
         }
       } finally {
         queue.close()

@@ -1,6 +1,6 @@
 /**
  * The latency workload measures the time from producer to consumer, which both run on this thread. Each message is sent
- * on schedule in its own request, and contains its scheduled time.
+ * on schedule in its own request, and contains the time from which it counts.
  */
 import { systemClock } from '../../base/clock.ts'
 import { BatchBuilder } from '../../client/producer/batch-builder.ts'
@@ -14,6 +14,7 @@ import type { ThreadCounts } from './counts.ts'
 import { ownConnections, shareOf, type ThreadLoad } from './load.ts'
 import { openCluster } from './open-cluster.ts'
 import { Pace } from './pace.ts'
+import { sampleKey } from './sample-batch.ts'
 
 const limits = { maxWaitMs: 100, maxBytes: 2 ** 20, partitionMaxBytes: 2 ** 20 }
 
@@ -43,14 +44,16 @@ async function send (
 ): Promise<void> {
   const { topic, acks, timeoutMs, valueBytes, rate, inFlight } = load
   const connection = await cluster.openTo(leader)
+  const key = sampleKey(load, 0)
   const pace = new Pace(rate / partitions, counts)
   await Promise.all(Array.from({ length: inFlight }, async () => {
     const value = Buffer.alloc(valueBytes, '.')
-    const builder = new BatchBuilder(valueBytes)
-    for (let dueMs; (dueMs = await pace.turn()) !== undefined;) {
-      value.writeDoubleBE(dueMs)
+    const builder = new BatchBuilder(Infinity)
+    const turn = pace.sender()
+    for (let sinceMs; (sinceMs = await turn()) !== undefined;) {
+      value.writeDoubleBE(sinceMs)
       builder.reset()
-      builder.append(null, value, systemClock.wallMs())
+      builder.append(key, value, systemClock.wallMs())
       const result = await produceBatch(
         connection,
         { topic, partition, acks, timeoutMs },

@@ -28,6 +28,8 @@ export interface Load extends LoadTarget {
   readonly batch: number
   readonly acks: -1 | 0 | 1
   readonly compression: Compression
+  /** Whether the topic is compacted, so that the messages need keys. */
+  readonly isCompacted: boolean
   /** The total messages per second of all threads; 0 means as fast as the broker responds. */
   readonly rate: number
 }

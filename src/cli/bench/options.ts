@@ -14,6 +14,8 @@ export interface BenchFlags extends ClientFlags {
   readonly inFlight?: string
   readonly size?: string
   readonly batch?: string
+  readonly compacted?: boolean
+  readonly flush?: string
   readonly rate?: string
   readonly rounds?: string
   readonly compare?: string
@@ -29,6 +31,8 @@ export interface BenchOptions {
   readonly rounds: number
   readonly partitions: number
   readonly replicas: number
+  /** Whether the topic syncs before it acknowledges. If it is undefined, the broker's default applies. */
+  readonly flush: string | undefined
   readonly jobsPort: number
   /** The brokers to compare with, if any. */
   readonly compare: readonly HostPort[] | undefined
@@ -38,7 +42,7 @@ const durationMsMax = 24 * 3_600_000
 /** The most bytes in a batch if --batch is not given, so that large messages are sent in smaller batches. */
 const defaultBatchBytes = 500_000
 const batchBytesMax = 2 ** 26
-/** A message of the latency workload contains its scheduled time as a double. */
+/** A message of the latency workload contains a time as a double. */
 const latencyBytesMin = 8
 
 export function wholeNumber (
@@ -67,6 +71,8 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
   if (flags.compareProfile !== undefined && flags.compare === undefined) {
     reject('--compare-profile', flags.compareProfile, 'a profile only together with --compare')
   }
+  const { flush } = flags
+  if (flush !== undefined && flush !== 'os' && flush !== 'always') reject('--flush', flush, 'os or always')
   const threads = wholeNumber('--client-threads', flags.clientThreads, 1, 1, 64)
   const partitions = wholeNumber('--partitions', flags.partitions, 4, 1, 10_000)
   const rate = wholeNumber('--rate', flags.rate, work === 'latency' ? 1000 : 0, 0, 1e9)
@@ -103,6 +109,7 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
       batch,
       acks: parseAcks(flags.acks ?? 'all'),
       compression: parseCompression(flags.compression ?? 'none'),
+      isCompacted: flags.compacted === true,
       rate
     },
     durationMs,
@@ -110,6 +117,7 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
     rounds: wholeNumber('--rounds', flags.rounds, flags.compare === undefined ? 1 : 3, 1, 100),
     partitions,
     replicas: wholeNumber('--replicas', flags.replicas, 1, 1, 1000),
+    flush,
     jobsPort: wholeNumber('--jobs-port', flags.jobsPort, 11_300, 1, 65_535),
     compare: flags.compare?.split(',').map(text =>
       parseAddress(text) ?? reject('--compare', flags.compare!, 'HOST:PORT')

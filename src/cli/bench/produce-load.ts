@@ -1,21 +1,19 @@
 /** The produce workload sends the same prebuilt batch repeatedly, so that the client uses as little CPU as possible. */
 import { systemClock } from '../../base/clock.ts'
-import { BatchBuilder } from '../../client/producer/batch-builder.ts'
 import { check } from '../../client/errors/broker-error.ts'
 import type { Connection } from '../../client/cluster/connection.ts'
 import { produceBatch } from '../../client/cluster/wire.ts'
-import { Codec } from '../../record/compression.ts'
 import type { ThreadCounts } from './counts.ts'
-import { type Load, ownConnections, shareOf, type ThreadLoad } from './load.ts'
+import { ownConnections, shareOf, type ThreadLoad } from './load.ts'
 import { openCluster } from './open-cluster.ts'
 import { Pace } from './pace.ts'
-import { sampleText } from './sample-text.ts'
+import { SampleBatch } from './sample-batch.ts'
 
 export async function produce (load: ThreadLoad, counts: ThreadCounts): Promise<void> {
   const cluster = openCluster(load)
   try {
     const { partitions } = await cluster.topic(load.topic)
-    const batch = batchOf(load)
+    const batch = new SampleBatch(load)
     await Promise.all(
       ownConnections(load).map(async index => {
         const own = shareOf(partitions, index, load)
@@ -26,16 +24,17 @@ export async function produce (load: ThreadLoad, counts: ThreadCounts): Promise<
         const pace = new Pace(load.rate / load.batch / load.connections, counts)
         let next = 0
         await Promise.all(Array.from({ length: load.inFlight }, async () => {
-          for (let dueMs; (dueMs = await pace.turn()) !== undefined;) {
+          const turn = pace.sender()
+          for (let sinceMs; (sinceMs = await turn()) !== undefined;) {
             const { index: partition, leader } = own[next++ % own.length]!
             const result = await produceBatch(connections.get(leader)!, {
               topic: load.topic,
               partition,
               acks: load.acks,
               timeoutMs: load.timeoutMs
-            }, batch)
+            }, batch.at(systemClock.monotonicMs()))
             if (load.acks !== 0) check(result!.errorCode, result!.errorMessage)
-            counts.add(load.batch, load.batch * load.valueBytes, systemClock.monotonicMs() - dueMs)
+            counts.add(load.batch, load.batch * load.valueBytes, systemClock.monotonicMs() - sinceMs)
           }
         }))
       })
@@ -43,14 +42,4 @@ export async function produce (load: ThreadLoad, counts: ThreadCounts): Promise<
   } finally {
     cluster.close()
   }
-}
-
-/** Builds a batch in which each value is different, because repeated values would compress unrealistically well. */
-export function batchOf (
-  { batch, valueBytes, compression }: Pick<Load, 'batch' | 'valueBytes' | 'compression'>
-): Uint8Array {
-  const builder = new BatchBuilder(Infinity)
-  const nowMs = systemClock.wallMs()
-  for (let i = 0; i < batch; i++) builder.append(null, sampleText(valueBytes), nowMs)
-  return builder.finish(Codec[compression], undefined, 0)
 }

@@ -19,6 +19,7 @@ import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
 import { commandLine } from '../command-line.ts'
 import { Beanstalk } from './beanstalk.ts'
+import { createBenchTopic } from './bench-topic.ts'
 import { brokersCpu } from './broker-cpu.ts'
 import { type BrokerFacts, brokerFacts, unknownBroker } from './broker-facts.ts'
 import { Counted, sharedCounts, stopThreads } from './counts.ts'
@@ -47,8 +48,6 @@ export interface Round extends BrokerFacts {
 export interface RoundOptions extends BenchOptions {
   /** The round ends early after about this many messages, of which the warm-up gets at most half. */
   readonly messagesMax?: number
-  /** Makes the topic sync each write before it is acknowledged, whatever the broker's default is. */
-  readonly isSynced?: boolean
   /** Skips deleting the topic after the round, for a temporary broker whose data is deleted anyway. */
   readonly keepsTopic?: boolean
   /** Is notified when the measurement starts, after the warm-up, and when it ends. */
@@ -65,11 +64,6 @@ const filledMessages = 1_000_000
 const filledBytesMax = 2 ** 28
 /** The longest time spent writing messages for the consume workload. With small batches it could take minutes. */
 const fillMsMax = 5000
-/** The retention size of each partition. */
-const keptBytes = 2 ** 30
-/** Batches of this size or more need a higher max.message.bytes. The value is just below Kafka's default limit. */
-const defaultBatchBytesMax = 1_000_000
-const recordOverheadMax = 100
 
 export async function measure (
   target: LoadTarget,
@@ -84,7 +78,7 @@ export async function measure (
     // Connect first, so that an unreachable broker does not also cause a failed attempt to delete the topic.
     await cluster.any()
     try {
-      await cluster.createTopic(load.topic, options.partitions, options.replicas, settingsFor(load, options))
+      await createBenchTopic(cluster, load.topic, options)
       await cluster.topic(load.topic)
       if (load.work === 'consume') await fill(load, signal)
       const { brokers } = await (await cluster.any()).request(describeCluster, 0, {})
@@ -122,26 +116,6 @@ function warnTopicLeft ({ topic, targetFlags }: Load, error: unknown): void {
       error instanceof Error ? error.message : String(error)
     }); delete it with: ${command}`
   )
-}
-
-/** Returns topic settings that keep the benchmark from filling the disk, and allow the requested batch size. */
-function settingsFor (
-  { work, batch, valueBytes }: Load,
-  { isSynced }: RoundOptions
-): Array<{ name: string, value: string }> {
-  const batchBytes = batch * (valueBytes + recordOverheadMax)
-  return [
-    // The cluster's default may be compact, which rejects messages without keys.
-    { name: 'cleanup.policy', value: 'delete' },
-    ...work === 'consume'
-      ? []
-      : [
-        { name: 'retention.bytes', value: String(keptBytes) },
-        { name: 'segment.bytes', value: String(keptBytes / 8) }
-      ],
-    ...isSynced === true ? [{ name: 'flush.messages', value: '1' }] : [],
-    ...batchBytes < defaultBatchBytesMax ? [] : [{ name: 'max.message.bytes', value: String(batchBytes) }]
-  ]
 }
 
 async function fill (load: Load, signal: AbortSignal): Promise<void> {

@@ -16,7 +16,7 @@ import { Writer } from '../../protocol/writer.ts'
 import type { ThreadCounts } from './counts.ts'
 import { ownConnections, type ThreadLoad } from './load.ts'
 import { openCluster } from './open-cluster.ts'
-import { batchOf } from './produce-load.ts'
+import { SampleBatch } from './sample-batch.ts'
 
 /** The Produce version in use: the last whose responses have a fixed size, and the first that allows Zstandard. */
 const version = 7
@@ -37,11 +37,11 @@ export async function saturate (load: ThreadLoad, counts: ThreadCounts): Promise
   const cluster = openCluster(load)
   try {
     const { partitions } = await cluster.topic(load.topic)
-    const batch = batchOf(load)
+    const sample = new SampleBatch(load)
     await Promise.all(
       ownConnections(load).map(async connection => {
         const { index, leader } = partitions[connection % partitions.length]!
-        await repeat((await cluster.to(leader)).address, requestsOf(load, index, batch), load, counts)
+        await repeat((await cluster.to(leader)).address, index, sample, load, counts)
       })
     )
   } finally {
@@ -73,7 +73,8 @@ function requestsOf (
 /** Sends a new request for each response, until the load is stopped. */
 async function repeat (
   address: HostPort,
-  requests: readonly Uint8Array[][],
+  partition: number,
+  sample: SampleBatch,
   load: ThreadLoad,
   counts: ThreadCounts
 ): Promise<void> {
@@ -89,8 +90,15 @@ async function repeat (
   /** A ring with the times at which the requests in flight were sent. */
   const sentMs = new Float64Array(inFlight).fill(succeededMs)
   let oldest = 0
+  let records = sample.at(succeededMs)
+  let requests = requestsOf(load, partition, records)
 
   const send = (count: number): void => {
+    const current = sample.at(succeededMs)
+    if (current !== records) {
+      records = current
+      requests = requestsOf(load, partition, records)
+    }
     socket.cork()
     for (const part of requests[count]!) socket.write(part)
     socket.uncork()

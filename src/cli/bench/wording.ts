@@ -8,7 +8,7 @@ export const whole = (value: number): string => Math.round(value).toLocaleString
 export const short = (value: number): string => value >= 99.95 ? whole(value) : value.toPrecision(3)
 
 export function workloadText (options: BenchOptions): string {
-  const { load: { work, threads, connections, inFlight, rate }, partitions, replicas } = options
+  const { load: { work, threads, connections, inFlight, rate }, partitions } = options
   const client = [
     plural(threads, 'thread'),
     // The latency workload has a producer and a consumer for each partition.
@@ -18,7 +18,7 @@ export function workloadText (options: BenchOptions): string {
   ]
   return [
     `workload  ${workText(options)}`,
-    ...work === 'jobs' ? [] : [`topic     ${plural(partitions, 'partition')}, ${plural(replicas, 'replica')}`],
+    ...work === 'jobs' ? [] : [`topic     ${plural(partitions, 'partition')}, ${topicText(options)}`],
     `client    ${client.join(', ')}`,
     `time      ${timeText(options)}`
   ].join('\n')
@@ -32,6 +32,9 @@ export function workText ({ load: { work, valueBytes, batch, compression, acks }
   const verb = work === 'latency' ? 'produce and consume' : 'produce'
   return `${verb} messages of ${size}, ${batch} per request, ${codec}, acks ${acks === -1 ? 'all' : acks}`
 }
+
+export const topicText = ({ replicas, load }: BenchOptions): string =>
+  `${plural(replicas, 'replica')}${load.isCompacted ? ', compacted' : ''}`
 
 export const timeText = ({ durationMs, warmUpMs, rounds }: BenchOptions): string =>
   `${durationMs / 1000} s after a warm-up of ${warmUpMs / 1000} s${rounds === 1 ? '' : `, median of ${rounds} rounds`}`

@@ -41,12 +41,15 @@ t.test('a result states its workload, and the threads and durability of the brok
 })
 
 t.test('two brokers are compared, and nothing stays there', async t => {
-  const other = await openBroker(t)
+  const other = await openBroker(t, { dataDir: await temporaryFolder(t), logFlush: 'always' })
   const { code, stdout } = await run(
-    `bench produce --duration 1s --rounds 1 --batch 10 --size 50 --compression lz4 --json --compare ${other.address}`
+    'bench produce --duration 1s --rounds 1 --batch 10 --size 50 --compression lz4 --compacted --flush os --json ' +
+      `--compare ${other.address}`
   )
   t.equal(code, 0)
-  const { results, ratio } = JSON.parse(stdout)
+  const { results, ratio, ratioRange } = JSON.parse(stdout)
+  t.equal(results[1].flush, 'os')
+  t.strictSame(ratioRange, { lowest: ratio, highest: ratio })
   t.same(results.map(({ broker }: { broker: string }) => broker), [broker.address, other.address])
   for (const { messagesPerSecond, bytesPerSecond, p50Ms, p99Ms, cores, messagesPerCore } of results) {
     t.ok(messagesPerSecond > 0 && cores > 0 && messagesPerCore > 0)
@@ -66,7 +69,7 @@ t.test('two brokers are compared, and nothing stays there', async t => {
 
 t.test('it ends as soon as it can', async t => {
   // Two requests a minute: their turns are not waited for.
-  t.equal((await run('bench latency --rate 1 --partitions 1 --duration 1s')).code, 0)
+  t.equal((await run('bench latency --rate 1 --partitions 1 --duration 1s --compacted')).code, 0)
   const { code, stderr } = await run(`bench jobs --duration 1h --jobs-port ${await freePort()}`)
   t.equal(code, 5)
   t.match(stderr, /ECONNREFUSED|nothing listens/)

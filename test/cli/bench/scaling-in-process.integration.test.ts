@@ -56,8 +56,10 @@ t.test('the limit is what was saturated', async t => {
   t.equal(limit({ brokerThreads: null, brokerCores: null, busyShares: [] }), 'unknown')
 })
 
-const resultWith = (brokerThreads: number): Result =>
-  ({ brokerThreads, messagesPerSecond: 100 * brokerThreads, messagesPerCore: 100, p99Ms: 1, limit: 'broker' }) as Result
+const resultWith = (brokerThreads: number): Result => {
+  const round = { messagesPerSecond: 100 * brokerThreads, messagesPerCore: 100, p99Ms: 1 } as Result
+  return { ...round, brokerThreads, limit: 'broker', rounds: [round] }
+}
 
 t.test('notes name the flags that distort the rate per core', async t => {
   t.strictSame(notesOf(planScaling({}, 2), [resultWith(2)]), [])
@@ -67,6 +69,11 @@ t.test('notes name the flags that distort the rate per core', async t => {
 
 t.test('bars show their ratio to the first', async t => {
   t.strictSame(panelsOf([1, 2].map(resultWith))[0]!.bars.map(({ text }) => text), ['100', '200 (2.00×)'])
+})
+
+t.test('a ratio has its range over the rounds that both rows have finished', async t => {
+  const results = [[1, 2, 1], [2, 3]].map(rates => ({ ...resultWith(rates[0]!), rounds: rates.map(resultWith) }))
+  t.equal(panelsOf(results)[0]!.bars[1]!.text, '200 (2.00×, 1.50–2.00)')
 })
 
 t.test('bars are proportional, and fit the terminal', async t => {

@@ -6,14 +6,13 @@ import { formatBytes, parseSize } from '../../../base/text/units.ts'
 import { CliError, exitCode } from '../../failure.ts'
 import { reject } from '../../terminal/times.ts'
 import { type BenchFlags, benchOptions, wholeNumber } from '../options.ts'
-import { batchOf } from '../produce-load.ts'
+import { batchOf } from '../sample-batch.ts'
 import type { RoundOptions } from '../round.ts'
 import { blockBytesOf } from '../../../disk/systems.ts'
 
 export interface ScalingFlags extends BenchFlags {
   readonly threads?: string
   readonly threadAddresses?: boolean
-  readonly flush?: string
   readonly dir?: string
   readonly diskSpace?: string
   readonly svg?: string
@@ -48,7 +47,6 @@ const tmpfsType = 0x01021994
 
 export function planScaling (flags: ScalingFlags, cores: number): Plan {
   const { flush = 'os', threadAddresses = false, diskSpace = '16GiB' } = flags
-  if (flush !== 'os' && flush !== 'always') reject('--flush', flush, 'os or always')
   const dir = resolve(flags.dir ?? tmpdir())
   if (!isWritableFolder(dir)) reject('--dir', dir, 'an existing folder that you can write to')
   if (flags.svg !== undefined && (!isWritableFolder(dirname(flags.svg)) || isWritableFolder(resolve(flags.svg)))) {
@@ -82,7 +80,7 @@ export function planScaling (flags: ScalingFlags, cores: number): Plan {
     dir,
     isDirInMemory: statfsSync(dir).type === tmpfsType,
     diskBytesMax,
-    steps: steps.map(step => ({ ...step, messagesMax, isSynced: flush === 'always' }))
+    steps: steps.map(step => ({ ...step, messagesMax }))
   }
 }
 

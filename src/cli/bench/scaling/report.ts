@@ -5,7 +5,8 @@ import { formatBytes } from '../../../base/text/units.ts'
 import { plural, Table } from '../../terminal/table.ts'
 import type { BrokerFacts } from '../broker-facts.ts'
 import type { Measured } from '../round.ts'
-import { brokerText, flushText, short, timeText, whole, workText } from '../wording.ts'
+import { rangeOf, ratiosOf } from '../summary.ts'
+import { brokerText, flushText, short, timeText, topicText, whole, workText } from '../wording.ts'
 import type { Panel } from './chart.ts'
 import type { Limit } from './limit.ts'
 import { defaultWarmUpMs, type Plan, type Step } from './plan.ts'
@@ -22,6 +23,8 @@ export interface Result extends Measured, BrokerFacts {
   readonly otherCores: number | null
   readonly measuredMs: number
   readonly limit: Limit
+  /** The figures of all rounds, of which this result is one. */
+  readonly rounds: readonly Measured[]
 }
 
 const explanations: Readonly<Record<Limit, string>> = {
@@ -48,7 +51,7 @@ export function headingOf ({ steps, cores, flush, threadAddresses, dir, isDirInM
     `brokers   RingMQ ${version}, ${each('thread', step => step.brokerThreads)}` +
     `${threadAddresses ? ' with addresses' : ''}, ${flushText(flush)}`,
     `workload  ${workText(first)}`,
-    `topic     ${each('partition', step => step.partitions)}, 1 replica`,
+    `topic     ${each('partition', step => step.partitions)}, ${topicText(first)}`,
     `client    ${each('thread', step => step.load.threads)}, ${each('connection', step => step.load.connections)}, ` +
     `${plural(first.load.inFlight, 'request')} in flight on each`,
     `data      up to ${formatBytes(diskBytesMax)} in ${dir}${isDirInMemory ? ', which is in memory' : ''}`,
@@ -57,9 +60,10 @@ export function headingOf ({ steps, cores, flush, threadAddresses, dir, isDirInM
 }
 
 export function jsonOf ({ steps, cores, ...settings }: Plan, results: readonly Result[]): object {
-  const { load: { valueBytes, batch, inFlight, compression }, durationMs, warmUpMs, rounds, replicas } = steps[0]!
+  const { load, durationMs, warmUpMs, rounds, replicas } = steps[0]!
+  const { valueBytes, batch, inFlight, compression, isCompacted } = load
   const machine = { cores, processor: processor(), platform: process.platform, node: process.versions.node }
-  const workload = { work: 'produce', valueBytes, batch, inFlight, acks: 'all', compression, replicas }
+  const workload = { work: 'produce', valueBytes, batch, inFlight, acks: 'all', compression, replicas, isCompacted }
   return { version, machine, ...workload, durationMs, warmUpMs, rounds, ...settings, results }
 }
 
@@ -90,7 +94,8 @@ export function panelsOf (results: readonly Result[]): Panel[] {
     title,
     bars: results.map((result, index) => {
       const [value, first] = [result[name], results[0]![name]]
-      const factor = index > 0 && value !== null && first ? ` (${(value / first).toFixed(2)}×)` : ''
+      const range = rangeText(result, results[0]!, name)
+      const factor = index > 0 && value !== null && first ? ` (${(value / first).toFixed(2)}×${range})` : ''
       const limit = name === 'messagesPerSecond' && result.limit !== 'broker' ? `  limit: ${result.limit}` : ''
       return {
         label: labelOf(result),
@@ -105,6 +110,12 @@ export function panelsOf (results: readonly Result[]): Panel[] {
     panel('Messages per second and busy core', 'messagesPerCore', whole),
     panel('p99 latency in ms at that rate (lower is better)', 'p99Ms', short)
   ]
+}
+
+function rangeText (result: Result, first: Result, name: keyof Measured): string {
+  const ratios = ratiosOf(result.rounds, first.rounds)
+  const { lowest: { [name]: lowest }, highest: { [name]: highest } } = rangeOf(ratios)
+  return ratios.length < 2 || lowest === null ? '' : `, ${lowest.toFixed(2)}–${highest!.toFixed(2)}`
 }
 
 export const legendOf = (results: readonly Result[]): string[] =>

@@ -11,6 +11,7 @@ import { StopSignal } from '../../terminal/stop-signal.ts'
 import { plural } from '../../terminal/table.ts'
 import type { LoadTarget } from '../load.ts'
 import { measure, type OnProgress, reach } from '../round.ts'
+import { medianRound } from '../summary.ts'
 import { whole } from '../wording.ts'
 import { svgChart, textChart } from './chart.ts'
 import { limitOf, UsageWatch } from './limit.ts'
@@ -47,7 +48,7 @@ export async function benchScaling (flags: ScalingFlags): Promise<void> {
     await measureAll(rows, plan)
   } finally {
     // The rows that were finished before Ctrl-C or a failure are still worth having.
-    const results = rows.flatMap(({ rounds }) => medianOf(rounds) ?? [])
+    const results = rows.filter(({ rounds }) => rounds.length > 0).map(medianOf)
     if (results.length > 0) print(results, plan, flags)
   }
 }
@@ -58,9 +59,10 @@ const targetOf = (brokers: readonly HostPort[]): LoadTarget => ({
   targetFlags: brokerFlag(brokers.map(formatAddress))
 })
 
-/** Returns the round with the median rate. Taking each field's median would mix figures of different rounds. */
-const medianOf = (rounds: readonly Result[]): Result | undefined =>
-  rounds.toSorted((a, b) => a.messagesPerSecond - b.messagesPerSecond)[(rounds.length - 1) >> 1]
+const medianOf = ({ rounds, step }: Row): Result => ({
+  ...rounds[medianRound(rounds, step.load)]!,
+  rounds: rounds.flatMap(result => result.rounds)
+})
 
 /** Measures every configuration once per round, so that other load on the machine affects them all equally. */
 async function measureAll (rows: readonly Row[], plan: Plan): Promise<void> {
@@ -144,7 +146,8 @@ async function measureRow (
       brokerThreads,
       brokerCores: measured.cores,
       isSynced: flush === 'always'
-    })
+    }),
+    rounds: [measured]
   }
 }
 
