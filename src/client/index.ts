@@ -57,7 +57,7 @@ export type { AssignedTopic } from './consumer/assignment.ts'
 export type { MessageWorker } from './consumer/ordered-work.ts'
 export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom } from './reader/reader.ts'
 export type { Table, TableChange, TableInput, TableOptions } from './table/table.ts'
-export type { BatchContext, BatchHandler, PortionContext, PortionWorker } from './consumer/batch-work.ts'
+export type { BatchContext, BatchHandler, PortionContext, PortionWorker } from './consumer/batches/batch-work.ts'
 export type { ConsumedMessage, NextOffset } from './consumer/consumed-message.ts'
 export type { DelayConditions } from './delayed/delay-conditions.ts'
 export type {

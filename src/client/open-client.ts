@@ -16,7 +16,7 @@ import { type ProducerSettings, producerSettings } from './producer/producer-opt
 import { OrderedWriter } from './ordered/ordered-writer.ts'
 import { ProducerWriter } from './producer/producer-writer.ts'
 import { OrderedWork } from './consumer/ordered-work.ts'
-import { BatchWork } from './consumer/batch-work.ts'
+import { BatchWork } from './consumer/batches/batch-work.ts'
 import { runOutsideSpans } from './tracing/spans.ts'
 import { TopicReading, type TopicReadingOptions } from './reader/topic-reading.ts'
 import { MessageSchedules } from './schedules/message-schedules.ts'

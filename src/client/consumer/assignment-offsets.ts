@@ -1,5 +1,6 @@
 /** Tracks a consumer's progress in the partitions of one generation, and commits it to the group. */
 import type { AssignedPartition } from './assignment.ts'
+import type { BackgroundCommits } from './batches/background-commits.ts'
 import { FinishedOffsets, partitionName } from './finished-offsets.ts'
 import type { GroupMember } from './group-member.ts'
 import type { Generation } from './membership/generation.ts'
@@ -16,6 +17,8 @@ export class AssignmentOffsets {
   /** Until this signal is aborted, commits are retried through an outage, so that finished work is not repeated. */
   readonly giveUp: AbortSignal
   readonly finished = new FinishedOffsets()
+  /** The background commits of the latest pass, with which the program's own commits must stay in order. */
+  background: BackgroundCommits | undefined
   /** With manual commits, the offsets at which partitions resume after a `pause` or `seek`. */
   readonly #positions = new Map<string, NextOffset>()
   /**
@@ -86,6 +89,7 @@ export class AssignmentOffsets {
 
   /** Commits offsets at the program's request. */
   async commit (offsets: readonly NextOffset[]): Promise<void> {
+    if (this.background?.overlaps(offsets) === true) return await this.background.replace(offsets)
     const replaced = offsets.flatMap(next => this.#seeks.get(partitionName(next)) ?? [])
     await this.#member.commit(this.#generation, offsets)
     // Forget only the seeks from before this commit. A seek made during the request is newer, so it still applies.

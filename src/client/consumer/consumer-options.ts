@@ -88,6 +88,11 @@ export interface ConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOpti
    * them.
    */
   readonly commit?: 'auto' | 'manual' | undefined
+  /**
+   * Lets `run` and `poll` go on to the next batch without waiting for the commit, as `forEach` always does. A crash
+   * then repeats up to a second of finished batches. It is false by default, and needs automatic commits.
+   */
+  readonly commitInBackground?: boolean | undefined
 }
 
 /** Options of `client.transactionalConsumer()`. */
@@ -113,6 +118,7 @@ export interface ConsumerLoopOptions
   readonly messagesMax: number
   /** Whether offsets are committed automatically. If false, the program commits them. */
   readonly commits: boolean
+  readonly commitsInBackground: boolean
   readonly control: PartitionControl
   /** Awaited before the first message of these partitions. An error that it throws counts as a handler failure. */
   readonly onAssigned: (topics: readonly AssignedTopic[]) => Promise<void>
@@ -206,6 +212,7 @@ export function loopOptions (
     messagesMax: maxMessages,
     retries,
     commits: true,
+    commitsInBackground: false,
     control: new PartitionControl(),
     sessionMs: timeoutMsOf('sessionTimeout', sessionTimeout),
     isSessionChosen: options.sessionTimeout !== undefined,

@@ -13,8 +13,8 @@ import { type LoopBatch, LoopWork, MessageLoop } from './message-loop.ts'
 import type { MessageWorker } from './ordered-work.ts'
 import { overOf } from './partition-handlers.ts'
 import type { OpenClient } from '../open-client.ts'
-import { BatchSize } from './batch-size.ts'
-import type { BatchHandler } from './batch-work.ts'
+import { BatchSize } from './batches/batch-size.ts'
+import type { BatchHandler } from './batches/batch-work.ts'
 import { notDone, type Offer, Pull } from './pull.ts'
 import { startProgramTimer } from '../timers.ts'
 import { traced } from '../tracing/tracing.ts'
@@ -49,10 +49,13 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
 
   /** Get an instance from `client.consumer()`. @internal */
   constructor (options: ConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
-    const loop = loopOptions(options, ['isolation', 'commit'], options?.isolation)
-    const { commit = 'auto' } = options
+    const loop = loopOptions(options, ['isolation', 'commit', 'commitInBackground'], options?.isolation)
+    const { commit = 'auto', commitInBackground = false } = options
     if (commit !== 'auto' && commit !== 'manual') throw invalidArgument('commit', commit, 'auto or manual')
-    super({ ...loop, commits: commit === 'auto' }, clientRuns, load)
+    if (typeof commitInBackground !== 'boolean' || (commitInBackground && commit === 'manual')) {
+      throw invalidArgument('commitInBackground', commitInBackground, 'false, or true with automatic commits')
+    }
+    super({ ...loop, commits: commit === 'auto', commitsInBackground: commitInBackground }, clientRuns, load)
     this.#deserializer = new Deserializer(options, loop.onError)
   }
 
@@ -73,7 +76,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
           (raw, context) => this.#withBatch(raw, over, typed => work(typed, context)),
           router.cluster
         )
-      await consume(this.options, reading => new works.BatchWork(reading, size, handlerOf(reading)), signals)
+      await consume(this.options, reading => new works.BatchWork(reading, this.options, size, handlerOf(reading)), signals)
     })
   }
 
@@ -138,6 +141,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
       return reading =>
         new works.BatchWork(
           reading,
+          this.options,
           size,
           raw => this.#withBatch(raw, reading.over, typed => offer({ raw, typed }, reading.over))
         )

@@ -41,7 +41,7 @@ interface PartitionProgress {
 }
 
 /** Progress is accumulated for this long before a commit, to limit the load on the coordinator. */
-const gatherMs = 100
+export const gatherMs = 100
 
 export class OffsetProgress {
   readonly #reading: Reading

@@ -3,14 +3,15 @@
  * size drops to one message. It then doubles after each full batch that is processed fast enough. With a fixed size,
  * the same batch would be redelivered and time out for ever.
  */
-import { systemClock } from '../../base/clock.ts'
+import { systemClock } from '../../../base/clock.ts'
 
 /** Double the batch size anyway after this many slow successes, because the slowness may not be due to the size. */
 const slowSuccessesMax = 16
 
 export class BatchSize {
+  /** A third of the time limit. If a batch takes longer, one twice as large would come close to the limit. */
+  readonly slowMs: number
   readonly #messagesMax: number
-  readonly #limitMs: number
   #size: number
   #startedMs = 0
   #successes = 0
@@ -21,15 +22,16 @@ export class BatchSize {
    */
   constructor (messagesMax: number, limitMs: number) {
     this.#messagesMax = this.#size = messagesMax
-    this.#limitMs = limitMs
+    this.slowMs = limitMs / 3
   }
 
   get messagesMax (): number {
     return this.#size
   }
 
-  begin (): void {
-    this.#startedMs = systemClock.monotonicMs()
+  /** Notes that a batch begins, and returns the monotonic time. */
+  begin (): number {
+    return (this.#startedMs = systemClock.monotonicMs())
   }
 
   succeeded (count: number): void {
@@ -44,8 +46,7 @@ export class BatchSize {
     this.#successes = 0
   }
 
-  /** Whether the batch took over a third of the time limit. One twice as large would then come close to the limit. */
   #wasSlow (): boolean {
-    return systemClock.monotonicMs() - this.#startedMs > this.#limitMs / 3
+    return systemClock.monotonicMs() - this.#startedMs > this.slowMs
   }
 }

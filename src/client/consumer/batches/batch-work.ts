@@ -2,14 +2,16 @@
  * Passes messages to a handler one batch at a time. Their offsets are committed after the handler succeeds, or when the
  * program commits them.
  */
-import { unlessAborted } from '../arguments.ts'
-import type { Reading, ReadingWork, WorkContext } from './reading.ts'
-import { partitionName } from './finished-offsets.ts'
-import { isGenerationError } from './membership/generation.ts'
-import type { MessageBatch } from '../reader/message-feed.ts'
-import type { ConsumedMessage, NextOffset } from './consumed-message.ts'
+import { unlessAborted } from '../../arguments.ts'
+import type { Reading, ReadingWork, WorkContext } from '../reading.ts'
+import { partitionName } from '../finished-offsets.ts'
+import { isGenerationError } from '../membership/generation.ts'
+import type { MessageBatch } from '../../reader/message-feed.ts'
+import type { ConsumedMessage, NextOffset } from '../consumed-message.ts'
+import type { ConsumerLoopOptions } from '../consumer-options.ts'
+import { BackgroundCommits } from './background-commits.ts'
 import type { BatchSize } from './batch-size.ts'
-import { notDone } from './pull.ts'
+import { notDone } from '../pull.ts'
 
 /** The context that `consumer.run` passes to its handler. */
 export interface BatchContext extends WorkContext {
@@ -37,14 +39,18 @@ export class BatchWork implements ReadingWork {
   readonly #reading: Reading
   readonly #size: BatchSize
   readonly #work: BatchHandler
+  readonly #background: BackgroundCommits | undefined
   /** The offset to commit for each partition that has delivered messages which the program has not committed. */
   readonly #delivered = new Map<string, NextOffset>()
   #isFirstBatch = true
 
-  constructor (reading: Reading, size: BatchSize, work: BatchHandler) {
+  constructor (reading: Reading, options: ConsumerLoopOptions, size: BatchSize, work: BatchHandler) {
     this.#reading = reading
     this.#size = size
     this.#work = work
+    if (options.commitsInBackground) {
+      this.#background = reading.offsets.background = new BackgroundCommits(reading, size.slowMs, options.onError)
+    }
   }
 
   get messagesMax (): number {
@@ -64,15 +70,19 @@ export class BatchWork implements ReadingWork {
           : [{ topic: last.topic, partition: last.partition, offset: last.offset + 1 }]
       )
     }
-    this.#size.begin()
+    const beganMs = this.#size.begin()
     try {
       const outcome = await unlessAborted(expired, async () => await this.#work(messages, { ...context, commit }))
-      if (outcome !== notDone) await offsets.advance(next)
+      if (outcome !== notDone) await (this.#background?.advance(next, beganMs) ?? offsets.advance(next))
     } catch (error) {
       if (context.abandoned.aborted || isGenerationError(error)) this.#size.lost()
       throw error
     }
     this.#size.succeeded(messages.length)
+  }
+
+  async finish (): Promise<void> {
+    await this.#background?.finish()
   }
 
   async #commit (offsets: readonly NextOffset[]): Promise<void> {
