@@ -1,6 +1,5 @@
 /** Tracks a consumer's progress in the partitions of one generation, and commits it to the group. */
 import type { AssignedPartition } from './assignment.ts'
-import type { BackgroundCommits } from './batches/background-commits.ts'
 import { FinishedOffsets, partitionName } from './finished-offsets.ts'
 import type { GroupMember } from './group-member.ts'
 import type { Generation } from './membership/generation.ts'
@@ -13,12 +12,19 @@ export interface AssignmentOffsetsOptions {
   readonly onError: (error: unknown) => void
 }
 
+export interface PendingCommits {
+  /** Whether a pending offset would overwrite one of these. They must then be committed through {@link replace}. */
+  overlaps(offsets: readonly NextOffset[]): boolean
+  /** Commits the program's own offsets in place of the pending ones. */
+  replace(offsets: readonly NextOffset[]): Promise<void>
+}
+
 export class AssignmentOffsets {
   /** Until this signal is aborted, commits are retried through an outage, so that finished work is not repeated. */
   readonly giveUp: AbortSignal
   readonly finished = new FinishedOffsets()
   /** The background commits of the latest pass, with which the program's own commits must stay in order. */
-  background: BackgroundCommits | undefined
+  background: PendingCommits | undefined
   /** With manual commits, the offsets at which partitions resume after a `pause` or `seek`. */
   readonly #positions = new Map<string, NextOffset>()
   /**

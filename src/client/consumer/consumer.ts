@@ -76,7 +76,11 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
           (raw, context) => this.#withBatch(raw, over, typed => work(typed, context)),
           router.cluster
         )
-      await consume(this.options, reading => new works.BatchWork(reading, this.options, size, handlerOf(reading)), signals)
+      await consume(
+        this.options,
+        reading => new works.BatchWork(reading, this.options, size, handlerOf(reading)),
+        signals
+      )
     })
   }
 

@@ -9,6 +9,7 @@
  */
 import { systemClock } from '../../../base/clock.ts'
 import { sleep } from '../../timers.ts'
+import type { PendingCommits } from '../assignment-offsets.ts'
 import type { NextOffset } from '../consumed-message.ts'
 import { outlastOutage } from '../failure-policy.ts'
 import { partitionName } from '../finished-offsets.ts'
@@ -17,7 +18,7 @@ import type { Reading } from '../reading.ts'
 
 export const backgroundLimits = { gatherMs, lagMsMax: 1000 }
 
-export class BackgroundCommits {
+export class BackgroundCommits implements PendingCommits {
   readonly #reading: Reading
   readonly #lagMsMax: number
   readonly #onError: (error: unknown) => void
@@ -61,12 +62,10 @@ export class BackgroundCommits {
     await this.#committing
   }
 
-  /** Whether a pending offset would overwrite one of these. They must then be committed through {@link replace}. */
   overlaps (offsets: readonly NextOffset[]): boolean {
     return offsets.some(next => this.#pending.has(partitionName(next)))
   }
 
-  /** Commits the program's own offsets in place of the pending ones. */
   async replace (offsets: readonly NextOffset[]): Promise<void> {
     for (const next of offsets) this.#pending.set(partitionName(next), next)
     await this.#flush()
