@@ -268,6 +268,7 @@ const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
   [/(\.|\{ )_(?!handleAdd\b)[a-z]|\bgetOwnPropertySymbols\b|\bprocess\.binding\b/, [
     'src/net/socket-internals.ts',
     'src/linux/chain-limits.ts',
+    'src/record/codecs/zlib-handle.ts',
     'src/ui/'
   ]],
   [/\bAtomics\.\w/, ['src/runtime/', 'src/disk/busy-paths.ts']]
@@ -456,6 +457,11 @@ t.test('the job library loads no package but croner, and nothing that speaks to 
   const loaded = [...loadedWith(['src/jobs/index.ts']).keys()]
   t.same(loaded.filter(name => !name.startsWith('src/') && !isBuiltin(name)), ['croner'])
   t.same(loaded.filter(name => /^src\/(protocol|record)\/|^src\/client\/cluster\/connection\.ts$/.test(name)), [])
+})
+
+t.test("the SDK and the console do not load the broker's codecs, which use a private interface", async t => {
+  const users = sources.filter(path => isAt(path, ['src/client/', 'src/jobs/', 'src/console/']))
+  t.equal(loadedWith(users).get('src/record/codecs/zlib-handle.ts'), undefined)
 })
 
 t.test('a client command loads only what it needs, so that it answers at once', async t => {

@@ -555,9 +555,9 @@ class Reactor {
 
   async #loadDecompress (): Promise<Decompress> {
     const decompress = await this.#ports.decompress()
-    return (codec, payload) => {
+    return (codec, payload, use) => {
       this.#ports.memory.measure()
-      return decompress(codec, payload, Math.min(decompressedBytesMax, this.#ports.memory.unpackedBytesMax))
+      return decompress(codec, payload, Math.min(decompressedBytesMax, this.#ports.memory.unpackedBytesMax), use)
     }
   }
 

@@ -1,5 +1,6 @@
 /** Rewrites a log batch of delayed messages so that their bodies are compressed in groups, called packs. */
-import { type Codec, compress } from '../record/compression.ts'
+import { pack as compress } from '../record/codecs/unpack.ts'
+import type { Codec } from '../record/compression.ts'
 import { ControlType } from '../record/control-types.ts'
 import { type HiddenFrame, hiddenValueAt } from '../record/hidden-batch.ts'
 import { type Columns, EntryCursor, EntryWriter } from './entries.ts'

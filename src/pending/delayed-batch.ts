@@ -84,6 +84,14 @@ export class DelayedBatch {
     { delayMsMax }: DelayLimits,
     terms: Terms = this.schedule
   ): AppendProblem {
+    try {
+      return this.#split(batch, payload, nowMs, delayMsMax, terms)
+    } finally {
+      this.#header.release()
+    }
+  }
+
+  #split (batch: Uint8Array, payload: Uint8Array, nowMs: number, delayMsMax: number, terms: Terms): AppendProblem {
     const count = recordCountOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
     this.delayed = 0

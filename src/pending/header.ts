@@ -5,15 +5,21 @@
 
 const digitsMax = 15
 const idempotencyKeyBytesMax = 255
+const noBytes = new Uint8Array(0)
 const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 export class Header {
-  bytes: Uint8Array = new Uint8Array(0)
+  bytes: Uint8Array = noBytes
   nameAt = 0
   nameBytes = 0
   valueAt = 0
   /** The length of the value, or -1 if the value is null. */
   valueBytes = 0
+
+  /** Forgets the bytes, whose memory could otherwise not be freed. */
+  release (): void {
+    this.bytes = noBytes
+  }
 
   is (name: Uint8Array): boolean {
     return this.nameBytes === name.length && this.startsWith(name)

@@ -9,7 +9,8 @@
  * Each message is assigned an equal slice of the pack's bytes, so disk usage is counted the same way with or without
  * compression. The message's `pack` field says which slice it has.
  */
-import { type Codec, CompressionError, decompress } from '../record/compression.ts'
+import { withUnpacked } from '../record/codecs/unpack.ts'
+import { type Codec, CompressionError } from '../record/compression.ts'
 
 /** The most bytes of message bodies that are compressed together. A larger body is compressed by itself. */
 export const packContentBytesMax = 16 * 1024
@@ -45,7 +46,8 @@ export function unpack (pack: Uint8Array, codec: Codec, bodyBytes: number): Uint
   let content: Uint8Array
   try {
     const compressed = pack.subarray(lengthBytes, lengthBytes + viewOf(pack).getUint32(0))
-    content = decompress(codec, compressed, Math.max(packContentBytesMax, lengthBytes + bodyBytes))
+    const bytesMax = Math.max(packContentBytesMax, lengthBytes + bodyBytes)
+    content = withUnpacked(codec, compressed, bytesMax, borrowed => Buffer.from(borrowed))
   } catch (error) {
     if (error instanceof CompressionError) return []
     throw error

@@ -3,14 +3,15 @@
  * snappy and node:zlib.
  *
  * Decompression never exceeds the caller's size limit: if a library has no such limit, the size is computed before
- * calling it. All functions are synchronous and take time proportional to the data, so batches are decompressed off the
- * reactor's hot path.
+ * calling it. All functions are synchronous and take time proportional to the data. They return new buffers, which the
+ * broker avoids through `codecs/unpack.ts`.
  */
 import type * as Lz4 from 'lz4-napi'
 import type * as Zlib from 'node:zlib'
 import type * as Snappy from 'snappy'
 import { loadPackage } from '../base/load-package.ts'
 import { bufferOf } from '../base/buffers.ts'
+import { isZstdFrame, zstdFrameAt, zstdFramesMax } from './zstd-frame.ts'
 
 let lz4: typeof Lz4 | undefined
 let snappy: typeof Snappy | undefined
@@ -21,7 +22,7 @@ let snappy: typeof Snappy | undefined
 const loadLz4 = (): typeof Lz4 => (lz4 ??= loadPackage<typeof Lz4>('lz4-napi'))
 const loadSnappy = (): typeof Snappy => (snappy ??= loadPackage<typeof Snappy>('snappy'))
 /** Loads node:zlib on first use, because a static import would cost each thread about half a MiB. */
-const zlib = (): typeof Zlib => process.getBuiltinModule('node:zlib')
+export const zlib = (): typeof Zlib => process.getBuiltinModule('node:zlib')
 
 export const Codec = {
   none: 0,
@@ -60,11 +61,9 @@ export function compress (codec: Codec, bytes: Uint8Array): Uint8Array {
 }
 
 /** Decompression of ordinary data costs at most this many bytes of work for each byte of input. */
-const usualGrowthMax = 32
-/** The work for each zstd frame and each snappy block after the first, which need a call of the library each. */
-const partWork = { zstd: 32 * 1024, snappy: 4 * 1024 }
-/** More output than this counts as unusual even for a large input, which bounds the memory of finding out. */
-const probedBytesMax = 16 * 2 ** 20
+export const usualGrowthMax = 32
+/** The work for each frame or block after the first. It is less for a decoder that reuses its context and buffer. */
+export const partWork = { zstd: 32 * 1024, snappy: 4 * 1024, reused: 1024 }
 let work = 0
 let workMax = Infinity
 let excess = 0
@@ -72,57 +71,37 @@ let excess = 0
 /** Returns how much work this thread's decompression has taken beyond that for ordinary data, in bytes of output. */
 export const excessWork = (): number => excess
 
-/** Whether decompressing the bytes takes more work than ordinary data does. Finding that out does not. */
-export function takesExcessWork (codec: number, bytes: Uint8Array): boolean {
-  workMax = usualGrowthMax * bytes.length
+/** Counts work of the current decompression that its output does not show. */
+export const addWork = (bytes: number): void => expectAtMost(workMax, work += bytes)
+
+/** Within `run`, a decompression that adds more work than this fails as if its output were too large. */
+export function withWorkMax<Result> (bytes: number, run: () => Result): Result {
+  workMax = bytes
   try {
-    return unpacksBeyond(codec, bytes, Math.min(workMax, probedBytesMax))
+    return run()
   } finally {
     workMax = Infinity
   }
 }
 
-export function unpacksBeyond (codec: number, bytes: Uint8Array, bytesMax: number): boolean {
-  try {
-    decompress(codec, bytes, bytesMax)
-    return false
-  } catch (error) {
-    return error instanceof UnpackedSizeError
-  }
-}
+/** Returns undefined for input that it does not handle. */
+type Decoder = (codec: number, bytes: Uint8Array, bytesMax: number) => Uint8Array | undefined
 
 /**
  * Returns the decompressed bytes, or the input itself for `none`.
  *
  * @param codec     the number in the batch's attributes, which need not be valid
  * @param bytesMax  the maximum decompressed size
+ * @param preferred  is tried before the libraries
  * @throws UnpackedSizeError  the result would exceed `bytesMax`
  * @throws CompressionError  the codec is unknown or the input is malformed
  * @throws Error  any other failure, such as a lack of memory. It says nothing about the input, and a retry may succeed.
  */
-export function decompress (codec: number, bytes: Uint8Array, bytesMax: number): Uint8Array {
-  // zlib requires a limit of at least 1.
-  const maxOutputLength = Math.max(1, bytesMax)
+export function decompress (codec: number, bytes: Uint8Array, bytesMax: number, preferred?: Decoder): Uint8Array {
   let content: Uint8Array | undefined
   work = 0
   try {
-    switch (codec) {
-      case Codec.none:
-        content = bytes
-        break
-      case Codec.gzip:
-        content = zlib().gunzipSync(bytes, { maxOutputLength, chunkSize: gzipChunkBytes(bytes, bytesMax) })
-        break
-      case Codec.snappy:
-        content = unsnap(bytes, bytesMax)
-        break
-      case Codec.lz4:
-        content = unlz4(bytes, bytesMax)
-        break
-      case Codec.zstd:
-        content = unzstd(bytes, maxOutputLength)
-        break
-    }
+    content = preferred?.(codec, bytes, bytesMax) ?? callLibrary(codec, bytes, bytesMax)
   } catch (error) {
     const { code = '', message } = error as NodeJS.ErrnoException
     if (code === 'ERR_BUFFER_TOO_LARGE') throw new UnpackedSizeError(`codec ${codec}: ${message}`)
@@ -134,6 +113,25 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
   if (content === undefined) throw new CompressionError(`codec ${codec} is unknown`)
   expectAtMost(bytesMax, content.length)
   return content
+}
+
+function callLibrary (codec: number, bytes: Uint8Array, bytesMax: number): Uint8Array | undefined {
+  // zlib requires a limit of at least 1.
+  const maxOutputLength = Math.max(1, bytesMax)
+  switch (codec) {
+    case Codec.none:
+      return bytes
+    case Codec.gzip:
+      return zlib().gunzipSync(bytes, { maxOutputLength, chunkSize: gzipChunkBytes(bytes, bytesMax) })
+    case Codec.snappy:
+      return unsnap(bytes, bytesMax)
+    case Codec.lz4:
+      return unlz4(bytes, bytesMax)
+    case Codec.zstd:
+      return unzstd(bytes, maxOutputLength)
+    default:
+      return undefined
+  }
 }
 
 /** Whether a library's error blames the input, so that every further attempt would fail too. */
@@ -152,9 +150,6 @@ function gzipChunkBytes (bytes: Uint8Array, bytesMax: number): number | undefine
 }
 
 const gzipRatioMax = 1032
-const zstdMagic = 0xfd2fb528
-/** The most zstd frames accepted in a batch. Each needs its own decoder, and producers write only a few. */
-const zstdFramesMax = 1024
 
 /** Decompresses zstd frame by frame: a producer may write several, and Node 22 silently stops after the first. */
 function unzstd (bytes: Uint8Array, bytesMax: number): Uint8Array {
@@ -164,7 +159,7 @@ function unzstd (bytes: Uint8Array, bytesMax: number): Uint8Array {
     if (parts.length === zstdFramesMax) {
       throw new CompressionError(`the data has more than ${zstdFramesMax} zstd frames`)
     }
-    if (parts.length > 0) expectAtMost(workMax, work += partWork.zstd)
+    if (parts.length > 0) addWork(partWork.zstd)
     if (isCutOff(bytes, at)) throw new CompressionError('a zstd frame is cut off')
     const options = { maxOutputLength: Math.max(1, left), info: true }
     const { buffer, engine } = zlib().zstdDecompressSync(bytes.subarray(at), options) as unknown as {
@@ -174,46 +169,31 @@ function unzstd (bytes: Uint8Array, bytesMax: number): Uint8Array {
     parts.push(buffer)
     left -= buffer.length
     at += engine.bytesWritten
-  } while (at + 4 <= bytes.length && viewOf(bytes).getUint32(at, true) === zstdMagic)
+  } while (isZstdFrame(bytes, at))
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 }
 
-/** Follows the headers of a zstd frame (RFC 8878), because Node 22 decodes an incomplete frame without an error. */
-function isCutOff (bytes: Uint8Array, start: number): boolean {
-  const descriptor = bytes[start + 4]
-  if (descriptor === undefined) return true
-  if (viewOf(bytes).getUint32(start, true) !== zstdMagic) return false
-  const singleSegment = descriptor >> 5 & 1
-  const windowBytes = 1 - singleSegment
-  const dictionaryBytes = 1 << (descriptor & 3) >> 1
-  const sizeBytes = descriptor >> 6 === 0 ? singleSegment : 1 << (descriptor >> 6)
-  const checksumBytes = descriptor & 4
-  for (let at = start + 5 + windowBytes + dictionaryBytes + sizeBytes; at + 3 <= bytes.length;) {
-    const block = bytes[at]! | bytes[at + 1]! << 8 | bytes[at + 2]! << 16
-    const repeatsOneByte = (block >> 1 & 3) === 1
-    const isLast = (block & 1) === 1
-    at += 3 + (repeatsOneByte ? 1 : block >> 3)
-    if (isLast) return at + checksumBytes > bytes.length
-  }
-  return true
-}
+/** Node 22 decodes an incomplete frame without an error. */
+const isCutOff = (bytes: Uint8Array, at: number): boolean =>
+  at + 4 >= bytes.length || (isZstdFrame(bytes, at) && zstdFrameAt(bytes, at) === undefined)
 
 /**
  * The magic bytes of a snappy-java stream. Two int32 versions follow, and then blocks, each prefixed by an int32
  * length.
  */
 const xerialMagic = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0)
-const xerialHeaderBytes = 16
+export const xerialHeaderBytes = 16
+export const isXerial = (bytes: Uint8Array): boolean => xerialMagic.every((byte, i) => bytes[i] === byte)
 
 function unsnap (bytes: Uint8Array, bytesMax: number): Uint8Array {
-  if (!xerialMagic.every((byte, i) => bytes[i] === byte)) return unsnapBlock(bytes, bytesMax)
+  if (!isXerial(bytes)) return unsnapBlock(bytes, bytesMax)
   const view = viewOf(bytes)
   const parts: Uint8Array[] = []
   let left = bytesMax
   for (let at = xerialHeaderBytes; at < bytes.length;) {
     const end = at + 4 + wordAt(view, at, false)
     if (end > bytes.length) throw new CompressionError('a snappy block is longer than its stream')
-    if (parts.length > 0) expectAtMost(workMax, work += partWork.snappy)
+    if (parts.length > 0) addWork(partWork.snappy)
     const part = unsnapBlock(bytes.subarray(at + 4, end), left)
     parts.push(part)
     left -= part.length
@@ -234,7 +214,7 @@ function unsnapBlock (block: Uint8Array, bytesMax: number): Uint8Array {
   return loadSnappy().uncompressSync(block, { asBuffer: true }) as Buffer
 }
 
-const lz4Magic = 0x184d2204
+export const lz4Magic = 0x184d2204
 
 function unlz4 (frame: Uint8Array, bytesMax: number): Uint8Array {
   expectAtMost(bytesMax, lz4ContentBytes(frame, bytesMax))
@@ -300,7 +280,7 @@ function lz4BlockBytes (frame: Uint8Array, start: number, end: number, bytesMax:
   return total
 }
 
-function expectAtMost (bytesMax: number, bytes: number): void {
+export function expectAtMost (bytesMax: number, bytes: number): void {
   if (bytes > bytesMax) throw new UnpackedSizeError(`the data decompresses to more than ${bytesMax} bytes`)
 }
 
@@ -309,6 +289,6 @@ function wordAt (view: DataView, at: number, isLittleEndian: boolean): number {
   return view.getUint32(at, isLittleEndian)
 }
 
-function viewOf (bytes: Uint8Array): DataView {
+export function viewOf (bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

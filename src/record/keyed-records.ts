@@ -7,10 +7,10 @@
  *  thinned            1   2         still covers 0 to 3, so that batches have the same bounds on every replica
  * ```
  */
-import { type Codec, compress, CompressionError, decompress } from './compression.ts'
+import { pack, withPayload } from './codecs/unpack.ts'
+import { type Codec, CompressionError } from './compression.ts'
 import {
   baseTimestampOf,
-  batchBytesOf,
   batchHeaderBytes,
   batchPrefixBytes,
   codecOf,
@@ -34,37 +34,42 @@ const columns = 5
 const tombstoneFlag = 1
 const removedFlag = 2
 
+const noBytes = new Uint8Array(0)
+const noView = new DataView(noBytes.buffer)
+
 export class KeyedRecords {
   /** The open batch's uncompressed records. {@link keyAt} returns positions in this view. */
-  view: DataView = new DataView(new ArrayBuffer(0))
+  view: DataView = noView
   count = 0
   removedCount = 0
   readonly #parts = new RecordParts()
   #rows = new Int32Array(0)
-  #payload: Uint8Array = new Uint8Array(0)
-  #batch: Uint8Array = this.#payload
+  #payload: Uint8Array = noBytes
+  #batch: Uint8Array = noBytes
   #thinned = new Uint8Array(0)
 
   /**
-   * Opens a data batch without copying it, so its bytes must not change until the next call.
-   * @returns false if its records cannot be read, or their offsets do not ascend within the batch
+   * Opens a data batch without copying it, calls `use`, and closes the batch again.
+   * @returns the result of `use`, or undefined if the records cannot be read or their offsets do not ascend
    * @throws if the failure may be temporary. Skipping the batch just once would keep a deleted key's old value, which
    *   would come back when a later compaction removes the record of the deletion (the tombstone).
    */
-  open (batch: Uint8Array): boolean {
-    const stored = batch.subarray(batchHeaderBytes, batchBytesOf(batch, 0))
-    const codec = codecOf(batch, 0)
+  open<Result> (batch: Uint8Array, use: () => Result): Result | undefined {
     try {
-      const payload = codec === 0 ? stored : decompress(codec, stored, unpackedBytesMax)
-      this.#batch = batch
-      this.#payload = payload
-      this.view = new DataView(payload.buffer, payload.byteOffset, payload.length)
-      this.count = recordCountOf(batch, 0)
-      this.removedCount = 0
-      return this.count > 0 && this.count * recordBytesMin <= payload.length && this.#locate()
+      return withPayload(batch, unpackedBytesMax, payload => {
+        this.#batch = batch
+        this.#payload = payload
+        this.view = new DataView(payload.buffer, payload.byteOffset, payload.length)
+        this.count = recordCountOf(batch, 0)
+        this.removedCount = 0
+        return this.count > 0 && this.count * recordBytesMin <= payload.length && this.#locate() ? use() : undefined
+      })
     } catch (error) {
-      if (error instanceof CompressionError || error instanceof RecordError) return false
+      if (error instanceof CompressionError || error instanceof RecordError) return undefined
       throw error
+    } finally {
+      this.#payload = noBytes
+      this.view = noView
     }
   }
 
@@ -100,7 +105,7 @@ export class KeyedRecords {
     const codec = codecOf(batch, 0) as Codec
     let end = this.#copyKept(this.#reserve(this.#payload.length))
     if (codec !== 0) {
-      const packed = compress(codec, this.#thinned.subarray(batchHeaderBytes, end))
+      const packed = pack(codec, this.#thinned.subarray(batchHeaderBytes, end))
       this.#reserve(packed.length).set(packed, batchHeaderBytes)
       end = batchHeaderBytes + packed.length
     }

@@ -19,12 +19,24 @@ import { recordBytesMin } from './record-batch.ts'
 const sampleInterval = 64
 /** The smallest valid length of a record, doubled because zigzag encoding stores a length n as 2n. */
 const lengthMin = 2 * (recordBytesMin - 1)
+/** The most records without a key that are listed. Each one adds an error message to a response. */
+const keylessMax = 1000
 
 /** The position after the varint that {@link varint} read last. Callers must use it before the next call. */
 let next = 0
 
 /** Reads a varint of up to 10 bytes. Bytes past the end of the input read as 0. */
 function varint (bytes: Uint8Array, at: number): number {
+  let raw = bytes[at]!
+  if (raw < 0x80) next = at + 1
+  else if (bytes[at + 1]! < 0x80) {
+    raw = raw & 0x7f | bytes[at + 1]! << 7
+    next = at + 2
+  } else return longVarint(bytes, at)
+  return (raw >>> 1) ^ -(raw & 1)
+}
+
+function longVarint (bytes: Uint8Array, at: number): number {
   let raw = 0
   let scale = 1
   const end = at + 10
@@ -38,12 +50,25 @@ function varint (bytes: Uint8Array, at: number): number {
 
 /** Whether the fields of a record fill `bytes[at, end)` exactly. `at` is the position after the length prefix. */
 function isWellFormed (bytes: Uint8Array, at: number, end: number, count: number): boolean {
-  at = skipVarint(bytes, at + 1)
-  const offsetDelta = bytes[at]! < 0x80 ? (bytes[at]! >>> 1) ^ -(bytes[at]! & 1) : varint(bytes, at)
-  if (offsetDelta < 0 || offsetDelta >= count) return false
-  at = skipBytes(bytes, skipBytes(bytes, skipVarint(bytes, at)))
+  const offsetDelta = varint(bytes, skipVarint(bytes, at + 1))
+  return offsetDelta >= 0 && offsetDelta < count && hasValueAndHeaders(bytes, skipBytes(bytes, next), end)
+}
+
+/** Like {@link isWellFormed}, but the offset delta must be `index`, which joins `keyless` if there is no key. */
+function isWellFormedAt (bytes: Uint8Array, at: number, end: number, index: number, keyless: number[]): boolean {
+  if (varint(bytes, skipVarint(bytes, at + 1)) !== index) return false
+  const keyBytes = varint(bytes, next)
+  if (keyBytes < 0 && keyless.length < keylessMax) keyless.push(index)
+  return hasValueAndHeaders(bytes, next + Math.max(0, keyBytes), end)
+}
+
+function hasValueAndHeaders (bytes: Uint8Array, valueAt: number, end: number): boolean {
+  const at = skipBytes(bytes, valueAt)
   // Most records have no headers.
-  if (bytes[at] === 0) return at + 1 === end
+  return bytes[at] === 0 ? at + 1 === end : hasHeaders(bytes, at, end)
+}
+
+function hasHeaders (bytes: Uint8Array, at: number, end: number): boolean {
   const headers = varint(bytes, at)
   at = next
   if (headers < 0 || headers > end - at) return false
@@ -57,7 +82,8 @@ function isWellFormed (bytes: Uint8Array, at: number, end: number, count: number
 
 function skipVarint (bytes: Uint8Array, at: number): number {
   if (bytes[at]! < 0x80) return at + 1
-  varint(bytes, at)
+  if (bytes[at + 1]! < 0x80) return at + 2
+  longVarint(bytes, at)
   return next
 }
 
@@ -67,26 +93,8 @@ function skipBytes (bytes: Uint8Array, at: number): number {
   if (first < 0x80) return at + 1 + ((first & 1) === 0 ? first >>> 1 : 0)
   const second = bytes[at + 1]!
   if (second < 0x80) return at + 2 + ((first & 1) === 0 ? (first & 0x7f | second << 7) >>> 1 : 0)
-  const length = varint(bytes, at)
+  const length = longVarint(bytes, at)
   return next + Math.max(0, length)
-}
-
-/**
- * Validates every record field by field, and returns the indexes of the first `indexesMax` records without a key.
- * Returns undefined if a record is malformed, or if its offset delta differs from its index.
- *
- * @param bytes  uncompressed records that {@link RecordScan.read} has accepted
- */
-export function keylessRecords (bytes: Uint8Array, count: number, indexesMax: number): number[] | undefined {
-  const keyless: number[] = []
-  for (let i = 0, at = 0; i < count; i++) {
-    const length = varint(bytes, at)
-    const start = next
-    at = start + length
-    if (!isWellFormed(bytes, start, at, count) || varint(bytes, skipVarint(bytes, start + 1)) !== i) return undefined
-    if (varint(bytes, next) < 0 && keyless.length < indexesMax) keyless.push(i)
-  }
-  return keyless
 }
 
 export class RecordScan {
@@ -106,6 +114,19 @@ export class RecordScan {
    * @param baseTimestamp  the batch's base timestamp, to which the records' deltas are added
    */
   read (bytes: Uint8Array, at: number, count: number, baseTimestamp: number, readMax = count): boolean {
+    return this.#read(bytes, at, count, baseTimestamp, readMax, undefined)
+  }
+
+  /**
+   * Like {@link read}, but validates every record field by field, and returns the indexes of those without a key.
+   * Returns undefined if a record is malformed, or if its offset delta differs from its index.
+   */
+  readKeyed (bytes: Uint8Array, count: number, baseTimestamp: number): number[] | undefined {
+    const keyless: number[] = []
+    return this.#read(bytes, 0, count, baseTimestamp, count, keyless) ? keyless : undefined
+  }
+
+  #read (bytes: Uint8Array, at: number, count: number, baseTimestamp: number, readMax: number, keyless: number[] | undefined): boolean {
     const end = bytes.length
     let oldest = Infinity
     let youngest = -1
@@ -119,7 +140,7 @@ export class RecordScan {
         length = (length & 0x7f) | second << 7
         at += 2
       } else {
-        length = 2 * varint(bytes, at)
+        length = 2 * longVarint(bytes, at)
         at = next
       }
       // `length` is still zigzag-encoded: twice the number of bytes, and odd if that is negative.
@@ -129,14 +150,16 @@ export class RecordScan {
       second = bytes[at + 2]!
       if (delta < 0x80) delta = (delta >>> 1) ^ -(delta & 1)
       else if (second < 0x80) delta = ((delta & 0x7f) | second << 7) >>> 1 ^ -(delta & 1)
-      else delta = varint(bytes, at + 1)
+      else delta = longVarint(bytes, at + 1)
       const timestamp = baseTimestamp + delta
       if (timestamp > youngest) youngest = timestamp
       if (timestamp < oldest) {
         if (timestamp >= 0) oldest = timestamp
         else this.hasUntimed = true
       }
-      if (i % sampleInterval === 0 && !isWellFormed(bytes, at, recordEnd, count)) return false
+      if (keyless !== undefined) {
+        if (!isWellFormedAt(bytes, at, recordEnd, i, keyless)) return false
+      } else if (i % sampleInterval === 0 && !isWellFormed(bytes, at, recordEnd, count)) return false
       at = recordEnd
     }
     this.oldest = oldest

@@ -35,11 +35,11 @@ async function states (...flags: string[]): Promise<string[]> {
 }
 
 t.test('config show says which interfaces a broker would use', async t => {
-  t.same(await states(...secured), ['in use', 'in use', 'in use', withFfi('in use')])
-  t.same(await states('--io', 'portable'), ['in use', 'not needed', 'not needed', 'not needed'])
+  t.same(await states(...secured), ['in use', 'in use', 'in use', withFfi('in use'), 'on demand'])
+  t.same(await states('--io', 'portable'), ['in use', 'not needed', 'not needed', 'not needed', 'on demand'])
   t.same(
     await states(...secured, '--private-interfaces-off', 'tls-sockets,ffi'),
-    ['in use', 'turned off', 'in use', 'turned off']
+    ['in use', 'turned off', 'in use', 'turned off', 'on demand']
   )
   const { stdout } = await ringmq(['config', 'show', ...secured, '--private-interfaces-off', 'all'], { cwd })
   for (const name of privateInterfaceNames) t.match(String(stdout), new RegExp(`│ ${name} +│ turned off │`))
@@ -53,7 +53,7 @@ t.test('a broker notices that the interfaces behave differently, and serves with
   // The log is written in the background, and comes through another pipe than the banner.
   await until(() => broker.stderr().includes('private interfaces of Node.js'))
   const log = banner + broker.stderr()
-  for (const name of privateInterfaceNames) {
+  for (const name of privateInterfaceNames.filter(name => name !== 'zlib-handles')) {
     if (name !== 'ffi' || ffiProblem() === undefined) t.match(log, `private interface ${name} has failed`)
   }
   t.match(log, /"socket-handles":"failed".*private interfaces of Node\.js/)

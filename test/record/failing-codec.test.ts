@@ -11,6 +11,7 @@ import { scanFile } from '../../src/log/recovery/scan.ts'
 import { segmentPath } from '../../src/log/segments/segment.ts'
 import { findTimestamp } from '../../src/log/reading/timestamp-search.ts'
 import { unpack } from '../../src/pending/packs.ts'
+import { withUnpacked } from '../../src/record/codecs/unpack.ts'
 import { Codec, compress, decompress } from '../../src/record/compression.ts'
 import { encodeRecords, frameBatch, type RecordInput } from '../../src/record/records.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
@@ -77,7 +78,7 @@ for (const [name, code, message] of shortages) {
     host.append(batchOf([{ value: 'x' }, { value: 'y', timestampDelta: 9 }], Buffer.from('malformed')))
     await host.flush()
     const find = async (time: number) =>
-      await findTimestamp(disk, host.log.timestampPlan(time, 4 as Offset), (...all) => decompress(...all, 1000))
+      await findTimestamp(disk, host.log.timestampPlan(time, 4 as Offset), (codec, bytes, use) => withUnpacked(codec, bytes, 1000, use))
     const fromOffset = 0 as Offset
     const request = {
       path: segmentPath(directory, fromOffset, 'log'),

@@ -1,6 +1,8 @@
-/** Makes the library of a codec fail as it does when memory is short. */
+/** Makes the library of a codec, and the broker's own decoders, fail as they do when memory is short. */
 import { createRequire } from 'node:module'
 import type { Test } from 'tap'
+import { pack } from '../../src/record/codecs/unpack.ts'
+import { Workspace } from '../../src/record/codecs/workspace.ts'
 import { Codec } from '../../src/record/compression.ts'
 
 const libraries = {
@@ -17,11 +19,15 @@ export function failOnce (t: Test, codec: keyof typeof libraries, error: Error =
   const [name, method] = libraries[codec]
   const library = createRequire(import.meta.url)(name) as Record<string, unknown>
   const real = library[method]
+  const { reserve } = Workspace.prototype
+  // The first use checks the private interface, which must not meet the failure.
+  pack(Codec.zstd, new Uint8Array(1))
   const restore = (): void => {
+    Workspace.prototype.reserve = reserve
     library[method] = real
   }
   t.teardown(restore)
-  library[method] = () => {
+  library[method] = Workspace.prototype.reserve = () => {
     restore()
     throw error
   }

@@ -76,3 +76,17 @@ t.test('bytes by chance are no records, and end the walk', async () => {
     )
   )
 })
+
+t.test('one pass over keyed records finds their times and missing keys, and checks each record', async t => {
+  const scan = new RecordScan()
+  fc.assert(fc.property(fc.array(record, { minLength: 1, maxLength: 70 }), records => {
+    const keyless = records.flatMap(({ key }, index) => key === null ? [index] : [])
+    return scan.readKeyed(encodeRecords(records), records.length, 0)?.join() === keyless.join() &&
+      scan.youngest === Math.max(-1, ...records.map(({ timestampDelta }) => timestampDelta!))
+  }))
+  const payload = encodeRecords(new Array<RecordInput>(200).fill({ key: 'k', value: 'v' }))
+  t.same(scan.readKeyed(payload, 200, 0), [])
+  for (const [field, at] of Object.entries({ offset: -7, key: -5, value: -3, headers: -1 })) {
+    t.equal(scan.readKeyed(payload.with(at, payload.at(at)! + 2), 200, 0), undefined, `the last record's ${field}`)
+  }
+})

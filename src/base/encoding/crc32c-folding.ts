@@ -12,7 +12,7 @@
  * ```
  */
 import { copyBytes } from '../copy-bytes.ts'
-import { brIf, type Code, compile, i32, local, loop, v128 } from './wasm.ts'
+import { brIf, type Code, compile, i32, local, loop, pageBytes, v128 } from './wasm.ts'
 
 export type Checksum = (bytes: Uint8Array, previous: number) => number
 
@@ -55,7 +55,7 @@ function division (): Code {
  * @throws as {@link compile} does
  */
 export function foldingCrc32c (checksum: Checksum): Checksum {
-  const { run: divide, memory } = compile(3, division())
+  const { functions: { divide }, memory } = compile({ parameters: 3, locals: 0 }, { divide: division() })(pageBytes)
   const view = new DataView(memory.buffer)
   // Copying these is faster than `fill`, which calls V8's runtime.
   const zeros = new Uint8Array(remainderBytes)

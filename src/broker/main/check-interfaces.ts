@@ -3,6 +3,7 @@ import { realTimers } from '../../base/host/real-timers.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import {
   avoidedInterfaces,
+  failedCheck,
   type PrivateInterface,
   privateInterfaceNames,
   privateInterfaces
@@ -14,7 +15,7 @@ import { checkHandles } from '../../net/handle-check.ts'
 
 export interface InterfaceUse {
   readonly name: PrivateInterface
-  readonly state: 'in use' | 'not needed' | 'turned off' | 'unavailable' | 'failed'
+  readonly state: 'in use' | 'on demand' | 'not needed' | 'turned off' | 'unavailable' | 'failed'
   /** Why the interface is turned off, is unavailable or has failed. */
   readonly reason?: string
 }
@@ -23,9 +24,12 @@ interface Check {
   isNeeded(config: BrokerConfig): boolean
   /** Returns why this system lacks the interface, which is no fault. */
   lack?(): string | undefined
-  /** Fails if the interface does not behave as the broker expects. It may also wait for ever. */
-  run(ended: AbortSignal): void | Promise<void>
+  /** Absent if each thread checks the interface before it first uses it. */
+  readonly run?: Run
 }
+
+/** Fails if the interface does not behave as the broker expects. It may also wait for ever. */
+type Run = (ended: AbortSignal) => void | Promise<void>
 
 const checkMsMax = 5000
 
@@ -39,7 +43,8 @@ const checks: Readonly<Record<PrivateInterface, Check>> = {
     run: async ended => await (await tlsChecks()).checkTlsSockets(ended)
   },
   'tls-contexts': { isNeeded: asksForCertificates, run: async () => (await tlsChecks()).checkTlsContexts() },
-  ffi: { isNeeded: config => config.io === 'auto' || asksForCertificates(config), lack: ffiProblem, run: checkFfi }
+  ffi: { isNeeded: config => config.io === 'auto' || asksForCertificates(config), lack: ffiProblem, run: checkFfi },
+  'zlib-handles': { isNeeded: () => true }
 }
 
 /** The result of each check that has run in this process: why it failed, or undefined. */
@@ -72,14 +77,15 @@ async function useOf (name: PrivateInterface, config: BrokerConfig): Promise<Omi
   }
   const lack = avoidedInterfaces.get(name) ?? check.lack?.()
   if (lack !== undefined) return { state: 'unavailable', reason: lack }
-  if (!failures.has(name)) failures.set(name, failureOf(check))
+  if (check.run === undefined) return { state: 'on demand' }
+  if (!failures.has(name)) failures.set(name, failureOf(check.run))
   const failure = await failures.get(name)
   return failure === undefined
     ? { state: 'in use' }
-    : { state: 'failed', reason: `the check of Node's private interface ${name} has failed (${failure})` }
+    : { state: 'failed', reason: failedCheck(name, failure) }
 }
 
-async function failureOf ({ run }: Check): Promise<string | undefined> {
+async function failureOf (run: Run): Promise<string | undefined> {
   const ended = new AbortController()
   const late = Promise.withResolvers<never>()
   const timer = realTimers.setTimeout(() => late.reject(new Error(`no result within ${checkMsMax} ms`)), checkMsMax)

@@ -3,7 +3,8 @@
  * and its replicas then treat a batch like one that its producer compressed.
  */
 import type { BrokerConfig } from '../../config/config.ts'
-import { Codec, compress, decompress, excessWork } from '../../record/compression.ts'
+import { pack, withUnpacked } from '../../record/codecs/unpack.ts'
+import { Codec, excessWork } from '../../record/compression.ts'
 import {
   BatchFault,
   baseTimestampOf,
@@ -62,11 +63,12 @@ export function batchCompressor (
       // The work depends on the decompressed size and the number of blocks. A failed batch counts as the largest.
       bytes += unpackedBytesMax
       const workBefore = excessWork()
-      const records = decompress(codecOf(batch, 0), payload, unpackedBytesMax)
+      return withUnpacked(codecOf(batch, 0), payload, unpackedBytesMax, records => {
       bytes -= unpackedBytesMax - Math.max(excessWork() - workBefore, records.length - payload.length)
       if (!scan.read(records, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))) return batch
-      const packed = compress(codec, records)
+      const packed = pack(codec, records)
       return packed.length < payload.length ? withRecords(batch, packed, codec) : batch
+      })
     } catch {
       // On any failure, pass on the original batch. The partition validates it, and stores or rejects it.
       return batch

@@ -112,13 +112,14 @@ export class BatchFilter {
     if (isAborted || nextOffsetOf(batch, 0) <= this.#request.logStartOffset) return this.#standIn(batch)
     const [base, end] = [baseOffsetOf(batch, 0), nextOffsetOf(batch, 0)]
     const records = this.#records
-    let rest = batch
-    if (!records.open(batch)) this.#unreadable ??= base as Offset
-    else {
+    const kept = records.open(batch, () => {
       this.#removeObsolete(base, end)
-      if (records.removedCount === records.count) return this.#standIn(batch)
-      if (records.removedCount > 0) rest = records.thinned()
-    }
+      if (records.removedCount === records.count) return 'nothing' as const
+      return records.removedCount > 0 ? records.thinned() : batch
+    })
+    if (kept === 'nothing') return this.#standIn(batch)
+    if (kept === undefined) this.#unreadable ??= base as Offset
+    const rest = kept ?? batch
     if (!isTransactional(rest, 0)) return rest
     clearTransactional(rest)
     // The batch was changed in place. Return a new view of it, because the caller detects changes by object identity.

@@ -131,10 +131,14 @@ export class Cleaning implements CleanerTurn {
   }
 
   /** Adds the batch's keys to the map. Returns the offset of the first record that does not fit, or else `to`. */
-  #mapBatch (batch: Uint8Array, keys: KeyMap, { from, to, logStartOffset }: MapRequest): number {
+  #mapBatch (batch: Uint8Array, keys: KeyMap, request: MapRequest): number {
+    const { from, to, logStartOffset } = request
+    if (nextOffsetOf(batch, 0) <= Math.max(from, logStartOffset)) return to
+    return this.#records.open(batch, () => this.#mapRecords(baseOffsetOf(batch, 0), keys, request)) ?? to
+  }
+
+  #mapRecords (base: number, keys: KeyMap, { from, to }: MapRequest): number {
     const records = this.#records
-    if (nextOffsetOf(batch, 0) <= Math.max(from, logStartOffset) || !records.open(batch)) return to
-    const base = baseOffsetOf(batch, 0)
     keys.prefetch(records)
     for (let index = 0; index < records.count; index++) {
       const offset = base + records.offsetDelta(index)

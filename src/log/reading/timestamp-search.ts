@@ -53,8 +53,8 @@ export interface TimestampFound {
   readonly leaderEpoch: number
 }
 
-/** Decompresses a batch's records, or returns undefined if it cannot. `codec` is bits 0-2 of the batch's attributes. */
-export type Decompress = (codec: number, payload: Uint8Array) => Uint8Array | undefined
+/** Lends a batch's decompressed records to `use`. `codec` is bits 0-2 of the batch's attributes. */
+export type Decompress = <Result>(codec: number, stored: Uint8Array, use: (payload: Uint8Array) => Result) => Result
 
 /** Captures the log's current state, so that the search can run without access to the log. */
 export function planTimestampSearch (
@@ -256,9 +256,7 @@ function findRecord (
   if (isLogAppendTime(bytes, at)) return whole
   const codec = codecOf(bytes, at)
   const stored = bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at))
-  try {
-    const payload = codec === 0 ? stored : decompress?.(codec, stored)
-    if (payload === undefined) return whole
+  const search = (payload: Uint8Array): TimestampFound | undefined => {
     for (const record of readRecords(payload, recordCountOf(bytes, at))) {
       const ownTimestamp = Math.min(timestampOf(bytes, at, record), Number.MAX_SAFE_INTEGER)
       // A record without a timestamp takes the batch's largest timestamp, in which the broker has stored the arrival
@@ -269,10 +267,14 @@ function findRecord (
         return { offset, timestamp, leaderEpoch }
       }
     }
+    return undefined
+  }
+  try {
+    if (codec === 0) return search(stored)
+    return decompress === undefined ? whole : decompress(codec, stored, search)
   } catch (error) {
     if (!(error instanceof CompressionError || error instanceof RecordError)) throw error
     // A producer may have sent records that cannot be decoded. Treat such a batch as one record at its first offset.
     return whole
   }
-  return undefined
 }

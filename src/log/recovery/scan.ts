@@ -3,7 +3,8 @@
  * state, and its request and result are plain data, so it can run on another thread.
  */
 import type { Offset, Term } from '../../base/ids.ts'
-import { CompressionError, decompress } from '../../record/compression.ts'
+import { withUnpacked } from '../../record/codecs/unpack.ts'
+import { CompressionError } from '../../record/compression.ts'
 import {
   baseOffsetOf,
   baseTimestampOf,
@@ -185,10 +186,10 @@ export function maxRecordTimestamp (batch: Uint8Array, untimedMs: number): numbe
   if (isLogAppendTime(batch, 0)) return maxTimestampOf(batch, 0)
   const records = new RecordScan()
   try {
-    const payload = decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), unpackedBytesMax)
-    return records.read(payload, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0)) && !records.hasUntimed
-      ? records.youngest
-      : untimedMs
+    const read = (payload: Uint8Array): boolean =>
+      records.read(payload, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))
+    const isValid = withUnpacked(codecOf(batch, 0), batch.subarray(batchHeaderBytes), unpackedBytesMax, read)
+    return isValid && !records.hasUntimed ? records.youngest : untimedMs
   } catch (error) {
     if (!(error instanceof CompressionError)) throw error
     return untimedMs

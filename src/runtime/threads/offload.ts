@@ -5,6 +5,7 @@
 import { Piscina } from 'piscina'
 import { entryUrl } from '../../base/package-files.ts'
 import type { NodeFlags } from '../../base/node-flags.ts'
+import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 
 export interface OffloadOptions {
   readonly threadsMax: number
@@ -25,6 +26,7 @@ export interface OffloadJob {
   readonly moduleUrl: string
   readonly exportName: string
   readonly data: unknown
+  readonly avoided: typeof avoidedInterfaces
 }
 
 export class Offload {
@@ -56,7 +58,7 @@ export class Offload {
    * @throws the function's error, or an error if too many jobs are waiting
    */
   async run<R> (moduleUrl: string | URL, exportName: string, data: unknown): Promise<R> {
-    return await this.#pool.run({ moduleUrl: String(moduleUrl), exportName, data }) as R
+    return await this.#pool.run({ moduleUrl: String(moduleUrl), exportName, data, avoided: avoidedInterfaces }) as R
   }
 
   /** Stops the threads, and rejects the jobs that are still waiting. */

@@ -57,9 +57,10 @@ class ListedLog {
     if (!own.some(Boolean)) return gapBatch({ offset, endOffset: offset + own.length, term: 1, forgottenMax: -1 })
     const [{ codec, timestamp }, records, batch] = [this, own.map(message => message ?? {}), new KeyedRecords()]
     const payload = compress(codec, encodeRecords(records))
-    batch.open(frameBatch({ records, baseOffset: offset, timestamp, attributes: codec }, payload))
+    return batch.open(frameBatch({ records, baseOffset: offset, timestamp, attributes: codec }, payload), () => {
     for (const [index, message] of own.entries()) if (message === undefined) batch.remove(index)
     return batch.thinned()
+    })!
   }
 }
 

@@ -18,12 +18,12 @@ import { DelayedBatch, mayDelay } from '../../../pending/delayed-batch.ts'
 import { EntryWriter, joinedFlag, transactionFlag } from '../../../pending/entries.ts'
 import { HalfTerms } from '../../../pending/half-terms.ts'
 import type { PendingStore } from '../../../pending/store.ts'
-import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../../record/compression.ts'
+import { withPayload } from '../../../record/codecs/unpack.ts'
+import { Codec, CompressionError, UnpackedSizeError } from '../../../record/compression.ts'
 import { ControlType } from '../../../record/control-types.ts'
 import type { HiddenFrame } from '../../../record/hidden-batch.ts'
 import {
   baseSequenceOf,
-  batchHeaderBytes,
   codecOf,
   isTransactional,
   lastOffsetDeltaOf,
@@ -148,15 +148,12 @@ export class Intake {
     nowMs: number,
     out: Outbox
   ): Taken | undefined {
-    const codec = codecOf(records, 0)
-    const payload = codec === Codec.none
-      ? records.subarray(batchHeaderBytes)
-      : decompress(codec, records.subarray(batchHeaderBytes), unpackedBytesMax)
-    if (!prepares && !mayDelay(payload)) return undefined
     const batch = this.#batch
-    const problem = prepares
-      ? batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs, batch.schedule.doubt))
-      : batch.split(records, payload, nowMs, limits)
+    const problem = withPayload(records, unpackedBytesMax, payload => {
+      if (!prepares) return mayDelay(payload) ? batch.split(records, payload, nowMs, limits) : undefined
+      return batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs, batch.schedule.doubt))
+    })
+    if (problem === undefined) return undefined
     if (problem !== AppendProblem.none) return rejection(appendErrorCode(problem), problem, batch.badRecord)
     if (this.#entries.count === 0) return undefined
     if (batch.hasConditions && this.featureLevel < schedulesLevel) {
@@ -194,7 +191,8 @@ export class Intake {
       if (refusal !== undefined) return { ...rejection(refusal.errorCode), ...refusal }
     }
     const mayCompress = this.featureLevel >= schedulesLevel && !prepares
-    return this.#append(records, mayCompress ? limits.waitingCodec ?? codec as Codec : Codec.none, nowMs, out)
+    const codec = mayCompress ? limits.waitingCodec ?? codecOf(records, 0) as Codec : Codec.none
+    return this.#append(records, codec, nowMs, out)
   }
 
   /**

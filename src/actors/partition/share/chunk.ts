@@ -4,7 +4,8 @@
  */
 import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import { hash128 } from '../../../base/encoding/murmur3.ts'
-import { CompressionError, decompress } from '../../../record/compression.ts'
+import { withUnpacked } from '../../../record/codecs/unpack.ts'
+import { CompressionError } from '../../../record/compression.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -52,7 +53,7 @@ export class Chunk {
   /** Whether the chunk is one intact batch whose records cannot be read. Each of its offsets counts as a record. */
   isOpaque = false
   /** The memory to return to the pool when the chunk is dropped. */
-  readonly pooled: readonly Uint8Array[]
+  readonly pooled: Uint8Array[] = []
   readonly #batches: Batch[] = []
   readonly #offsets: Float64Array
   /** Where each record ends in the payload of its batch. */
@@ -74,10 +75,10 @@ export class Chunk {
     this.start = start
     this.end = read.length === 0 ? endMax : start
     this.bytes = overheadBytes.chunk + read.buffer.byteLength
-    const batches = this.#unpack(read, endMax)
+    const batches = this.#unpack(read, endMax, pool)
     const count = batches.at(-1)?.endIndex ?? 0
     const columns = pool.take(count * overheadBytes.record)
-    this.pooled = [read, columns]
+    this.pooled.push(read, columns)
     this.#offsets = new Float64Array(columns.buffer, 0, count)
     this.#ends = new Int32Array(columns.buffer, 16 * count, count)
     this.#keys = hashesKeys ? new Float64Array(columns.buffer, 8 * count, count) : undefined
@@ -119,7 +120,7 @@ export class Chunk {
   }
 
   /** Returns the data batches before the first damaged batch, and moves {@link end} past them. */
-  #unpack (read: Uint8Array, endMax: number): Batch[] {
+  #unpack (read: Uint8Array, endMax: number, pool: BufferPool): Batch[] {
     const batches: Batch[] = []
     for (let at = 0; at < read.length && this.end < endMax; at += batchBytesOf(read, at)) {
       if (validateStoredBatch(read, at, read.length) !== BatchFault.none) break
@@ -130,12 +131,14 @@ export class Chunk {
       this.end = Math.min(endMax, nextOffsetOf(read, at))
       if (isControl(read, at) || base >= endMax) continue
       const stored = read.subarray(at, at + batchBytesOf(read, at))
-      const payload = payloadOf(stored)
+      const payload = payloadOf(stored, pool)
       const firstIndex = batches.at(-1)?.endIndex ?? 0
       const count = payload === noBytes ? 0 : recordCountOf(read, at)
       batches.push({ stored, payload, firstIndex, endIndex: firstIndex + count })
       if (count === 0) break
-      if (codecOf(read, at) !== 0) this.bytes += payload.buffer.byteLength
+      if (codecOf(read, at) === 0) continue
+      this.bytes += payload.buffer.byteLength
+      this.pooled.push(payload)
     }
     return batches
   }
@@ -174,12 +177,15 @@ export class Chunk {
   }
 }
 
-function payloadOf (stored: Uint8Array): Uint8Array {
+function payloadOf (stored: Uint8Array, pool: BufferPool): Uint8Array {
   const count = recordCountOf(stored, 0)
   if (count < 1 || count > batchRecordsMax) return noBytes
   try {
-    const payload = decompress(codecOf(stored, 0), stored.subarray(batchHeaderBytes), unpackedBytesMax)
-    return count * recordBytesMin <= payload.length ? payload : noBytes
+    const codec = codecOf(stored, 0)
+    return withUnpacked(codec, stored.subarray(batchHeaderBytes), unpackedBytesMax, payload => {
+      if (count * recordBytesMin > payload.length) return noBytes
+      return codec === 0 ? payload : pool.copy(payload)
+    })
   } catch (error) {
     if (error instanceof CompressionError) return noBytes
     throw error

@@ -14,10 +14,10 @@
  * ```
  * In a compacted topic every record is checked, because a record without a key could never be compacted.
  */
-import { isUint8Array } from '../../../base/host/realms.ts'
 import { AppendProblem, type AppendRejection, appendRejection } from '../../../domain/append-problem.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
-import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../../record/compression.ts'
+import { withPayload, withUnpacked } from '../../../record/codecs/unpack.ts'
+import { Codec, CompressionError, UnpackedSizeError } from '../../../record/compression.ts'
 import {
   BatchFault,
   baseSequenceOf,
@@ -33,7 +33,7 @@ import {
   recordCountOf,
   setMaxTimestamp
 } from '../../../record/record-batch.ts'
-import { keylessRecords, RecordScan } from '../../../record/record-scan.ts'
+import { RecordScan } from '../../../record/record-scan.ts'
 import { withRecords } from '../../../record/with-records.ts'
 import type { PartitionConfig } from '../messages.ts'
 
@@ -58,8 +58,6 @@ const unpackedBytesMax = 16 * 1024 * 1024
  * valid batch, up to this limit.
  */
 const unopenedMax = 63
-/** The maximum number of records that a rejection names. Each one adds an error message to the response. */
-const badRecordsMax = 1000
 
 type Limits = Pick<PartitionConfig, 'checkRecords' | 'compaction' | 'timestampAfterMaxMs' | 'timestampBeforeMaxMs'>
 
@@ -115,15 +113,13 @@ export class BatchCheck {
 
   #checkKeyed (batch: Uint8Array, limits: Limits, now: number): ErrorCode | AppendRejection {
     if (hasBrokerAttributes(batch)) return ErrorCode.INVALID_RECORD
-    const records = unpack(batch, unpackedBytesMax, AppendProblem.tooLargeToCompact)
-    if (!isUint8Array(records)) return records
-    const count = recordCountOf(batch, 0)
-    if (!this.#scan.read(records, 0, count, baseTimestampOf(batch, 0))) return ErrorCode.INVALID_RECORD
-    const keyless = keylessRecords(records, count, badRecordsMax)
-    if (keyless === undefined) return ErrorCode.INVALID_RECORD
-    return keyless.length > 0
-      ? appendRejection(AppendProblem.keyMissing, keyless)
-      : this.#checkTimestamps(batch, limits, now)
+    return unpack(batch, unpackedBytesMax, AppendProblem.tooLargeToCompact, records => {
+      const keyless = this.#scan.readKeyed(records, recordCountOf(batch, 0), baseTimestampOf(batch, 0))
+      if (keyless === undefined) return ErrorCode.INVALID_RECORD
+      return keyless.length > 0
+        ? appendRejection(AppendProblem.keyMissing, keyless)
+        : this.#checkTimestamps(batch, limits, now)
+    })
   }
 
   #checkPlain (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
@@ -154,7 +150,7 @@ export class BatchCheck {
       this.#unopened--
       return ErrorCode.NONE
     }
-    return this.#open(batch, codec, count, limits, now)
+    return this.#open(batch, count, limits, now)
   }
 
   /**
@@ -174,15 +170,11 @@ export class BatchCheck {
       timestampBeforeMaxMs >= this.#clockMs
   }
 
-  #open (batch: Uint8Array, codec: number, count: number, limits: Limits, now: number): ErrorCode {
+  #open (batch: Uint8Array, count: number, limits: Limits, now: number): ErrorCode {
     let isValid = false
     try {
-      isValid = this.#scan.read(
-        decompress(codec, batch.subarray(batchHeaderBytes), unpackedBytesMax),
-        0,
-        count,
-        baseTimestampOf(batch, 0)
-      )
+      const baseTimestamp = baseTimestampOf(batch, 0)
+      isValid = withPayload(batch, unpackedBytesMax, records => this.#scan.read(records, 0, count, baseTimestamp))
     } catch (error) {
       if (!(error instanceof CompressionError)) throw error
       if (error instanceof UnpackedSizeError) return this.#checkUnopened(batch, count, limits, now)
@@ -239,14 +231,15 @@ export class BatchCheck {
 /** Whether the batch is a control batch or has log-append timestamps. Only the broker may write such batches. */
 const hasBrokerAttributes = (batch: Uint8Array): boolean => isControl(batch, 0) || isLogAppendTime(batch, 0)
 
-/** Returns the uncompressed records of a batch, or the reason for rejecting it. */
-function unpack (
+/** Lends the uncompressed records of a batch to `use`, or returns the reason for rejecting it. */
+function unpack<Result> (
   batch: Uint8Array,
   bytesMax: number,
-  tooLarge: AppendProblem
-): Uint8Array | ErrorCode | AppendRejection {
+  tooLarge: AppendProblem,
+  use: (records: Uint8Array) => Result
+): Result | ErrorCode | AppendRejection {
   try {
-    return decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), bytesMax)
+    return withUnpacked(codecOf(batch, 0), batch.subarray(batchHeaderBytes), bytesMax, use)
   } catch (error) {
     if (!(error instanceof CompressionError)) throw error
     return error instanceof UnpackedSizeError ? appendRejection(tooLarge) : ErrorCode.INVALID_RECORD
@@ -256,8 +249,7 @@ function unpack (
 /** Returns the uncompressed form of a batch, or the reason for rejecting it. */
 export function uncompressed (batch: Uint8Array, batchBytesMax: number): Uint8Array | ErrorCode | AppendRejection {
   const bytesMax = Math.min(unpackedBytesMax, batchBytesMax - batchHeaderBytes)
-  const records = unpack(batch, bytesMax, AppendProblem.tooLargeUncompressed)
-  return isUint8Array(records) ? withRecords(batch, records, Codec.none) : records
+  return unpack(batch, bytesMax, AppendProblem.tooLargeUncompressed, records => withRecords(batch, records, Codec.none))
 }
 
 export function errorOfFault (fault: BatchFault): ErrorCode {

@@ -29,12 +29,11 @@
 import { letterFenceHeader } from '../../../domain/share-skip.ts'
 import { Header } from '../../../pending/header.ts'
 import { hash128 } from '../../../base/encoding/murmur3.ts'
-import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../../record/compression.ts'
+import { withPayload } from '../../../record/codecs/unpack.ts'
+import { CompressionError } from '../../../record/compression.ts'
 import { repeatedBatch } from '../../../record/hidden-batch.ts'
 import {
   baseTimestampOf,
-  batchHeaderBytes,
-  codecOf,
   hasProducer,
   isLogAppendTime,
   isTransactional,
@@ -52,6 +51,7 @@ const fenceName = new TextEncoder().encode(letterFenceHeader)
 const space = 0x20
 /** The maximum decompressed size of a batch. The records that remain after deduplication are stored uncompressed. */
 const unpackedBytesMax = 16 * 1024 * 1024
+const noView = new DataView(new ArrayBuffer(0))
 
 export interface DedupConfig {
   /** Identifies a message by its header `ringmq-id`, by its key and value, or by {@link letterFenceHeader}. */
@@ -80,7 +80,7 @@ export class Deduplication {
   #config: DedupConfig
   #table: MessageTable
   readonly #hash = new Uint32Array(4)
-  #view: DataView = new DataView(new ArrayBuffer(0))
+  #view: DataView = noView
   readonly #parts = new RecordParts()
   readonly #header = new Header()
   /**
@@ -129,8 +129,11 @@ export class Deduplication {
    * @returns undefined if there are no duplicates, and the batch is to be stored unchanged
    */
   take (batch: Uint8Array, offset: number, nowMs: ExpiryMs): Repeated | undefined {
-    const payload = this.#read(batch, offset, nowMs)
-    if (payload === undefined) return undefined
+    return this.#read(batch, offset, nowMs)
+  }
+
+  /** Returns what remains of the batch whose records were read last, or undefined if all of it does. */
+  #dropRepeated (batch: Uint8Array, payload: Uint8Array, offset: number): Repeated | undefined {
     const count = recordCountOf(batch, 0) - this.#kept.length / 2
     if (count === 0) return undefined
     if (this.#kept.length === 0) {
@@ -181,21 +184,22 @@ export class Deduplication {
   /**
    * Adds a batch's messages to the deduplication table.
    * @param nowMs  the current time if duplicates are to be dropped, or undefined to keep all messages
-   * @returns the uncompressed records, or undefined if they cannot be parsed, in which case none is remembered
+   * @returns undefined if no message is dropped. If the records cannot be parsed, none is remembered either
    */
-  #read (batch: Uint8Array, offset: number, nowMs: ExpiryMs | undefined): Uint8Array | undefined {
+  #read (batch: Uint8Array, offset: number, nowMs: ExpiryMs | undefined): Repeated | undefined {
     try {
-      const codec = codecOf(batch, 0)
-      const records = batch.subarray(batchHeaderBytes)
-      const payload = codec === Codec.none ? records : decompress(codec, records, unpackedBytesMax)
-      this.#readRecords(batch, payload, offset, nowMs)
-      return payload
+      return withPayload(batch, unpackedBytesMax, payload => {
+        this.#readRecords(batch, payload, offset, nowMs)
+        return nowMs === undefined ? undefined : this.#dropRepeated(batch, payload, offset)
+      })
     } catch (error) {
-      if (!(error instanceof RecordError || error instanceof CompressionError || error instanceof UnpackedSizeError)) {
-        throw error
-      }
+      if (!(error instanceof RecordError || error instanceof CompressionError)) throw error
       this.#table.truncate(offset)
       return undefined
+    } finally {
+      // A view would keep the borrowed memory from being freed.
+      this.#view = noView
+      this.#header.release()
     }
   }
 

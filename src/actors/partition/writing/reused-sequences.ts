@@ -6,11 +6,10 @@
  * batch's own CRC would not do, because KafkaJS gives each retry new timestamps.
  */
 import { crc32c } from '../../../base/encoding/crc32c.ts'
-import { Codec, CompressionError, decompress } from '../../../record/compression.ts'
+import { withPayload } from '../../../record/codecs/unpack.ts'
+import { CompressionError } from '../../../record/compression.ts'
 import {
   baseSequenceOf,
-  batchHeaderBytes,
-  codecOf,
   leaderEpochOf,
   producerEpochOf,
   producerIdOf,
@@ -38,15 +37,15 @@ export const mayBeFromKafkaJs = (batch: Uint8Array): boolean =>
 
 /** Returns undefined if the records cannot be read. */
 export function contentOf (batch: Uint8Array): Content | undefined {
-  const [codec, stored] = [codecOf(batch, 0), batch.subarray(batchHeaderBytes)]
   let [firstCrc, crc] = [0, 0]
   try {
-    const payload = codec === Codec.none ? stored : decompress(codec, stored, unpackedBytesMax)
+    withPayload(batch, unpackedBytesMax, payload => {
     for (let at = 0; at < payload.length; at = parts.end) {
       parts.read(payload, at)
       crc = crc32c(payload.subarray(parts.keyAt, parts.end), crc)
       if (at === 0) firstCrc = crc
     }
+    })
   } catch (error) {
     if (error instanceof RecordError || error instanceof CompressionError) return undefined
     throw error

@@ -7,7 +7,8 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
-import { Codec, excessWork, takesExcessWork, unpacksBeyond } from '../../../record/compression.ts'
+import { takesExcessWork, unpacksBeyond } from '../../../record/codecs/unpack.ts'
+import { Codec, excessWork } from '../../../record/compression.ts'
 import { batchHeaderBytes, codecOf } from '../../../record/record-batch.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { MemoryBudget } from '../../../runtime/memory-budget.ts'
