@@ -6,7 +6,8 @@ export const privateInterfaces = {
   'socket-handles': 'plaintext reads and writes are copied, without io_uring, sendfile and moves between threads',
   'tls-sockets': 'TLS reads and writes are copied',
   'tls-contexts': "the chains of clients' certificates are not bounded",
-  ffi: "there is no io_uring, sendfile or move between threads, and the chains of clients' certificates are not bounded",
+  ffi:
+    "there is no io_uring, sendfile or move between threads, and the chains of clients' certificates are not bounded",
   'zlib-handles': 'each batch in gzip or zstd is decompressed with a new context and new buffers'
 } as const
 

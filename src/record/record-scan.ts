@@ -126,7 +126,14 @@ export class RecordScan {
     return this.#read(bytes, 0, count, baseTimestamp, count, keyless) ? keyless : undefined
   }
 
-  #read (bytes: Uint8Array, at: number, count: number, baseTimestamp: number, readMax: number, keyless: number[] | undefined): boolean {
+  #read (
+    bytes: Uint8Array,
+    at: number,
+    count: number,
+    baseTimestamp: number,
+    readMax: number,
+    keyless: number[] | undefined
+  ): boolean {
     const end = bytes.length
     let oldest = Infinity
     let youngest = -1

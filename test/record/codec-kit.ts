@@ -7,7 +7,14 @@ import { seededRandom } from '../../src/base/prng.ts'
 import { decodeLz4, decodeSnappy } from '../../src/record/codecs/block-frames.ts'
 import { withUnpacked } from '../../src/record/codecs/unpack.ts'
 import { Workspace } from '../../src/record/codecs/workspace.ts'
-import { Codec, compress, CompressionError, decompress, UnpackedSizeError, viewOf } from '../../src/record/compression.ts'
+import {
+  Codec,
+  compress,
+  CompressionError,
+  decompress,
+  UnpackedSizeError,
+  viewOf
+} from '../../src/record/compression.ts'
 import { firstSeed } from '../support/seeds.ts'
 
 export const codecNames = ['gzip', 'snappy', 'lz4', 'zstd'] as const
@@ -65,8 +72,10 @@ export const forms: Readonly<Record<CodecName, Readonly<Record<string, (content:
   zstd: {
     'a stated size': content => compress(Codec.zstd, content),
     'a checksum': content => zstdCompressSync(content, { params: { ...streamed, [constants.ZSTD_c_checksumFlag]: 1 } }),
-    'a small window': content => zstdCompressSync(content, { params: { ...streamed, [constants.ZSTD_c_windowLog]: 10 } }),
-    'three frames': content => Buffer.concat(thirdsOf(content).map(part => zstdCompressSync(part, { params: streamed })))
+    'a small window': content =>
+      zstdCompressSync(content, { params: { ...streamed, [constants.ZSTD_c_windowLog]: 10 } }),
+    'three frames': content =>
+      Buffer.concat(thirdsOf(content).map(part => zstdCompressSync(part, { params: streamed })))
   }
 }
 

@@ -78,7 +78,11 @@ for (const [name, code, message] of shortages) {
     host.append(batchOf([{ value: 'x' }, { value: 'y', timestampDelta: 9 }], Buffer.from('malformed')))
     await host.flush()
     const find = async (time: number) =>
-      await findTimestamp(disk, host.log.timestampPlan(time, 4 as Offset), (codec, bytes, use) => withUnpacked(codec, bytes, 1000, use))
+      await findTimestamp(
+        disk,
+        host.log.timestampPlan(time, 4 as Offset),
+        (codec, bytes, use) => withUnpacked(codec, bytes, 1000, use)
+      )
     const fromOffset = 0 as Offset
     const request = {
       path: segmentPath(directory, fromOffset, 'log'),

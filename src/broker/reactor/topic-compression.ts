@@ -64,10 +64,10 @@ export function batchCompressor (
       bytes += unpackedBytesMax
       const workBefore = excessWork()
       return withUnpacked(codecOf(batch, 0), payload, unpackedBytesMax, records => {
-      bytes -= unpackedBytesMax - Math.max(excessWork() - workBefore, records.length - payload.length)
-      if (!scan.read(records, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))) return batch
-      const packed = pack(codec, records)
-      return packed.length < payload.length ? withRecords(batch, packed, codec) : batch
+        bytes -= unpackedBytesMax - Math.max(excessWork() - workBefore, records.length - payload.length)
+        if (!scan.read(records, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))) return batch
+        const packed = pack(codec, records)
+        return packed.length < payload.length ? withRecords(batch, packed, codec) : batch
       })
     } catch {
       // On any failure, pass on the original batch. The partition validates it, and stores or rejects it.

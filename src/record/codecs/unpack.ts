@@ -54,7 +54,11 @@ export function withUnpacked<Result> (
 }
 
 /** Like {@link withUnpacked}, for the records of a batch. `bytesMax` does not apply to an uncompressed one. */
-export function withPayload<Result> (batch: Uint8Array, bytesMax: number, use: (payload: Uint8Array) => Result): Result {
+export function withPayload<Result> (
+  batch: Uint8Array,
+  bytesMax: number,
+  use: (payload: Uint8Array) => Result
+): Result {
   const codec = codecOf(batch, 0)
   const stored = batch.subarray(batchHeaderBytes, batchBytesOf(batch, 0))
   return codec === Codec.none ? use(stored) : withUnpacked(codec, stored, bytesMax, use)

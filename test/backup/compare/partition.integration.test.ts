@@ -58,8 +58,8 @@ class ListedLog {
     const [{ codec, timestamp }, records, batch] = [this, own.map(message => message ?? {}), new KeyedRecords()]
     const payload = compress(codec, encodeRecords(records))
     return batch.open(frameBatch({ records, baseOffset: offset, timestamp, attributes: codec }, payload), () => {
-    for (const [index, message] of own.entries()) if (message === undefined) batch.remove(index)
-    return batch.thinned()
+      for (const [index, message] of own.entries()) if (message === undefined) batch.remove(index)
+      return batch.thinned()
     })!
   }
 }

@@ -40,11 +40,11 @@ export function contentOf (batch: Uint8Array): Content | undefined {
   let [firstCrc, crc] = [0, 0]
   try {
     withPayload(batch, unpackedBytesMax, payload => {
-    for (let at = 0; at < payload.length; at = parts.end) {
-      parts.read(payload, at)
-      crc = crc32c(payload.subarray(parts.keyAt, parts.end), crc)
-      if (at === 0) firstCrc = crc
-    }
+      for (let at = 0; at < payload.length; at = parts.end) {
+        parts.read(payload, at)
+        crc = crc32c(payload.subarray(parts.keyAt, parts.end), crc)
+        if (at === 0) firstCrc = crc
+      }
     })
   } catch (error) {
     if (error instanceof RecordError || error instanceof CompressionError) return undefined
