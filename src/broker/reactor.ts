@@ -31,6 +31,7 @@ import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/reading/segment-reader.ts'
 import { coldFolderOf } from '../disk/data-directory.ts'
 import { type Decompress, findTimestamp } from '../log/reading/timestamp-search.ts'
+import { withUnpacked } from '../record/codecs/unpack.ts'
 import { ArchiveLoader } from './archive/archive-loader.ts'
 import { topicCatalog } from './partitions/topic-catalog.ts'
 import { brokerSecurity, ownerRights, tubeRights } from './security/broker-security.ts'
@@ -300,7 +301,7 @@ class Reactor {
       every: ports.every,
       metadata: () => this.#gateway?.metadata,
       total: this.#total,
-      decompress: () => this.#loadDecompress()
+      decompress: this.#decompress
     }, ports.openArchive)
     this.#partitions = new PartitionFactory({
       archive: this.#archive,
@@ -553,12 +554,9 @@ class Reactor {
     }))
   }
 
-  async #loadDecompress (): Promise<Decompress> {
-    const decompress = await this.#ports.decompress()
-    return (codec, payload, use) => {
-      this.#ports.memory.measure()
-      return decompress(codec, payload, Math.min(decompressedBytesMax, this.#ports.memory.unpackedBytesMax), use)
-    }
+  readonly #decompress: Decompress = (codec, payload, use) => {
+    this.#ports.memory.measure()
+    return withUnpacked(codec, payload, Math.min(decompressedBytesMax, this.#ports.memory.unpackedBytesMax), use)
   }
 
   #fetchReader (): FetchReader {
@@ -570,8 +568,7 @@ class Reactor {
       copy: bytes => reader.copy(bytes),
       forget: directory => reader.forget(directory),
       findTimestamp: (plan, done) => {
-        this.#loadDecompress()
-          .then(decompress => findTimestamp(this.#ports.disk, plan, decompress))
+        findTimestamp(this.#ports.disk, plan, this.#decompress)
           .then(found => done(undefined, found), error => done(error, undefined))
       }
     }

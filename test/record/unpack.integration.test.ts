@@ -25,7 +25,11 @@ t.test('the libraries take over without WebAssembly', async t => {
 })
 
 t.test("node:zlib's functions take over if its handles behave differently", async t => {
-  const lines = await linesOf(`process.getBuiltinModule('node:zlib').Gunzip.prototype.reset = () => {}; ${printReuse}`)
+  const lines = await linesOf(`
+    const { prototype } = process.getBuiltinModule('node:zlib').Gunzip
+    const { _processChunk } = prototype
+    prototype._processChunk = function (input, flush) { return _processChunk.call(this, input, flush - 2) }
+    ${printReuse}`)
   t.match(lines, [/private interface zlib-handles has failed/, 'false,true,true,false'])
 })
 

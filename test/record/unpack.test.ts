@@ -1,8 +1,8 @@
 /** The broker's codecs give what the libraries give, in memory that they reuse. */
 import t from 'tap'
-import { dropCodecMemory, keptCodecBytes, pack, withUnpacked } from '../../src/record/codecs/unpack.ts'
+import { dropIdleCodecs, keptCodecBytes, pack, unpacksBeyond, withUnpacked } from '../../src/record/codecs/unpack.ts'
 import { smallAreaBytes } from '../../src/record/codecs/workspace.ts'
-import { Codec, compress, CompressionError, decompress, UnpackedSizeError } from '../../src/record/compression.ts'
+import { Codec, compress, CompressionError, decompress } from '../../src/record/compression.ts'
 import { codecNames, compareOnDamage, forms, sampleContent } from './codec-kit.ts'
 
 const small = sampleContent(32_768)
@@ -21,7 +21,7 @@ for (const [size, content] of Object.entries({ small, large })) {
     for (const name of codecNames) {
       for (const [form, packer] of Object.entries(forms[name])) {
         const packed = packer(content)
-        t.throws(() => withUnpacked(Codec[name], packed, content.length - 1, () => {}), UnpackedSizeError)
+        t.ok(unpacksBeyond(Codec[name], packed, content.length - 1))
         t.ok(shared !== undefined && memoryOf(Codec[name], content, packed) === shared, `${name} with ${form}`)
       }
     }
@@ -58,7 +58,6 @@ t.test('lent bytes stay intact while their borrower uses the codecs', async t =>
     const packed = [pack(Codec.zstd, lent), pack(Codec.zstd, other)]
     t.ok(small.equals(decompress(Codec.zstd, packed[0]!, small.length)))
     t.ok(other.equals(decompress(Codec.zstd, packed[1]!, other.length)))
-    dropCodecMemory()
     t.ok(small.equals(lent))
   })
 })
@@ -69,10 +68,12 @@ t.test('a borrower cannot return the lent bytes, and its error ends the loan', a
   t.ok(memoryOf(Codec.lz4, small) === before)
 })
 
-t.test('memory is kept only once a compressed batch has come', async t => {
-  dropCodecMemory()
+t.test('pressure drops the memory only once no compressed batch has used it', async t => {
+  t.ok(memoryOf(Codec.zstd, small))
+  dropIdleCodecs()
+  t.equal(keptCodecBytes(), smallAreaBytes)
   t.ok(memoryOf(Codec.none, small))
+  dropIdleCodecs()
   t.equal(keptCodecBytes(), 0)
   t.ok(memoryOf(Codec.zstd, small))
-  t.equal(keptCodecBytes(), smallAreaBytes)
 })

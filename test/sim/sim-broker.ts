@@ -45,7 +45,6 @@ import { openJobs } from '../../src/broker/reactor/open-jobs.ts'
 import { createClockWords } from '../../src/clock/guarded-clock.ts'
 import { reactorProgram } from '../../src/broker/reactor.ts'
 import type { ReactorPorts } from '../../src/broker/reactor/reactor-ports.ts'
-import { withUnpacked } from '../../src/record/codecs/unpack.ts'
 import type { ThreadIndex } from '../../src/base/ids.ts'
 import type { MainRequest } from '../../src/broker/main-request.ts'
 import { JournalIndexes } from '../../src/log/journal/journal-indexes.ts'
@@ -496,7 +495,6 @@ export class SimBroker {
         }
       },
       http: () => ({ serve: connection => connection.destroy('no HTTP here') }),
-      decompress: async () => withUnpacked,
       openJobs: async () => openJobs,
       openPeers: async () => openPeers,
       controlActors: async () => controlActors,

@@ -34,7 +34,7 @@ export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' |
   readonly disk: Disk
   readonly logger: Logger
   readonly metrics: MetricRow
-  readonly decompress: () => Promise<Decompress>
+  readonly decompress: Decompress
   readonly metadata: () => MetadataCache | undefined
   readonly history: () => Pick<Sharers, 'mayHaveHistory' | 'keepers'>
 }
@@ -78,7 +78,7 @@ export class ArchiveSupport {
       directory: coldFolderOf(dataDir),
       bytesMax: archiveCacheBytes,
       remove: path => options.disk.remove(path),
-      search: async plan => await findAsPlanned(options.disk, plan, await options.decompress()),
+      search: async plan => await findAsPlanned(options.disk, plan, options.decompress),
       walkBatches: (...walk) => walkBatches(options.disk, ...walk),
       onSize: bytes => options.metrics.set(metrics.archiveCacheBytes, bytes)
     })

@@ -57,7 +57,7 @@ import type { openPeers } from './open-peers.ts'
 import type { ClientTls } from '../security/open-tls.ts'
 import { openBulkSockets, openPageCache } from './sendfile.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
-import { dropCodecMemory, keptCodecBytes, onCodecFallback, withUnpacked } from '../../record/codecs/unpack.ts'
+import { dropIdleCodecs, keptCodecBytes, onCodecFallback } from '../../record/codecs/unpack.ts'
 import { nodeScheduler } from '../../runtime/actors/scheduler.ts'
 import type { Audit } from '../../security/audit.ts'
 import { SecurityFiles } from '../../security/security-files.ts'
@@ -92,7 +92,6 @@ export interface ReactorPorts {
   /** Loads the code for metrics history and alerts. Present only on thread 0, and only if monitoring is on. */
   readonly loadMonitor?: (() => Promise<typeof openMonitor>) | undefined
   /** Lazy loaders for code that many threads never need. A simulator replaces them, because imports take real time. */
-  decompress(): Promise<typeof withUnpacked>
   openJobs(): Promise<typeof openJobs>
   openPeers(): Promise<typeof openPeers>
   controlActors(): Promise<typeof ControlActors>
@@ -143,7 +142,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
   const measure = memoryPressure?.measure.bind(memoryPressure, watchOwnMemory())
   const memory = new MemoryBudget(new MemoryBoard(init.memoryBoard), thread, nodeScheduler, measure)
   memory.onPressure(() => context.system.dropIdleBuffers())
-  memory.onPressure(dropCodecMemory)
+  memory.onPressure(dropIdleCodecs)
   memory.report('caches', keptCodecBytes)
   onCodecFallback(text => log.logger.warn({}, text))
   const idleCores = new IdleCores()
@@ -192,7 +191,6 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
     loadMonitor: thread > 0 || config.monitorIntervalMs === 0
       ? undefined
       : async () => (await import('./open-monitor.ts')).openMonitor,
-    decompress: async () => withUnpacked,
     openJobs: async () => (await import('./open-jobs.ts')).openJobs,
     openPeers: async () => (await import('./open-peers.ts')).openPeers,
     controlActors: async () => await import('./control-actors.ts'),

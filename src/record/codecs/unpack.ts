@@ -24,6 +24,7 @@ const zstd = new ZlibHandle('ZstdDecompress')
 const zstdPacker = new ZlibHandle('ZstdCompress')
 let workspace: Workspace | undefined
 let isLent = false
+let wasUsed = false
 let lacksWorkspace = false
 let hasCheckedHandles = false
 let warn: ((text: string) => void) | undefined
@@ -97,8 +98,13 @@ export function takesExcessWork (codec: number, bytes: Uint8Array): boolean {
 /** The size of the memory that this thread keeps for its output. */
 export const keptCodecBytes = (): number => workspace === undefined ? 0 : smallAreaBytes
 
-/** Gives up this thread's contexts and memory until the next batch. Lent bytes stay valid. */
-export function dropCodecMemory (): void {
+/** Frees this thread's contexts and memory, unless they were used since the last call and would just be made again. */
+export function dropIdleCodecs (): void {
+  if (!wasUsed) drop()
+  wasUsed = false
+}
+
+function drop (): void {
   for (const handle of [gzip, zstd, zstdPacker]) handle.close()
   workspace = undefined
 }
@@ -113,12 +119,13 @@ function intoWorkspace (codec: number, bytes: Uint8Array, bytesMax: number): Uin
 }
 
 function withWorkspace (run: (workspace: Workspace) => Uint8Array | undefined): Uint8Array | undefined {
+  wasUsed = true
   try {
     return lacksWorkspace ? undefined : run(workspace ??= new Workspace())
   } catch (error) {
     if (!(error instanceof WorkspaceError)) throw error
     lacksWorkspace = true
-    dropCodecMemory()
+    drop()
     warn?.(`WebAssembly is unavailable (${error.message}), so each batch is decompressed into new buffers`)
     return undefined
   }

@@ -40,7 +40,7 @@ export class ZlibHandle {
 
   /**
    * Appends the output for a whole input. To decompress zstd, that must be exactly one complete frame.
-   * @throws UninputSizeError, or the error that the public function would throw
+   * @throws UnpackedSizeError, or the error that the public function would throw
    */
   write (bytes: Uint8Array, start: number, end: number, into: Workspace, bytesMax: number): void {
     const stream = this.#stream ??= this.#open()
