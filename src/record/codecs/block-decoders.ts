@@ -17,10 +17,10 @@ export type BlockFormat = 'lz4' | 'snappy'
  * output, or -1 if the block is invalid or does not fit.
  */
 export function compileBlockDecoders (): ReturnType<typeof compile<BlockFormat>> {
-  const { add, and, constant: int, eq, geU, gtU, load, load8, load16, ltU, or, shl, shrU, sub } = i32
+  const { add, and, constant: int, eq, geU, gtU, load, load8, load16, ltU, or, select, shl, shrU, sub } = i32
   const { get, set } = local
   const [at, end, start, limit] = [0, 1, 2, 3]
-  const [out, token, count, distance, from, stop, extra] = [4, 5, 6, 7, 8, 9, 10]
+  const [out, token, count, distance, from, stop, extra, kind] = [4, 5, 6, 7, 8, 9, 10, 11]
 
   const failIf = (condition: Code): Code => when(condition, returns(int(-1)))
   const advance = (variable: number, by: Code): Code => set(variable, add(get(variable), by))
@@ -29,14 +29,10 @@ export function compileBlockDecoders (): ReturnType<typeof compile<BlockFormat>>
   const again = brIf(0, int(1))
 
   const findStop = failIf(gtU(local.tee(stop, add(get(out), get(count))), get(limit)))
-  const copyToStop = [
-    loop(
-      [copyVector(0), copyVector(16)],
-      [advance(from, int(32)), advance(out, int(32))],
-      brIf(0, ltU(get(out), get(stop)))
-    ),
-    set(out, get(stop))
-  ]
+  const copyStep = [copyVector(0), copyVector(16), advance(from, int(32)), advance(out, int(32))]
+  const isUnfinished = ltU(get(out), get(stop))
+  // Most copies need one step, and entering a loop costs a check of the stack.
+  const copyToStop = [copyStep, when(isUnfinished, loop(copyStep, brIf(0, isUnfinished))), set(out, get(stop))]
   const literal = [set(from, get(at)), advance(at, get(count)), failIf(gtU(get(at), get(end))), findStop, copyToStop]
   const gap = sub(get(out), get(from))
   const match = [
@@ -69,30 +65,32 @@ export function compileBlockDecoders (): ReturnType<typeof compile<BlockFormat>>
   )
 
   // The low two bits of a snappy token choose a literal, or a match whose distance takes 1, 2 or 4 further bytes.
-  const isKind = (kind: number): Code => eq(and(get(token), int(3)), int(kind))
-  const readExtra = (into: number): Code => [
-    set(into, and(load(get(at)), shrU(int(-1), sub(int(32), shl(get(extra), int(3)))))),
+  const isKind = (value: number): Code => eq(get(kind), int(value))
+  const readSnappyToken = [
+    when(geU(get(at), get(end)), [failIf(gtU(get(at), get(end))), returns(get(out))]),
+    [readByte(token), set(kind, and(get(token), int(3))), set(count, add(shrU(get(token), int(2)), int(1)))]
+  ]
+  // A literal's count of 61 to 64 means that the real one follows in 1 to 4 bytes.
+  const readLongCount = [
+    // Four bytes could overflow, and the library expects four more bytes of input in any case.
+    failIf(or(eq(get(count), int(64)), gtU(add(get(at), int(4)), get(end)))),
+    set(extra, sub(get(count), int(60))),
+    set(count, add(and(load(get(at)), sub(shl(int(1), shl(get(extra), int(3))), int(1))), int(1))),
     advance(at, get(extra))
   ]
-  const longSnappyCount = [
-    // A count of four bytes could overflow, and the library expects four more bytes of input for any count.
-    failIf(or(eq(get(count), int(64)), gtU(add(get(at), int(4)), get(end)))),
-    [set(extra, sub(get(count), int(60))), readExtra(count), advance(count, int(1))]
-  ]
-  const snappyMatch = [
-    [set(extra, add(and(get(token), int(3)), isKind(3))), readExtra(distance)],
-    // The shortest form gives three bits of its count to the distance. A branch would often be mispredicted.
-    advance(distance, i32.select(isKind(1), shl(shrU(get(token), int(5)), int(8)), int(0))),
-    set(count, i32.select(isKind(1), add(and(shrU(get(token), int(2)), int(7)), int(4)), get(count))),
-    match
+  // The shortest match gives three bits of its count to the distance. A branch would often be mispredicted.
+  const readDistance = [
+    set(distance, select(isKind(1), or(shl(shrU(get(token), int(5)), int(8)), load8(get(at))), load16(get(at)))),
+    set(count, select(isKind(1), add(and(shrU(get(token), int(2)), int(7)), int(4)), get(count))),
+    when(isKind(3), [set(distance, load(get(at))), advance(at, int(1))]),
+    advance(at, get(kind))
   ]
   const snappy = loop(
-    when(geU(get(at), get(end)), [failIf(gtU(get(at), get(end))), returns(get(out))]),
-    [readByte(token), set(count, add(shrU(get(token), int(2)), int(1)))],
-    when(isKind(0), [when(gtU(get(count), int(60)), longSnappyCount), literal], snappyMatch),
+    readSnappyToken,
+    when(isKind(0), [when(gtU(get(count), int(60)), readLongCount), literal], [readDistance, match]),
     again
   )
 
   const begin = set(out, get(start))
-  return compile({ parameters: 4, locals: 7 }, { lz4: [begin, lz4], snappy: [begin, snappy] })
+  return compile({ parameters: 4, locals: 8 }, { lz4: [begin, lz4], snappy: [begin, snappy] })
 }
