@@ -1,6 +1,6 @@
 /**
- * Decodes the frames around blocks of LZ4 and snappy, whose layouts `../compression.ts` describes. Each function returns
- * false for whatever is unusual or invalid, and leaves the verdict to the library.
+ * Decodes the frames around blocks of LZ4 and snappy, whose layouts `../compression.ts` describes. Each function
+ * returns false for whatever is unusual or invalid, and leaves the verdict to the library.
  */
 import { xxhash32 } from '../../base/encoding/xxhash32.ts'
 import { addWork, expectAtMost, isXerial, lz4Magic, partWork, viewOf, xerialHeaderBytes } from '../compression.ts'

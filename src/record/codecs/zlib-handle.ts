@@ -1,5 +1,5 @@
 /**
- * The private interface `zlib-handles`: the native handle behind a stream of node:zlib. The public synchronous functions
+ * The private interface `zlib-handles`: the native handle behind a stream of node:zlib. The public functions
  * build a stream, a context and buffers for every call, whereas a handle lasts and writes into the caller's memory.
  */
 import { Codec, compress, expectAtMost, zlib } from '../compression.ts'
