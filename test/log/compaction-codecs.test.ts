@@ -10,8 +10,8 @@ import { LogHost } from './kit.ts'
 t.test('a codec that fails to load for a moment brings no deleted key back', async t => {
   const records = [{ key: 'a', value: 'x' }]
   const plain = encodeRecords(records)
-  // A snappy block of one literal needs no library to write.
-  const packed = Uint8Array.of(plain.length, plain.length - 1 << 2, ...plain)
+  // A snappy block of one literal needs no library to write. With a count of four bytes, only the library reads it.
+  const packed = Uint8Array.of(plain.length, 63 << 2, plain.length - 1, 0, 0, 0, ...plain)
   const disk = new FaultyDisk()
   const host = await LogHost.open({ directory, disk })
   host.append(frameBatch({ records, attributes: Codec.snappy, timestamp: 1000 }, packed))
