@@ -22,6 +22,13 @@ export interface ClientSocket {
   on(event: 'error', listener: (error: Error) => void): this
   on(event: 'close', listener: () => void): this
   once(event: 'drain' | 'close', listener: () => void): this
+  /** Makes a TLS socket ask before its buffers grow. Node's own sockets have no such method. */
+  chargeTo?(account: BufferAccount): void
+}
+
+export interface BufferAccount {
+  /** Returns whether the socket may keep so many bytes beyond {@link connectionBytes} until it closes. */
+  growBuffers(bytes: number): boolean
 }
 
 /** Node's own socket, or an adapter for one. */
@@ -40,6 +47,8 @@ export interface ReadInto {
   buffer(): Uint8Array
   /** @returns false to stop reading until the socket is resumed */
   callback(count: number, buffer: Uint8Array): boolean
+  /** Returns how many bytes of an incomplete frame are missing, as far as their memory has been granted. */
+  dueBytes?(): number
 }
 
 /** A client's certificate, verified against the broker's authorities and revocation lists. */

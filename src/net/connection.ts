@@ -182,8 +182,10 @@ export class Connection implements CutterOwner {
     this.#receiver = receiver
     this.#socket = this.#sockets.open(options.handle, {
       buffer: () => this.#cutter.buffer,
-      callback: (count, buffer) => this.#handleRead(count, buffer)
+      callback: (count, buffer) => this.#handleRead(count, buffer),
+      dueBytes: () => this.#cutter.dueBytes
     }, receiver === undefined ? undefined : () => receiver.ended())
+    if (this.account !== undefined && this.channel.isTls) this.#socket.chargeTo?.(this.account)
     this.#tcp = isTcpSocket(this.#socket) ? this.#socket : undefined
     this.#socket.on('error', error => {
       this.closeReason ??= (error as NodeJS.ErrnoException).code ?? error.message

@@ -113,6 +113,12 @@ export class FrameCutter implements Upload {
     return this.#assembly === undefined || this.#stalled ? 0 : this.#filled
   }
 
+  /** The number of bytes that the current partial frame lacks, and for which its buffer has room. */
+  get dueBytes (): number {
+    if (this.begunBytes < lengthBytes) return 0
+    return Math.min(this.#frameBytes, this.#assembly!.length) - this.#filled
+  }
+
   /** Returns a copy of the bytes that the owner has not accepted yet. They begin with the length of a frame. */
   copyUnread (): Uint8Array {
     const start = this.#stalled ? this.#stalledAt : 0

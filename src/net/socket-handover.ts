@@ -12,6 +12,8 @@ export class SocketHandover implements ReadInto {
 
   readonly callback = (count: number, buffer: Uint8Array): boolean => this.#reader.callback(count, buffer)
 
+  readonly dueBytes = (): number => this.#reader.dueBytes?.() ?? 0
+
   /**
    * Returns a handle with which another protocol takes over the socket. Open it within the current reader's callback,
    * because the socket chooses the buffer for its next read as soon as that callback returns.

@@ -60,6 +60,16 @@ export function readInto (socket: net.Socket, { buffer, callback }: OnRead): voi
   handle.useUserBuffer(first)
 }
 
+type TlsHolder = { _handle: { _parent: { bytesRead: number }, receive(bytes: Uint8Array): void } }
+
+/** Returns how much Node itself has read from the kernel for an open TLS socket. */
+export const encryptedBytesRead = (socket: net.Socket): number =>
+  (socket as unknown as TlsHolder)._handle._parent.bytesRead
+
+/** Copies bytes to the end of what an open TLS socket has yet to decrypt. */
+export const addEncrypted = (socket: net.Socket, bytes: Uint8Array): void =>
+  (socket as unknown as TlsHolder)._handle.receive(bytes)
+
 /** Returns the TCP socket beneath a TLS socket, also after a failed handshake. */
 export const parentOf = (socket: tls.TLSSocket): net.Socket => (socket as unknown as { _parent: net.Socket })._parent
 

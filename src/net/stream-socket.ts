@@ -12,12 +12,17 @@ import { EventEmitter } from 'node:events'
 import type net from 'node:net'
 import { realTimers } from '../base/host/real-timers.ts'
 import { avoidedInterfaces } from '../base/private-interfaces.ts'
-import type { NodeSocket, ReadInto } from './client-socket.ts'
+import type { BufferAccount, NodeSocket, ReadInto } from './client-socket.ts'
+import { ReadAhead } from './read-ahead.ts'
 import { readInto } from './socket-internals.ts'
 
 /** The most bytes passed to OpenSSL at once. Its output buffer never shrinks, so larger writes would waste memory. */
 const sliceBytes = 64 * 1024
 const recordBytesMax = 16 * 1024
+/** The slice of a socket that may not grow. Once encrypted, it still fits into the smallest buffer that Node adds. */
+export const narrowSliceBytes = recordBytesMax - 64
+/** What Node keeps at most, beyond the buffers of a narrow socket, after reading ahead and after writing full slices. */
+export const grownBytes = { reading: recordBytesMax, writing: 96 * 1024 }
 
 /** A buffer for joining short writes into one. OpenSSL consumes it at once, so all sockets of a thread share it. */
 const gathered = Buffer.allocUnsafeSlow(sliceBytes)
@@ -33,8 +38,11 @@ export class StreamSocket extends EventEmitter implements NodeSocket {
   readonly #read: ReadInto
   readonly #ended: (() => void) | undefined
   readonly #copies: boolean
+  #account: BufferAccount | undefined
+  #readAhead: ReadAhead | undefined
+  #sliceBytes = narrowSliceBytes
 
-  /** Copies of decrypted bytes that wait for a resume. They come from at most one read of the TCP socket. */
+  /** Copies of decrypted bytes that wait for a resume. They come from about one of Node's reads. */
   readonly #held: Uint8Array[] = []
   #paused = false
   #isReplayDue = false
@@ -93,6 +101,14 @@ export class StreamSocket extends EventEmitter implements NodeSocket {
     this.inner.destroy()
   }
 
+  chargeTo (account: BufferAccount): void {
+    this.#account = account
+  }
+
+  #grow (bytes: number): boolean {
+    return this.#account?.growBuffers(bytes) ?? true
+  }
+
   // ---- input
 
   pause (): void {
@@ -120,6 +136,11 @@ export class StreamSocket extends EventEmitter implements NodeSocket {
     if (buffer === spill) return this.#handleBytes(spill.subarray(0, count))
     if (!this.#canDeliver()) return this.#handleBytes(buffer.subarray(0, count))
     if (!this.#read.callback(count, buffer)) this.#paused = true
+    const dueBytes = this.#read.dueBytes?.() ?? 0
+    if (dueBytes > recordBytesMax && this.#canDeliver()) {
+      if (this.#readAhead === undefined && this.#grow(grownBytes.reading)) this.#readAhead = new ReadAhead(this.inner)
+      this.#readAhead?.read(dueBytes)
+    }
     return !this.#paused
   }
 
@@ -171,7 +192,7 @@ export class StreamSocket extends EventEmitter implements NodeSocket {
     // Clients often disconnect before their response is written, so drop the bytes instead of raising an error.
     const length = this.#closing === undefined ? bytes.length : 0
     const isIdle = !this.#isSending && !this.#corked && this.#queue.length === 0
-    if (isIdle && written === undefined && length > 0 && length <= sliceBytes) {
+    if (isIdle && written === undefined && length > 0 && length <= this.#sliceBytes) {
       this.#send(bytes)
       return true
     }
@@ -224,12 +245,15 @@ export class StreamSocket extends EventEmitter implements NodeSocket {
 
   /** Takes up to `sliceBytes` off the queue. Each send costs a system call, so short writes are copied together. */
   #takeSlice (): Uint8Array {
+    const isCramped = this.#sliceBytes < Math.min(this.writableLength, sliceBytes)
+    if (isCramped && this.#grow(grownBytes.writing)) this.#sliceBytes = sliceBytes
+    const bytesMax = this.#sliceBytes
     const { length } = this.#queue[this.#next] as Uint8Array
-    if (length >= sliceBytes || length === this.writableLength) return this.#take(sliceBytes)
+    if (length >= bytesMax || length === this.writableLength) return this.#take(bytesMax)
     let filled = 0
-    while (filled < sliceBytes && this.writableLength > 0) {
+    while (filled < bytesMax && this.writableLength > 0) {
       this.#passCallbacks()
-      const bytes = this.#take(sliceBytes - filled)
+      const bytes = this.#take(bytesMax - filled)
       gathered.set(bytes, filled)
       filled += bytes.length
     }

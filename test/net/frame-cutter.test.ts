@@ -274,3 +274,14 @@ t.test('many large requests at once all wait for their turn, even if the first o
     t.equal(options.pool.lentBytes, 0)
   }
 })
+
+t.test('only those bytes of a frame are due for which it has memory', async t => {
+  const [frameBytes, arrivedBytes] = [100_000, 5000]
+  for (const trustsLengths of [true, false]) {
+    const { cutter, pool } = new Reader({ sharedBytes: arrivedBytes, trustsLengths })
+    t.equal(cutter.dueBytes, 0)
+    new DataView(cutter.buffer.buffer).setInt32(0, frameBytes - 4)
+    cutter.take(arrivedBytes, cutter.buffer)
+    t.equal(cutter.dueBytes, (trustsLengths ? frameBytes : pool.lentBytes) - arrivedBytes)
+  }
+})

@@ -6,8 +6,11 @@ import t, { type Test } from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import { innerOf, type NodeSocket } from '../../src/net/client-socket.ts'
 import { openSocket } from '../../src/net/node-sockets.ts'
+import { aheadBytesMax } from '../../src/net/read-ahead.ts'
+import { encryptedBytesRead } from '../../src/net/socket-internals.ts'
+import { grownBytes, narrowSliceBytes } from '../../src/net/stream-socket.ts'
 import { until } from '../support/until.ts'
-import { connectedPair, type SocketKind, testEachSocket } from './socket-kinds.ts'
+import { connectedPair, type Pair, type SocketKind, testEachSocket } from './socket-kinds.ts'
 
 async function setUp (t: Test, kind: SocketKind, { halfOpen = false } = {}) {
   const server = {
@@ -15,6 +18,7 @@ async function setUp (t: Test, kind: SocketKind, { halfOpen = false } = {}) {
     buffer: (): Uint8Array => shared,
     /** Returns whether reading goes on. */
     onRead: (): boolean => true,
+    dueBytes: (): number => 0,
     chunks: [] as Buffer[],
     bytes: 0,
     events: [] as string[]
@@ -27,7 +31,8 @@ async function setUp (t: Test, kind: SocketKind, { halfOpen = false } = {}) {
       return server.onRead()
     }
     const ended = (): number => server.events.push(`ended after ${server.bytes}`)
-    server.socket = openSocket(handle, { buffer: () => server.buffer(), callback }, halfOpen ? ended : undefined)
+    const read = { buffer: () => server.buffer(), callback, dueBytes: () => server.dueBytes() }
+    server.socket = openSocket(handle, read, halfOpen ? ended : undefined)
     server.socket.on('error', () => server.events.push('error'))
     server.socket.on('close', () => server.events.push(`closed after ${server.bytes}`))
     server.socket.resume()
@@ -55,6 +60,7 @@ testEachSocket('no bytes arrive during a pause or within a resume, and none are 
   const random = seededRandom(3)
   const stream = randomBytes(1_000_000)
   let [isPaused, violations, pauses] = [false, 0, 0]
+  server.dueBytes = () => Math.floor(random.next() * 50_000)
   server.buffer = () => new Uint8Array(1 + Math.floor(random.next() * 30_000))
   server.onRead = () => {
     if (isPaused) violations++
@@ -84,6 +90,7 @@ testEachSocket('the end of the stream comes after the bytes that wait for a resu
       setImmediate(() => server.socket.resume())
       return false
     }
+    server.dueBytes = () => aheadBytesMax
     client.end(Buffer.alloc(40_000))
     await until(() => server.events.length > 0)
     t.same(server.events, [halfOpen ? 'ended after 40000' : 'closed after 40000'])
@@ -159,6 +166,58 @@ t.test('OpenSSL gets one slice at a time, however much is unsent', async t => {
   most = innerOf(socket).writableLength
   await until(() => sizeOf(received) === 8 << 20)
   t.equal(most, 64 * 1024)
+})
+
+t.test('a socket writes narrow slices until it may grow, and is charged once', async t => {
+  const { server: { socket }, received } = await setUp(t, 'tls')
+  const bytes = randomBytes(300_000)
+  const asked: number[] = []
+  socket.chargeTo!({ growBuffers: wanted => asked.push(wanted) > 2 })
+  socket.write(bytes)
+  t.equal(innerOf(socket).writableLength, narrowSliceBytes)
+  await until(() => sizeOf(received) === bytes.length)
+  t.ok(Buffer.concat(received).equals(bytes))
+  t.same(asked, Array(3).fill(grownBytes.writing))
+})
+
+/** Sends one byte, and calls `meanwhile` when the server has read it and is about to read ahead. */
+async function beginFrame (t: Test, meanwhile: (pair: Pair) => void, mayGrow = true) {
+  const { server, ...pair } = await setUp(t, 'tls')
+  server.socket.chargeTo!({ growBuffers: () => mayGrow })
+  server.socket.pause()
+  await new Promise(resolve => pair.client.write('a', resolve))
+  server.dueBytes = () => {
+    if (server.bytes === 1) meanwhile(pair)
+    return aheadBytesMax
+  }
+  server.socket.resume()
+  return { server, ...pair }
+}
+
+const withPromptLoopback = { skip: process.platform !== 'linux' && 'needs writes that arrive at once' }
+
+for (const mayGrow of [true, false]) {
+  t.test(`the rest of a frame is read ahead only if the socket may grow (${mayGrow})`, withPromptLoopback, async t => {
+    const rest = randomBytes(20_000)
+    const { server } = await beginFrame(t, ({ client }) => client.write(rest), mayGrow)
+    await until(() => server.bytes === 1 + rest.length)
+    t.ok(Buffer.concat(server.chunks.slice(1)).equals(rest))
+    t.equal(encryptedBytesRead(innerOf(server.socket)) < rest.length, mayGrow)
+  })
+}
+
+t.test('a frame whose rest has not arrived is completed later', async t => {
+  const { server, client } = await beginFrame(t, () => {})
+  await until(() => server.bytes === 1)
+  client.end('bc')
+  await until(() => server.events.length > 0)
+  t.same(server.events, ['closed after 3'])
+})
+
+t.test('a reset that reading ahead meets is an error', withPromptLoopback, async t => {
+  const { server } = await beginFrame(t, ({ wire }) => wire.resetAndDestroy())
+  await until(() => server.events.includes('closed after 1'))
+  t.same(server.events, ['error', 'closed after 1'])
 })
 
 for (const kind of ['tls', 'tls with data events'] as const) {

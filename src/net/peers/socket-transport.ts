@@ -139,7 +139,8 @@ class SocketConnection implements FrameConnection, CutterOwner {
       callback: (count, buffer) => {
         this.readCount++
         return this.#ending || this.#cutter.take(count, buffer)
-      }
+      },
+      dueBytes: () => this.#cutter.dueBytes
     }
   }
 

@@ -1,5 +1,5 @@
 /** One connection's part of its thread's {@link ResponseMemory}. */
-import { connectionBytes } from '../client-socket.ts'
+import { type BufferAccount, connectionBytes } from '../client-socket.ts'
 import { type Holder, Lane, ordinaryBytesMax, type ResponseKind, type ResponseMemory } from './response-memory.ts'
 
 /** Every connection may hold this much, however short memory is. The limit on connections allows for it. */
@@ -20,11 +20,12 @@ export interface AccountOwner {
   destroy(reason: string): void
 }
 
-export class ResponseAccount implements Holder {
+export class ResponseAccount implements Holder, BufferAccount {
   readonly memory: ResponseMemory
   readonly #owner: AccountOwner
   readonly #kept = { fetch: 0, share: 0, tubes: 0 }
   #bytes = 0
+  #grownBytes = 0
   #lane: Lane = Lane.newcomer
   #unsentWrites = 0
   #quietChecks = 0
@@ -116,6 +117,13 @@ export class ResponseAccount implements Holder {
     return true
   }
 
+  growBuffers (bytes: number): boolean {
+    if (this.#isClosed || this.memory.grownBytes + bytes > this.memory.grownBytesMax) return false
+    this.memory.grownBytes += bytes
+    this.#grownBytes += bytes
+    return true
+  }
+
   age (): void {
     const { sentBytes } = this.#owner
     if (sentBytes < this.#sentAtProgress + progressBytes) this.#quietChecks++
@@ -136,6 +144,7 @@ export class ResponseAccount implements Holder {
   close (): void {
     if (this.#isClosed) return
     this.memory.socketBytes -= connectionBytes(this.#owner.channel.isTls)
+    this.memory.grownBytes -= this.#grownBytes
     this.#cancelWait?.()
     this.add(-this.#bytes)
     for (const purpose of ['fetch', 'share', 'tubes'] as const) this.keep(purpose, 0)

@@ -52,6 +52,8 @@ export class ResponseMemory {
   keptBytes = 0
   /** An estimate for the connections themselves, which only the gauge uses. */
   socketBytes = 0
+  /** What TLS sockets keep beyond that, once they have carried large requests or responses. */
+  grownBytes = 0
   readonly #memory: MemoryBudget
   readonly #later: (delayMs: number, callback: () => void) => void
   readonly #kinds = new Map<string, ResponseKind>()
@@ -70,7 +72,7 @@ export class ResponseMemory {
     this.large.recentBytes = Infinity
     this.#reports = [
       memory.report('responses', () => this.bytes),
-      memory.report('connections', () => this.keptBytes + this.socketBytes)
+      memory.report('connections', () => this.keptBytes + this.socketBytes + this.grownBytes)
     ]
   }
 
@@ -82,6 +84,11 @@ export class ResponseMemory {
   get allowedBytes (): number {
     if (this.#memory.isOverloaded) return allowedBytesMin / Math.min(2, this.#memory.threads)
     return Math.max(allowedBytesMin, Math.max(roomBytesMin, this.#memory.roomBytes / 2) / this.#memory.threads)
+  }
+
+  /** Only closing a socket frees its buffers, so they get a small part however much is free. */
+  get grownBytesMax (): number {
+    return this.#memory.threadShareBytes / 32
   }
 
   /** Whether responses may have their full size, and a connection may hold several. */

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import tls from 'node:tls'
 import { connectPair, expectReads } from '../handle-check.ts'
+import { aheadBytesMax } from '../read-ahead.ts'
 import { allowPartialChains, parentOf } from '../socket-internals.ts'
 import { StreamSocket } from '../stream-socket.ts'
 
@@ -18,10 +19,17 @@ export async function checkTlsSockets (ended: AbortSignal): Promise<void> {
   const [[secure]] = await Promise.all([once(server, 'secureConnection'), once(client, 'secureConnect')])
   if (parentOf(keep(secure)) !== accepted) throw new Error('a TLS socket does not name its TCP socket')
   let socket!: StreamSocket
-  await expectReads('abcde', read => {
-    socket = new StreamSocket(secure, read)
-    socket.resume()
-    client.write('abcde')
+  await expectReads('abcdefgh', read => {
+    let rest = 'fgh'
+    // The rest is sent while Node still delivers the first record, so the socket reads it ahead.
+    const dueBytes = (): number => {
+      if (rest !== '') client.write(rest)
+      rest = ''
+      return aheadBytesMax
+    }
+    socket = new StreamSocket(secure, { ...read, dueBytes })
+    socket.pause()
+    client.write('abcde', () => socket.resume())
   })
   const bytes = Buffer.from('f')
   socket.write(bytes)

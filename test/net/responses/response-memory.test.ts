@@ -35,6 +35,17 @@ t.test('a flood stops neither a proven reader nor small lookups', async t => {
   t.ok(connect().account.admits(memory.kind('offsetFetch')))
 })
 
+t.test('the buffers of sockets grow within a bound, and count until their connection closes', async t => {
+  const { kit, memory, connect } = fullBroker()
+  const [first, second] = [connect().account, connect().account]
+  t.ok(first.growBuffers(memory.grownBytesMax))
+  t.equal(kit.memory.uses().get('connections'), 2 * connectionBytes(false) + memory.grownBytesMax)
+  t.notOk(second.growBuffers(1))
+  first.close()
+  t.notOk(first.growBuffers(1), 'a closed connection would never give it back')
+  t.ok(second.growBuffers(memory.grownBytesMax))
+})
+
 t.test('the oldest and the newest take turns, and a closed connection loses its place', async t => {
   const { memory, connect, check } = fullBroker()
   const flood = connect().account.addUnsent(memory.allowedBytes)
