@@ -26,6 +26,8 @@ export interface MessageCodec<M extends Message = Message> {
   readonly code: number
   /** Whether the sender repeats lost messages of this kind, so that large ones may be dropped if memory is short. */
   readonly isResent?: boolean
+  /** Returns the message without bytes that its receiver can find elsewhere. One that must wait is encoded so. */
+  lean?(message: M): M
   /** Returns the exact number of bytes that {@link write} will write. */
   size(message: M): number
   /** Encodes the message directly into the ring buffer's memory. `offset` is a multiple of 8. */
@@ -64,6 +66,7 @@ export class Codecs {
   encode (message: Message): Uint8Array {
     const codec = this.#byKind.get(message.kind)
     if (codec === undefined) return encodeLarge(message)
+    message = codec.lean?.(message) ?? message
     const size = codec.size(message)
     const bytes = this.#memory(size)
     codec.write(message, { bytes, view: new DataView(bytes.buffer) }, 0)

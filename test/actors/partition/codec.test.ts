@@ -1,6 +1,6 @@
 /** Messages between network actors and partitions come out of a ring as they went in. */
 import t from 'tap'
-import { partitionCodecs } from '../../../src/actors/partition/codec.ts'
+import { carriedBytesMax, partitionCodecs } from '../../../src/actors/partition/codec.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import { Codecs } from '../../../src/runtime/codec.ts'
 import { memoryOf } from '../../../src/runtime/rings/ring.ts'
@@ -99,7 +99,7 @@ t.test('its answer', async t => {
   t.strictSame(through({ ...fetched, plan: { ...plan, hot: false, indexed: true, memory: new Uint8Array(5) } }), {
     ...fetched,
     plan: { ...plan, hot: false, indexed: true }
-  }, 'memory does not cross threads')
+  }, 'a reply that waits leaves its memory behind')
   const aborted = [{ producerId: 2 ** 45, first: 5, marker: 2 ** 40 }, { producerId: 3, first: 6, marker: 7 }]
   t.strictSame(through({ ...fetched, plan: { ...plan, aborted } }), { ...fetched, plan: { ...plan, aborted } })
   t.strictSame(through({ ...fetched, plan: { ...plan, aborted: null } }), {
@@ -112,6 +112,20 @@ t.test('its answer', async t => {
   })
   const { diverging, ...short } = fetched
   t.strictSame(through(short), { ...short, diverging })
+})
+
+t.test('an answer that goes straight into a ring carries its records, if they are short', async t => {
+  const codec = codecs.of('fetched')!
+  for (const length of [61, carriedBytesMax, carriedBytesMax + 1]) {
+    const memory = Buffer.alloc(length, 'records')
+    const message = { ...fetched, plan: { ...plan, memory } }
+    const [at, size] = [16, codec.size(message)]
+    const ring = memoryOf(new ArrayBuffer(at + size))
+    codec.write(message, ring, at)
+    const { plan: arrived } = codec.read(ring, at, size) as typeof message
+    t.strictSame({ ...arrived, memory: undefined }, plan)
+    t.equal(arrived.memory && memory.equals(arrived.memory), length <= carriedBytesMax || undefined)
+  }
 })
 
 t.test('an append, with delays or without, and what was wrong with them', async t => {
