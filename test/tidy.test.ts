@@ -171,6 +171,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/disk/descriptors.ts',
     'src/runtime/threads/thread-times.ts',
     'src/net/handle-check.ts',
+    'src/net/read-ahead.ts',
     'src/linux/batch-policy.ts',
     'src/linux/bulk-sockets.ts',
     'src/linux/idle-cores.ts',
