@@ -86,8 +86,8 @@ export class PreparedHandle {
 export const descriptorIn = (handle: unknown): number | undefined =>
   handle instanceof net.Socket ? -1 : (handle as { readonly fd?: number }).fd
 
-/** About what a connection takes at rest. */
-export const connectionBytes = (isTls: boolean): number => (isTls ? 56 : 12) * 1024
+/** About what a connection takes at rest. With TLS, that includes a buffer of 16 KiB for each direction. */
+export const connectionBytes = (isTls: boolean): number => (isTls ? 88 : 12) * 1024
 
 const plaintext: Channel = { isTls: false }
 

@@ -8,8 +8,8 @@ import type net from 'node:net'
 import { addEncrypted, descriptorOf, encryptedBytesRead } from './socket-internals.ts'
 
 export const aheadBytesMax = 128 * 1024
-/** An empty socket costs an exception, so this many chances are left out after one. */
-const restCount = 16
+/** An empty socket costs an exception, so a slow sender's is left alone for up to this many of Node's reads. */
+const restCountMax = 32
 
 let encrypted: Buffer | undefined
 
@@ -17,6 +17,7 @@ export class ReadAhead {
   readonly #socket: net.Socket
   #nodeBytes = 0
   #restCount = 0
+  #nextRestCount = 0
 
   constructor (socket: net.Socket) {
     this.#socket = socket
@@ -43,10 +44,12 @@ export class ReadAhead {
     const wanted = Math.min(dueBytes + (dueBytes >> 8), aheadBytesMax)
     try {
       addEncrypted(socket, encrypted.subarray(0, readSync(descriptor, encrypted, 0, wanted, null)))
+      this.#nextRestCount >>= 1
     } catch (error) {
       // The kernel reports a reset only once, so Node would take it for the end of the stream.
       if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') socket.destroy(error as Error)
-      this.#restCount = restCount
+      this.#restCount = this.#nextRestCount
+      this.#nextRestCount = Math.min(2 * this.#nextRestCount + 1, restCountMax)
     }
   }
 }

@@ -16,7 +16,7 @@ import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 import { hostOf } from '../../security/caller.ts'
-import { type Channel, connectionBytes, descriptorIn, PreparedHandle, type ReadInto } from '../client-socket.ts'
+import { type Channel, descriptorIn, PreparedHandle, type ReadInto } from '../client-socket.ts'
 import { tcpSocket } from '../node-sockets.ts'
 import { ByAddress } from '../by-address.ts'
 import { FirstReader } from '../first-reader.ts'
@@ -28,6 +28,8 @@ import { type Handshake, HandshakeQueue } from './handshake-queue.ts'
 export const acceptorLimits = { connectionsMax: 1024, openMsMax: 10_000 }
 /** The connection limit while file descriptors are scarce. It still lets health probes and other brokers in. */
 const reservedConnectionsMax = 16
+/** About what a connection takes until its handshake is complete. */
+const handshakeBytes = 56 * 1024
 
 /** The record type with which a handshake begins. No request of a plaintext protocol here begins with this byte. */
 const handshakeRecord = 0x16
@@ -89,7 +91,7 @@ export class Acceptor {
   accept (handle: unknown, remote: string, port: TlsPort, accept: Accept): void {
     const { openMsMax } = this.#limits
     const { leftBytes = Infinity, threads = 1 } = this.#parts.memory ?? {}
-    const fittingCount = Math.max(reservedConnectionsMax, Math.floor(leftBytes / 3 / threads / connectionBytes(true)))
+    const fittingCount = Math.max(reservedConnectionsMax, Math.floor(leftBytes / 3 / threads / handshakeBytes))
     const connectionsMax = Math.min(this.#limits.connectionsMax, fittingCount)
     const fd = descriptorIn(handle)
     const shortage = fd === undefined ? undefined : this.#parts.descriptorShortage?.(fd)
