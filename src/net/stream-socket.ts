@@ -21,7 +21,7 @@ const sliceBytes = 64 * 1024
 const recordBytesMax = 16 * 1024
 /** The slice of a socket that may not grow. Once encrypted, it still fits into the smallest buffer that Node adds. */
 export const narrowSliceBytes = recordBytesMax - 64
-/** What Node keeps at most, beyond the buffers of a narrow socket, after reading ahead and after writing full slices. */
+/** What Node keeps at most, beyond the buffers of a narrow socket, after reading ahead and after full slices. */
 export const grownBytes = { reading: recordBytesMax, writing: 96 * 1024 }
 
 /** A buffer for joining short writes into one. OpenSSL consumes it at once, so all sockets of a thread share it. */
