@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import tls from 'node:tls'
 import { connectPair, expectReads } from '../handle-check.ts'
 import { aheadBytesMax } from '../read-ahead.ts'
-import { allowPartialChains, parentOf } from '../socket-internals.ts'
+import { addEncrypted, allowPartialChains, encryptedBytesRead, parentOf } from '../socket-internals.ts'
 import { StreamSocket } from '../stream-socket.ts'
 
 /** A pre-shared key needs no certificate, and an empty `ca` spares loading the public ones. */
@@ -18,6 +18,9 @@ export async function checkTlsSockets (ended: AbortSignal): Promise<void> {
   const client = keep(tls.connect({ ...options, socket: wire, pskCallback: () => ({ psk, identity: 'check' }) }))
   const [[secure]] = await Promise.all([once(server, 'secureConnection'), once(client, 'secureConnect')])
   if (parentOf(keep(secure)) !== accepted) throw new Error('a TLS socket does not name its TCP socket')
+  // These are tried here first, because an exception within a read would end the process.
+  if (!(encryptedBytesRead(secure) > 0)) throw new Error('a TLS socket does not count what it reads')
+  addEncrypted(secure, new Uint8Array(0))
   let socket!: StreamSocket
   await expectReads('abcdefgh', read => {
     let rest = 'fgh'
