@@ -294,6 +294,15 @@ for (const [name, resources] of Object.entries(shortages)) {
   })
 }
 
+t.test('logs share their sync for all five batches that a Java client has in flight', async t => {
+  const folder = await Folder.open(t, {}, { fileBytes: 1 << 20 })
+  await folder.write(24)
+  folder.records.length = 0
+  for (const host of folder.hosts) for (let i = 0; i < 5; i++) host.append(batchOf(1, 16_300))
+  await Promise.all(folder.hosts.map(async host => await host.flush()))
+  t.same(folder.records, [4])
+})
+
 t.test('the large groups of a few logs are not written twice', async t => {
   const folder = await Folder.open(t, { burstFactor: 4 }, { ...burstPace, crowdLogsMin: 5 })
   await folder.write(40)

@@ -19,7 +19,8 @@ export const journalPace = {
   /** The sizes of a file, of a record and of a group. A burst may exceed them by the thread's `burstFactor`. */
   fileBytes: 8 << 20,
   recordBytes: 1 << 20,
-  groupBytes: 64 << 10,
+  /** By default, Kafka's Java client has up to five batches of 16 KiB in flight for a partition. */
+  groupBytes: 80 << 10,
   burstRecordsMax: 256,
   /** A group up to this size shares its write to the segment with others; see {@link DeferredWrite}. */
   deferredGroupBytes: 16 << 10,

@@ -153,6 +153,7 @@ export async function walkJournals (walk: JournalWalk): Promise<{ problem: strin
   const draws = new Draws(walk.seed)
   const undo = adjust(journalPace, {
     fileBytes: 8192,
+    groupBytes: 65_536,
     // A file holds two small records, so with a limit of two, only a larger record makes it grow.
     burstRecordsMax: [0, 2, 2, 4][walk.seed % 4]!,
     logsMin: draws.pick([1, 1, 2]),
