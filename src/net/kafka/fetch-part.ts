@@ -58,6 +58,9 @@ export class FetchPart implements Watcher {
    */
   sentHighWatermark = -1
   sentLogStartOffset = -1
+  /** The bytes that the partition last offered for the client's position, and when it did. */
+  offeredBytes = 0
+  offeredAt = 0
 
   // ---- the result of one fetch
 

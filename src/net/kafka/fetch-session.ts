@@ -18,6 +18,8 @@ export const sessionPartitionsMax = 100_000
 /** The memory of a partition or a topic in a session, with its watch and its entry in a response. */
 export const entryBytes = 512
 const epochMax = 2 ** 31 - 1
+/** A fetch with no more due partitions than `dueMin` asks them all, and none goes unasked for longer than `msMax`. */
+export const postponing = { dueMin: 16, msMax: 1000 }
 
 /** The settings of a fetch on which the replies of all its partitions depend. */
 export interface FetchMode {
@@ -49,6 +51,8 @@ export class FetchSession {
   size = 0
   /** The partitions that a fetch must visit. All others are watched, or cannot change. */
   due: FetchPart[] = []
+  /** The due partitions that the fetch in flight leaves to later ones. */
+  #postponed: FetchPart[] = []
   readonly #metadata: MetadataCache
   readonly #topics = new Map<string, FetchTopic>()
   #revision: object
@@ -100,6 +104,7 @@ export class FetchSession {
         const part = this.#add(name, topicId, index)
         if (part === undefined) continue
         part.offset = fetchOffset
+        part.offeredBytes = 0
         part.bytesMax = partitionMaxBytes
         part.leaderEpoch = currentLeaderEpoch
         part.lastFetchedEpoch = lastFetchedEpoch
@@ -118,6 +123,32 @@ export class FetchSession {
     if (this.#revision !== this.#metadata.revision) this.#followMetadata(mode)
     this.#mode = mode
     this.#fetch = fetch
+  }
+
+  /**
+   * Leaves out of this fetch the partitions with a backlog for which its response will have no room. Otherwise a client
+   * that catches up on thousands would have them all asked for each few that it gets.
+   */
+  postpone (bytesMax: number, now: number): void {
+    const { due } = this
+    if (due.length <= postponing.dueMin || due.reduce((sum, part) => sum + part.offeredBytes, 0) <= bytesMax) return
+    let bytes = 0
+    let count = 0
+    for (const part of due.sort(byRank)) {
+      const isKnown = part.offeredBytes > 0 && !part.mustAsk && now - part.offeredAt < postponing.msMax
+      if (isKnown && bytes > bytesMax) this.#postponed.push(part)
+      else due[count++] = part
+      bytes += part.offeredBytes
+    }
+    due.length = count
+  }
+
+  /** Appends the postponed partitions to {@link due} again, and returns their number. */
+  recall (): number {
+    const { length } = this.#postponed
+    for (const part of this.#postponed) this.due.push(part)
+    if (length > 0) this.#postponed = []
+    return length
   }
 
   woken (part: FetchPart, reply: Reply): void {
@@ -146,6 +177,7 @@ export class FetchSession {
 
   end (): void {
     this.#fetch = undefined
+    this.recall()
     if (this.#isClosed) this.close()
   }
 

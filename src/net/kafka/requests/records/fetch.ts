@@ -77,6 +77,9 @@ const none: readonly never[] = []
 
 const isThawing = (part: FetchPart): boolean => part.isThawing
 const hasResult = (part: FetchPart): boolean => part.plan !== null || part.isUrgent
+/** An archived partition offers nothing for later, because only being asked keeps its downloads going. */
+const offeredBytes = ({ plan, askedBytesMax }: FetchPart): number =>
+  plan === null || plan.isCold === true ? 0 : Math.min(plan.memory?.length ?? plan.bytes, askedBytesMax)
 
 export function handleFetch (exchange: Exchange, request: Request, context: RequestContext): boolean {
   const { session } = exchange
@@ -186,9 +189,15 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
 
   plan (): void {
     this.#session.begin(this, this.#mode)
+    this.#session.postpone(this.#bytesMax, this.#context.gateway.now)
     this.#hold()
+    this.#planFrom(0)
+  }
+
+  #planFrom (first: number): void {
+    this.#open = 1
     const mayWait = this.#waitMs > 0 && this.#bytesMin > 0
-    for (let i = 0, count = this.#parts.length; i < count; i++) {
+    for (let i = first, count = this.#parts.length; i < count; i++) {
       const part = this.#parts[i]!
       if (!this.#locate(part)) this.#count(part)
       else if (!(mayWait && this.#isAtEnd(part) && this.#watch(part))) this.#ask(i)
@@ -299,6 +308,8 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
       part.diverging = diverging ?? null
       part.readReplica = errorCode === ErrorCode.NONE && this.#mode.rack !== '' ? this.#readReplica(part) : noNode
       part.plan = part.isUrgent ? null : plan
+      part.offeredBytes = offeredBytes(part)
+      part.offeredAt = this.#context.gateway.now
       if (part.plan?.memory !== undefined) this.#copy(part, part.plan, part.plan.memory)
     } else {
       // The partition is unreachable. Report "not leader", the only error on which consumers reliably refresh and
@@ -362,6 +373,8 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
 
   #planned (): void {
     if (--this.#open > 0) return
+    const recalled = this.#enough() ? 0 : this.#session.recall()
+    if (recalled > 0) return this.#planFrom(this.#parts.length - recalled)
     if (this.#exchange.session.connection.closed || (this.#enough() && !this.#incremental)) return this.#read()
     if (this.#enough() || this.#waitMs === 0 || this.#session.size === 0) return this.#gather()
     this.#watchFor(this.#waitMs)
