@@ -6,7 +6,7 @@
  * Nothing is locked. A thread asks before it grows, and once a second, when it gives up what exceeds its share. Until
  * then the threads together may hold more than the total, but none more than the total by itself.
  */
-const budgets = ['write-cache', 'journal-files', 'spare-files'] as const
+const budgets = ['write-cache', 'journal-files', 'spare-files', 'read-files'] as const
 
 /** Tells the other threads how much of `total` this thread holds, and returns how much it may hold. */
 export type Share = (total: number, held: number) => number

@@ -28,7 +28,7 @@ import { requestSettings } from './reactor/request-settings.ts'
 import { ThreadJournals } from '../log/journal/thread-journals.ts'
 import { readBurstMs, ReadThrottle } from '../log/reading/read-throttle.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
-import { SegmentReader } from '../log/reading/segment-reader.ts'
+import type { SegmentReader } from '../log/reading/segment-reader.ts'
 import { coldFolderOf } from '../disk/data-directory.ts'
 import { type Decompress, findTimestamp } from '../log/reading/timestamp-search.ts'
 import { withUnpacked } from '../record/codecs/unpack.ts'
@@ -75,6 +75,7 @@ import { followMemory } from './reactor/thread-memory.ts'
 import { CleanerQueue } from '../maintenance/cleaner-queue.ts'
 import { SharedSlots } from '../runtime/threads/shared-slots.ts'
 import { Scans } from '../maintenance/scans.ts'
+import { openReader } from './reactor/open-reader.ts'
 import { burstFactor, creditRequests, keptOpenMax, requestMemoryBytes, weightLimits } from './reactor/thread-budgets.ts'
 import { noAudit } from '../security/audit.ts'
 import { withOthersRetention } from '../config/agreed-retention.ts'
@@ -202,16 +203,7 @@ class Reactor {
     this.#security = security
     this.#tls = tls
     this.#leaders = new LostLeaders(this.#logger)
-    this.#reader = new SegmentReader({
-      disk,
-      clock,
-      coldDirectory: coldFolderOf(config.dataDir),
-      pageCache: ports.pageCache,
-      filesMax: this.#keptOpenMax,
-      bufferBytesMax: Math.floor(config.performanceReadCacheBytes / threads)
-    })
-    ports.memory.report('caches', () => this.#reader.bufferBytes)
-    ports.memory.onPressure(() => this.#reader.dropIdleBuffers())
+    this.#reader = openReader(context, ports, coldFolderOf(config.dataDir))
     const { askMain } = context
     this.#scans = new Scans({
       disk,
@@ -354,6 +346,7 @@ class Reactor {
       disk.followTurns?.(load.turnMs)
       this.#openings.tick()
       this.#logs.trimCache()
+      this.#reader.trim()
       this.#ports.descriptors?.spares.trim()
       if (this.#partitions.count >= manyPartitions && this.#context.init.ownsProcess === true) limitGarbage()
       this.#metrics.set(metrics.openFiles, this.#reader.openFiles)

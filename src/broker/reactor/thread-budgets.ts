@@ -66,8 +66,8 @@ const partOf = (totalBytes: number, { threads, memoryBytes = Infinity }: Resourc
   Math.max(32 * mib, Math.floor(Math.min(totalBytes, memoryBytes / 8) / threads))
 
 /**
- * Returns how many files a thread may keep open for reads. It may also accept this many HTTP connections after the
- * connection limit is reached.
+ * Returns how many files a thread may always keep open for reads. It may also accept this many HTTP connections after
+ * the connection limit is reached.
  * @param descriptorsMax  the process's limit on open files
  */
 export const keptOpenMax = (threads: number, descriptorsMax = Infinity): number =>

@@ -25,9 +25,10 @@ import {
 } from '../../record/record-batch.ts'
 import type { DiskDone } from '../../disk/disk.ts'
 import { AbortedBatches } from '../aborted-range.ts'
+import type { OpenFile } from './open-files.ts'
 import type { ReadBuffers, ReadLease } from './read-buffers.ts'
-import { landmarkIn, type ReadPlan } from './read-plan.ts'
-import { baseAtStart, type OpenFile } from './segment-reading.ts'
+import type { ReadPlan } from './read-plan.ts'
+import { baseAtStart } from './segment-reading.ts'
 
 /** The minimum size for `sendfile`. For a smaller range, the extra system calls cost more than copying it. */
 const rangeBytesMin = 64 * 1024
@@ -100,13 +101,13 @@ export class SegmentRanges {
 
     const aborted = plan.aborted!.length === 0 ? undefined : new AbortedBatches(plan.aborted!)
     const last: LastBatch = { position, nextOffset: -1, term: 0, crc: 0 }
-    const landmark = aborted === undefined ? landmarkOf(open, plan, position + maxBytes) : 0
+    const landmark = aborted === undefined ? plan.landmark ?? 0 : 0
     let start = position
     let at = position
     let countMax = Infinity
     let peekedAt = position
     /** The base offset that the next header must have, or -1 if that is unknown. */
-    let expected = baseAtStart(open, plan, position)
+    let expected = baseAtStart(plan, position)
     for (let count = 0; count < countMax && end - at >= batchHeaderBytes; count++) {
       // Only the next header can confirm the offsets of the batch at the landmark.
       if (last.nextOffset >= plan.endOffset && (countMax === Infinity || last.position > landmark)) break
@@ -157,12 +158,6 @@ export class SegmentRanges {
     else this.#lent.set(open, lent)
     this.parts.unuse(open)
   }
-}
-
-/** Returns the file position to which a read may jump without checking the batch headers in between, or 0. */
-function landmarkOf (open: OpenFile, plan: ReadPlan, positionEnd: number): number {
-  if (plan.landmark === undefined) return 0
-  return plan.indexed ? plan.landmark : landmarkIn(open.index!, positionEnd, plan.endOffset, plan.spanEnd) ?? 0
 }
 
 /** A `FileRange` of whole batches for the network layer to send. The file stays open until `release` is called. */

@@ -18,21 +18,20 @@ import { copyBytes } from '../../base/copy-bytes.ts'
 import { fillerBatch } from '../../record/hidden-batch.ts'
 import { batchHeaderBytes } from '../../record/record-batch.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
-import { readWhole } from '../../disk/checked-file.ts'
-import type { ReadPlan } from './read-plan.ts'
-import { readAborted } from '../segments/aborted-files.ts'
+import { IndexCache, type Lookups } from './index-cache.ts'
+import { type FileLimits, fixedFileLimits, hintsPerFile, type OpenFile, OpenFiles } from './open-files.ts'
+import { landmarkIn, type ReadPlan } from './read-plan.ts'
 import { abortedRangesMax } from '../aborted-range.ts'
 import type { AbortedRanges } from '../aborted-ranges.ts'
-import { OffsetIndex, segmentSpanMax } from '../segments/offset-index.ts'
+import type { OffsetIndex } from '../segments/offset-index.ts'
 import { ReadBuffers, type ReadLease, unpooledLease } from './read-buffers.ts'
 import { ReadPace } from './read-pace.ts'
 import { type LendDone, notingSpans } from './seen-spans.ts'
 import { type CachedFiles, type SegmentRange, SegmentRanges } from './segment-ranges.ts'
-import { type OpenFile, type ReadDone, Reading, slackBytes } from './segment-reading.ts'
+import { type ReadDone, Reading, slackBytes } from './segment-reading.ts'
 import { segmentPath } from '../segments/segment.ts'
-import { replacedError, StalePlans, stalePosition } from './stale-plans.ts'
+import { StalePlans, stalePosition } from './stale-plans.ts'
 
-const hintsPerFile = 8
 const coldFilesMax = 8
 /** The limit on concurrent reads in libuv's pool for one call of {@link SegmentReader.readPieces}. */
 const piecesInFlight = 4
@@ -56,7 +55,11 @@ export interface Piece {
 
 export interface SegmentReaderOptions {
   readonly disk: Disk
+  /** How many files stay open, unless `fileLimits` decides that. */
   readonly filesMax?: number
+  readonly fileLimits?: FileLimits | undefined
+  /** The memory for the indexes of closed segments. */
+  readonly indexBytesMax?: number
   /**
    * The memory for read buffers: `performance.read_cache_size`. When it is exhausted, reads get smaller but never
    * block.
@@ -76,38 +79,41 @@ export class SegmentReader {
   /** Cold plans have their own files and pace, so that they evict no hot file and slow down no other read. */
   cold: SegmentReader | undefined
   readonly #options: SegmentReaderOptions
-  readonly #disk: Disk
-  readonly #filesMax: number
   readonly #buffers: ReadBuffers
   readonly #pace: ReadPace
   readonly #stale: StalePlans
   readonly #ranges: SegmentRanges | undefined
-  readonly #files = new Map<string, OpenFile>()
-  readonly #opening = new Map<string, Promise<OpenFile>>()
-  #uses = 0
-  #usesAtSweep = 0
+  readonly #files: OpenFiles
+  readonly #indexes: IndexCache
 
   constructor (options: SegmentReaderOptions, buffers = new ReadBuffers(options.bufferBytesMax ?? 32 << 20)) {
     this.#options = options
-    this.#disk = options.disk
-    this.#filesMax = options.filesMax ?? 128
+    const limits = options.fileLimits ?? fixedFileLimits(options.filesMax ?? 128)
+    this.#files = new OpenFiles(options.disk, limits)
+    this.#indexes = new IndexCache(options.disk, options.indexBytesMax ?? 32 << 20)
     this.#buffers = buffers
     this.#pace = new ReadPace(options.clock ?? systemClock)
     this.#stale = new StalePlans(options.clock ?? systemClock)
     this.#ranges = options.pageCache && new SegmentRanges({
       cache: options.pageCache,
       buffers: this.#buffers,
-      filesMax: Math.ceil(this.#filesMax / 2),
-      unuse: open => this.#unuse(open)
+      filesMax: limits.lentMax,
+      unuse: open => this.#files.unuse(open)
     })
   }
 
   get openFiles (): number {
-    return this.#files.size
+    return this.#files.count
   }
 
-  dropIdleBuffers (): void {
+  /** Drops the idle buffers, and most of each index. */
+  shrink (): void {
     this.#buffers.dropFree()
+    this.#indexes.shrink()
+  }
+
+  get indexBytes (): number {
+    return this.#indexes.bytes
   }
 
   get bufferBytes (): number {
@@ -151,7 +157,7 @@ export class SegmentReader {
     const { coldDirectory } = this.#options
     if (plan.isCold === true && coldDirectory !== undefined) {
       this.cold ??= new SegmentReader(
-        { ...this.#options, coldDirectory: undefined, filesMax: coldFilesMax },
+        { ...this.#options, coldDirectory: undefined, fileLimits: fixedFileLimits(coldFilesMax) },
         this.#buffers
       )
       return this.cold.#read(coldDirectory, plan, maxBytes, minOneBatch, done, lend)
@@ -160,15 +166,20 @@ export class SegmentReader {
       return done(undefined, unpooledLease(fillerBatch(plan.offset, plan.endOffset, plan.fillerTerm)), 0)
     }
     const key = segmentPath(directory, plan.segmentBase, 'log')
-    const open = this.#files.get(key)
-    if (open !== undefined && canServe(open, plan)) {
-      this.#readFile(this.#use(open), plan, maxBytes, minOneBatch, done, lend)
-      return
+    const read = (open: OpenFile): void => {
+      const lookups = this.#indexes.find(key, plan)
+      if (lookups !== undefined) return this.#readFile(open, plan, lookups, maxBytes, minOneBatch, done, lend)
+      this.#indexes.load(directory, key, plan).then(
+        loaded => this.#readFile(open, plan, loaded, maxBytes, minOneBatch, done, lend),
+        error => {
+          this.#files.unuse(open)
+          this.failed(error, key, plan, done)
+        }
+      )
     }
-    this.#open(directory, key, plan).then(
-      file => this.#readFile(file, plan, maxBytes, minOneBatch, done, lend),
-      error => this.failed(error, key, plan, done)
-    )
+    const open = this.#files.use(key, plan.fileId)
+    if (open !== undefined) read(open)
+    else this.#files.open(directory, key, plan.fileId).then(read, error => this.failed(error, key, plan, done))
   }
 
   /**
@@ -187,11 +198,10 @@ export class SegmentReader {
   readPieces (directory: string, plan: ReadPlan, pieces: readonly Piece[], done: (bytes: Uint8Array) => void): void {
     const bytes = new Uint8Array(pieces.reduce((sum, { bytes }) => sum + bytes, 0))
     const key = segmentPath(directory, plan.segmentBase, 'log')
-    // The byte ranges have exact positions, so set `indexed` to avoid loading the segment's index.
-    const exact = { ...plan, indexed: true }
-    const open = this.#files.get(key)
-    if (open !== undefined && canServe(open, exact)) this.#readPieces(this.#use(open), pieces, bytes, done)
-    else this.#open(directory, key, exact).then(file => this.#readPieces(file, pieces, bytes, done), () => done(bytes))
+    const read = (open: OpenFile): void => this.#readPieces(open, pieces, bytes, done)
+    const open = this.#files.use(key, plan.fileId)
+    if (open !== undefined) read(open)
+    else this.#files.open(directory, key, plan.fileId).then(read, () => done(bytes))
   }
 
   /**
@@ -228,7 +238,7 @@ export class SegmentReader {
         })
       }
       if (inFlight > 0 || next < pieces.length) return
-      this.#unuse(open)
+      this.#files.unuse(open)
       done(into)
     }
     readOn()
@@ -247,10 +257,12 @@ export class SegmentReader {
    * ends.
    */
   forget (directory: string): void {
-    for (const open of [...this.#files.values()]) if (open.key.startsWith(directory)) this.#evict(open)
-    for (const [key, opening] of this.#opening) {
-      if (key.startsWith(directory)) opening.then(open => this.#evict(open), () => {})
-    }
+    this.#files.forget(directory)
+  }
+
+  /** Closes the files whose descriptors other threads or clients need. Call it once a second. */
+  trim (): void {
+    this.#files.trim()
   }
 
   /**
@@ -258,161 +270,49 @@ export class SegmentReader {
    * open, and the partition that deleted it may run on another thread.
    */
   closeUnused (): void {
-    for (const open of this.#files.values()) if (open.lastUse <= this.#usesAtSweep) this.#evict(open)
-    this.#usesAtSweep = this.#uses
+    this.#files.sweep()
+    this.#indexes.sweep()
   }
 
   /** Closes all files. Start no more reads after calling this. A file that is being read closes when the read ends. */
   async close (): Promise<void> {
     if (this.cold !== undefined) await this.cold.close()
-    while (this.#opening.size > 0) await Promise.allSettled(this.#opening.values())
-    await Promise.all([...this.#files.values()].map(open => this.#evict(open)))
+    await this.#files.close()
+    await this.#indexes.settled()
   }
 
-  /** Opens the file and marks it as in use, so that a cache eviction cannot close it during the caller's read. */
-  async #open (directory: string, key: string, plan: ReadPlan): Promise<OpenFile> {
-    const present = this.#opening.get(key)
-    if (present !== undefined) {
-      // Another read is already opening this path, so wait and share its file. If that fails, try again here: the other
-      // read may have wanted an older file that has since been replaced.
-      const open = await present.catch(() => undefined)
-      if (open !== undefined && canServe(open, plan)) return this.#use(open)
-      return this.#open(directory, key, plan)
-    }
-    const opening = this.#openNow(directory, key, plan)
-    this.#opening.set(key, opening)
-    try {
-      return await opening
-    } finally {
-      this.#opening.delete(key)
-    }
-  }
-
-  async #openNow (directory: string, key: string, plan: ReadPlan): Promise<OpenFile> {
-    let open = this.#files.get(key)
-    if (open !== undefined && open.fileId !== plan.fileId) {
-      this.#evict(open)
-      open = undefined
-    }
-    if (open !== undefined) this.#use(open)
-    else {
-      const file = await this.#disk.open(key, 'read', { onWanted: () => open && this.#evict(open) })
-      const { id } = await file.stat()
-      if (id !== plan.fileId) {
-        await file.close()
-        throw replacedError(key)
-      }
-      open = {
-        key,
-        fileId: id,
-        file,
-        index: undefined,
-        indexVersion: 0,
-        indexedBytes: 0,
-        aborted: undefined,
-        abortedVersion: 0,
-        users: 1,
-        lastUse: ++this.#uses,
-        hints: new Float64Array(hintsPerFile * 2).fill(-1),
-        nextHint: 0,
-        quick: false,
-        closing: false
-      }
-      this.#files.set(key, open)
-      while (this.#files.size > this.#filesMax) this.#evict(this.#leastRecentlyUsed())
-    }
-    try {
-      if (!canSearch(open, plan)) {
-        const path = segmentPath(directory, plan.segmentBase, 'index')
-        const bytes = await this.#loadFor(open, readWhole(this.#disk, path)) ?? new Uint8Array(0)
-        open.index = OffsetIndex.decode(plan.segmentBase, bytes, segmentSpanMax)
-        open.indexVersion = plan.version
-        open.indexedBytes = plan.bytes
-      }
-      if (!knowsAborted(open, plan)) {
-        open.aborted = await this.#loadFor(open, readAborted(this.#disk, directory, plan.segmentBase))
-        open.abortedVersion = plan.version
-      }
-    } catch (error) {
-      this.#unuse(open)
-      throw error
-    }
-    return open
-  }
-
-  /**
-   * Awaits the content of a segment's index or `.aborted` file, and throws if the segment was replaced meanwhile. Those
-   * files are opened by path, so they could belong to the replacement instead of the open file.
-   */
-  async #loadFor<Content> ({ key, fileId }: OpenFile, loading: Promise<Content>): Promise<Content> {
-    const content = await loading
-    if ((await this.#disk.stat(key))?.id !== fileId) throw replacedError(key)
-    return content
-  }
-
-  #leastRecentlyUsed (): OpenFile {
-    let oldest: OpenFile | undefined
-    for (const open of this.#files.values()) {
-      if (oldest === undefined || open.lastUse < oldest.lastUse) oldest = open
-    }
-    return oldest!
-  }
-
-  /**
-   * Evicts the file from the cache. It is closed after its last use, and only once, because its descriptor number may
-   * be reused for another file.
-   */
-  async #evict (open: OpenFile): Promise<void> {
-    if (open.closing) return
-    this.#files.delete(open.key)
-    open.closing = true
-    if (open.users === 0) await open.file.close().catch(() => {})
-  }
-
-  #use (open: OpenFile): OpenFile {
-    open.users++
-    open.lastUse = ++this.#uses
-    return open
-  }
-
-  #unuse (open: OpenFile): void {
-    if (--open.users === 0 && open.closing) open.file.close().catch(() => {})
-  }
-
-  /**
-   * Returns the position at which to start reading: the exact one if an earlier read ended at this offset, otherwise
-   * one from the index.
-   */
-  #startOf (open: OpenFile, plan: ReadPlan): number {
-    for (let i = 0; i < hintsPerFile; i++) {
-      if (open.hints[i * 2] === plan.offset) return open.hints[i * 2 + 1]!
-    }
-    return plan.indexed ? plan.position : open.index!.floorPosition(plan.offset as Offset)
+  checkInvariants (): void {
+    this.#files.checkInvariants()
+    this.#indexes.checkInvariants()
   }
 
   /** Reads from a file that has already been marked as in use for this read. */
   #readFile (
     open: OpenFile,
-    plan: ReadPlan,
+    planned: ReadPlan,
+    { index, aborted }: Lookups,
     maxBytes: number,
     minOneBatch: boolean,
     done: ReadDone,
     lend: RangeDone | undefined
   ): void {
-    const position = this.#startOf(open, plan)
+    const hint = hintFor(open, planned.offset)
+    let plan = planned.aborted === null ? withAborted(planned, aborted!) : planned
+    if (!plan.indexed) plan = located(plan, index!, hint, maxBytes)
+    const position = hint ?? plan.position
     const end = plan.position + plan.bytes
-    const wanted = Math.min(firstReadBytes(open, plan, position, maxBytes), end - position)
+    const wanted = Math.min(firstReadBytes(plan, position, maxBytes), end - position)
     if (wanted < batchHeaderBytes) {
-      this.#unuse(open)
+      this.#files.unuse(open)
       return done(undefined, undefined, 0)
     }
-    const whole = plan.aborted === null ? withAborted(plan, open.aborted!) : plan
-    const range = lend && this.#ranges?.find(open, whole, position, maxBytes, minOneBatch)
+    const range = lend && this.#ranges?.find(open, plan, position, maxBytes, minOneBatch)
     if (range !== undefined) {
       addHint(open, range.nextOffset, range.position + range.length)
+      this.#files.wasRead(open)
       return lend!(undefined, range)
     }
-    new Reading(this, this.#buffers, this.#pace, open, whole, position, end, maxBytes, minOneBatch, done).start(wanted)
+    new Reading(this, this.#buffers, this.#pace, open, plan, position, end, maxBytes, minOneBatch, done).start(wanted)
   }
 
   /**
@@ -423,19 +323,37 @@ export class SegmentReader {
     if (nextOffset >= 0 && nextOffset <= plan.highWatermark) addHint(open, nextOffset, nextPosition)
     // If the read found no batch, drop the cached file positions: a disk failure may have made them wrong.
     if (nextOffset < 0) open.hints.fill(-1)
-    this.#unuse(open)
+    this.#files.unuse(open)
   }
 }
 
-function firstReadBytes (open: OpenFile, plan: ReadPlan, position: number, maxBytes: number): number {
+/** Completes a closed segment's plan from its index, as the log does for the newest segment. */
+function located (plan: ReadPlan, index: OffsetIndex, hint: number | undefined, maxBytes: number): ReadPlan {
+  const position = index.floorPosition(plan.offset)
+  const found = {
+    ...plan,
+    indexed: true,
+    position,
+    baseAtPosition: index.floorOffset(plan.offset),
+    bytes: plan.bytes - position,
+    landmark: plan.landmark === undefined
+      ? undefined
+      : landmarkIn(index, (hint ?? position) + maxBytes, plan.endOffset, plan.spanEnd)
+  }
+  if (plan.forReplica?.endPosition === undefined) return found
+  return { ...found, forReplica: { endPosition: index.floorPosition(plan.endOffset) } }
+}
+
+function firstReadBytes (plan: ReadPlan, position: number, maxBytes: number): number {
   if (plan.forReplica === undefined) return maxBytes + slackBytes
-  const { endPosition } = plan.forReplica
-  const end = endPosition === undefined
-    ? Infinity
-    : plan.indexed
-    ? endPosition
-    : open.index!.floorPosition(plan.endOffset)
+  const end = plan.forReplica.endPosition ?? Infinity
   return Math.max(batchHeaderBytes, Math.min(maxBytes, Math.max(0, end - position) + slackBytes))
+}
+
+/** Returns the exact position of an offset, if an earlier read ended there. */
+function hintFor ({ hints }: OpenFile, offset: number): number | undefined {
+  for (let i = 0; i < hintsPerFile; i++) if (hints[i * 2] === offset) return hints[i * 2 + 1]
+  return undefined
 }
 
 function addHint (open: OpenFile, offset: number, position: number): void {
@@ -451,28 +369,6 @@ function readNow (file: DiskFile, position: number, into: Uint8Array): void {
   } catch {
     // Ignore the error. The unread bytes stay 0, and the caller checks for that.
   }
-}
-
-/**
- * Whether the file is still open, is the file that the plan refers to, and has the index and aborted ranges that the
- * plan needs.
- */
-function canServe (open: OpenFile, plan: ReadPlan): boolean {
-  return (open.users > 0 || !open.closing) && open.fileId === plan.fileId && canSearch(open, plan) &&
-    knowsAborted(open, plan)
-}
-
-/**
- * Whether the read can find its start in the file: either the plan has the position, or the right index is loaded.
- * Index versions restart at 1 when another thread reopens the log, so the size is compared too.
- */
-function canSearch (open: OpenFile, plan: ReadPlan): boolean {
-  return plan.indexed ||
-    (open.index !== undefined && open.indexVersion === plan.version && open.indexedBytes === plan.bytes)
-}
-
-function knowsAborted (open: OpenFile, plan: ReadPlan): boolean {
-  return plan.aborted !== null || (open.aborted !== undefined && open.abortedVersion === plan.version)
 }
 
 function withAborted (plan: ReadPlan, aborted: AbortedRanges): ReadPlan {

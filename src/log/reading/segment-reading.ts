@@ -1,5 +1,4 @@
 /** One read of a {@link SegmentReader}, which finds the requested whole batches in an open segment file. */
-import type { DiskFile } from '../../disk/disk.ts'
 import { hiddenValueStart, looksLikeControl } from '../../record/hidden-batch.ts'
 import {
   baseOffsetOf,
@@ -14,12 +13,11 @@ import {
 } from '../../record/record-batch.ts'
 import { AbortedBatches } from '../aborted-range.ts'
 import { endIfDamaged, hasDamagedEnd } from './damaged-offsets.ts'
+import type { OpenFile } from './open-files.ts'
 import { PassedBatches } from './passed-batches.ts'
 import { type ReadBuffer, type ReadBuffers, type ReadLease, unpooledLease } from './read-buffers.ts'
-import type { Paced, ReadPace } from './read-pace.ts'
+import type { ReadPace } from './read-pace.ts'
 import type { ReadPlan } from './read-plan.ts'
-import type { OffsetIndex } from '../segments/offset-index.ts'
-import type { AbortedRanges } from '../aborted-ranges.ts'
 import { replacedError } from './stale-plans.ts'
 
 /**
@@ -44,35 +42,10 @@ const completedBytesMax = 31 << 20
  */
 export type ReadDone = (error: Error | undefined, lease: ReadLease | undefined, position: number) => void
 
-export interface OpenFile extends Paced {
-  readonly key: string
-  readonly fileId: number
-  readonly file: DiskFile
-  /**
-   * The index of a closed segment, loaded on demand, and the segment's version and size at that time. If a later read
-   * expects other values, the file has been truncated and rewritten since.
-   */
-  index: OffsetIndex | undefined
-  indexVersion: number
-  indexedBytes: number
-  /** The aborted transactions, loaded on demand from the `.aborted` file. `abortedVersion` shows if they are stale. */
-  aborted: AbortedRanges | undefined
-  abortedVersion: number
-  /** How many reads are using the file or are about to. The file stays open for them even if the cache evicts it. */
-  users: number
-  /** The reader's use counter at this file's last use. The file with the lowest value is evicted first. */
-  lastUse: number
-  /** The (offset, position) pairs at which recent reads ended, so that sequential readers resume exactly there. */
-  readonly hints: Float64Array
-  nextHint: number
-  closing: boolean
-}
-
 /** Returns the base offset that the batch at a read's first position must have, or -1 if that is unknown. */
-export function baseAtStart ({ index }: OpenFile, plan: ReadPlan, position: number): number {
+export function baseAtStart (plan: ReadPlan, position: number): number {
   // A position that is not from the index is where an earlier read ended.
-  if (plan.indexed) return position === plan.position ? plan.baseAtPosition ?? -1 : plan.offset
-  return position === index!.floorPosition(plan.offset) ? index!.floorOffset(plan.offset) : plan.offset
+  return position === plan.position ? plan.baseAtPosition ?? -1 : plan.offset
 }
 
 /** The part of the {@link SegmentReader} to which a read reports its end. */
@@ -129,7 +102,7 @@ export class Reading {
     const aborted = plan.aborted!
     this.#aborted = aborted.length === 0 ? undefined : new AbortedBatches(aborted)
     this.#position = position
-    this.#expected = baseAtStart(open, plan, position)
+    this.#expected = baseAtStart(plan, position)
     this.#end = end
     this.#maxBytes = maxBytes
     this.#minOneBatch = minOneBatch

@@ -88,6 +88,14 @@ export class OffsetIndex {
     this.#count = Math.min(this.#count, count)
   }
 
+  /** Returns a copy of the entries `[start, end)`. */
+  slice (start: number, end: number): OffsetIndex {
+    const part = new OffsetIndex(this.base)
+    part.#entries = this.#entries.slice(start * 2, end * 2)
+    part.#count = end - start
+    return part
+  }
+
   /** Encodes the entries `[from, count)` in the file's format. */
   encode (from: number): Uint8Array<ArrayBuffer> {
     const bytes = new Uint8Array((this.#count - from) * offsetEntryBytes)
@@ -105,6 +113,7 @@ export class OffsetIndex {
     const index = new OffsetIndex(base)
     const count = Math.floor(bytes.length / offsetEntryBytes)
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    index.#entries = new Uint32Array(count * 2)
     let lastOffset = 0
     let lastPosition = 0
     for (let i = 0; i < count; i++) {
