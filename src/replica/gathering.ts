@@ -58,6 +58,8 @@ export class Gathering implements Holder, Effect {
   #version = 0
   /** Whether batches were held since the last release. */
   #isHolding = false
+  /** The same since the last call of {@link takeCalm}. */
+  #hasHeld = false
   #post: Post | undefined
 
   constructor (options: ReplicaOptions) {
@@ -91,7 +93,7 @@ export class Gathering implements Holder, Effect {
     if (isUrgent) this.dueAt = Math.min(this.dueAt, now + gatheringPace.urgentWaitMsMax)
     if (this.#post === undefined) out.effect(this)
     else thread.hold(this, now)
-    this.#isHolding = true
+    this.#isHolding = this.#hasHeld = true
     return true
   }
 
@@ -118,6 +120,14 @@ export class Gathering implements Holder, Effect {
     this.#isHolding = false
     this.lateAt = this.dueAt = Infinity
     raft.leading?.replicate()
+  }
+
+  /** Returns whether batches were held since the last call, and no member has a fault that the leader must time. */
+  takeCalm (raft: Raft): boolean {
+    if (!this.#hasHeld) return false
+    this.#hasHeld = false
+    return this.#leader !== undefined && this.#mayHold(raft) && raft.port.isUnfit?.(raft.self) !== true &&
+      this.#copies.every(({ progress }) => progress === undefined || isSteady(progress, raft))
   }
 
   /** Ceases to rely on a member whose broker is down or stopping. */

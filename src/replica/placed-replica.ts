@@ -69,7 +69,8 @@ export interface PlacedReplicaOptions extends AnnouncementsOptions {
 
 /** Each batch causes about a dozen of these messages on its three replicas, and only three of them commit it. */
 const isFrequent = (kind: string): boolean =>
-  kind === 'raft-in' || kind === 'turn-end' || kind === 'log-written' || kind === 'raft-tick'
+  kind === 'raft-in' || kind === 'turn-end' || kind === 'log-written' || kind === 'raft-tick' ||
+  kind === 'gathering-due'
 
 const targetOf = ({ voters, generation, settled }: PartitionAssigned): Target => ({
   voters,

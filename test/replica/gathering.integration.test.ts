@@ -138,6 +138,27 @@ t.test('whenever a stream ends, the announcement of sleep is the only heartbeat'
   await end()
 })
 
+t.test('a follower that falls silent leaves the in-sync set on time, although batches are held for another', async t => {
+  const [lagMsMax, everyMs] = [2000, 40]
+  const { cluster, stream, end } = await streaming({ initial: [1, 2, 3, 4, 5], everyMs, timing: { lagMsMax } })
+  cluster.links.apart.add(quick)
+  const { gathered, isEverBehind } = await stream((lagMsMax + 3 * waitMsMax) / everyMs)
+  t.equal(gathered.at(-1), true)
+  t.equal(isEverBehind, true)
+  cluster.links.apart.clear()
+  await end()
+})
+
+t.test('a leader that is cut off in a stream is back at full speed before the links report it', async t => {
+  const { cluster, leader, stream } = await streaming({ everyMs: 50, timing: { electionTicks: 10 } })
+  cluster.links.apart.add(leader.member)
+  await stream(10)
+  for (const member of [quick, spare]) cluster.tellPeers(member, false)
+  await stream(2 * 10)
+  t.not(leader.replica.role, 'leader', 'it steps down within two election timeouts')
+  await cluster.close()
+})
+
 t.test('a lone message on an idle thread goes to all followers at once', async t => {
   const { cluster, leader, write, end } = await streaming()
   for (let i = 0; i < 3; i++) {

@@ -2,13 +2,18 @@
  * Drives the clock of one Raft member. A sleeping member gets no ticks. Thousands can be awake on one thread,
  * so a follower that only waits for its backstop gets ten ticks at a time, a leader gets those of one step, and in a
  * crowd all get several.
+ *
+ * A leader that gathers batches for healthy followers has nothing to do between two releases, so its clock runs at half
+ * speed. It then also stays awake through short gaps in its stream.
  */
 import { backstopTicks } from '../../raft/heartbeat-pace.ts'
 import type { Message } from '../../base/effect.ts'
 import { noMember } from '../../raft/configuration.ts'
 import type { Raft } from '../../raft/raft.ts'
 import type { Outbox, TimerId } from '../../runtime/actor.ts'
-import type { ThreadLinks } from './thread-links.ts'
+import type { Gathering } from '../gathering.ts'
+import type { ReplicaOptions } from '../options.ts'
+import { gatheringPace } from './broker-speed.ts'
 
 export interface RaftTick extends Message {
   readonly kind: 'raft-tick'
@@ -27,11 +32,12 @@ export class Ticker {
   #isAsleep = false
 
   /** Sets the timer that the member needs in its current state. */
-  schedule (raft: Raft, tickMs: number, links: ThreadLinks | undefined, out: Outbox): void {
+  schedule (raft: Raft, options: ReplicaOptions, gathering: Gathering, out: Outbox): void {
     if (this.#isAsleep ? !raft.quiescent : this.count === backstopStep && (raft.quiescent || !raft.reliesOnLinks)) {
       this.#cancel(out)
     }
     if (this.count > 0 || raft.leading?.progress.size === 0) return
+    const { links, timing: { tickMs } } = options
     if (raft.quiescent) {
       if (raft.leading?.awaitsReturn !== true) return
       this.#isAsleep = true
@@ -47,7 +53,9 @@ export class Ticker {
     this.#term = raft.term
     this.#wasTransferring = isTransferring(raft)
     const isAligned = this.count === countMin || this.count === backstopStep
-    this.#timer = isAligned ? out.tick(this.count * tickMs, raftTick) : out.timer(this.count * tickMs, raftTick)
+    let periodMs = this.count * tickMs
+    if (gathering.takeCalm(raft) && countMin > 1 && 2 * periodMs <= gatheringPace.waitMsMax) periodMs *= 2
+    this.#timer = isAligned ? out.tick(periodMs, raftTick) : out.timer(periodMs, raftTick)
   }
 
   fire (raft: Raft, out: Outbox): void {

@@ -87,7 +87,7 @@ async function write (stage: Stage, broker: SimBroker, indexes: readonly number[
   return indexes.length
 }
 
-t.test('an ordinary batch costs at most 2.5 messages for fetches, 0.5 for heartbeats and 3.2 for replication', async t => {
+t.test('an ordinary batch costs at most 2.5 messages for fetches, 0.25 for heartbeats and 3.2 for replication', async t => {
   // Random keys and a linger of 25 ms give each partition ten batches a second.
   const perBatch = await countsOf(80, async (stage, broker) => {
     const indexes = stage.ledBy(broker).filter(() => stage.admin.client.below(4) === 0)
@@ -96,7 +96,9 @@ t.test('an ordinary batch costs at most 2.5 messages for fetches, 0.5 for heartb
   })
   const [fetches, heartbeats] = [perBatch(/fetch|watch/), perBatch(/^raft heartbeat/)] as const
   t.ok(fetches > 0 && fetches <= 2.5, `${fetches} messages for fetches`)
-  t.ok(heartbeats > 0 && heartbeats <= 0.5, `${heartbeats} heartbeats and responses`)
+  t.ok(heartbeats > 0 && heartbeats <= 0.25, `${heartbeats} heartbeats and responses`)
+  const ticks = perBatch(/^raft-tick/)
+  t.ok(ticks <= 1, `${ticks} ticks`)
   const appends = perBatch(/^raft .*append/)
   t.ok(appends > 2 && appends <= 3.2, `${appends} appends and acknowledgements`)
 })
