@@ -226,7 +226,7 @@ export class PendingMessages extends Pending {
   }
 
   endTurn (out: Outbox, now: number): void {
-    if (!this.#mayRespond) return
+    if ((this.replay === undefined && !this.wasQueried) || !this.#mayRespond) return
     this.out = out
     const time = this.readTime(now)
     // Carry out cancellations and releases first, so that requests that waited for them can be served right below.
@@ -353,6 +353,7 @@ export class PendingMessages extends Pending {
   }
 
   #handle (request: PendingRequest | HalfPoll, out: Outbox): void {
+    this.wasQueried = true
     if (this.replica.role !== 'leader') out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
     else if (request.kind === 'half-poll') this.#halves.poll(request, this.isReady ? this.store : undefined, out)
     else this.#queries.add(request, out)

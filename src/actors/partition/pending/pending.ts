@@ -104,6 +104,8 @@ export abstract class Pending implements RowsWatcher {
   #hasRequestedCode = false
   /** Whether the partition is about to move to another thread, so that the leader begins no work of its own. */
   protected isLeaving = false
+  /** Whether a request has ever come that may wait although there is no store. */
+  protected wasQueried = false
   /** The outbox that the store's callbacks use. */
   protected out!: Outbox
   /** The monotonic time that they use. */
@@ -269,7 +271,8 @@ export abstract class Pending implements RowsWatcher {
       this.term = term
       this.#ledFrom = log.logEndOffset
     }
-    this.resume(out, now)
+    // This runs after every event of every partition, and most never have a pending message.
+    if (this.replay !== undefined || this.wasQueried || this.#schedules !== undefined) this.resume(out, now)
   }
 
   /**
