@@ -34,6 +34,8 @@ const maintenanceMs = 1000
 const gridMs = 100
 /** A checkpoint that would spare recovery this many bytes does not wait for its place in the {@link CheckpointPace}. */
 const promptCheckpointBytes = 1024 * 1024
+/** A steady trickle into the journal gets a checkpoint only in one of this many rounds, and at its end. */
+const journaledRounds = 5
 /** The number of appended bytes after which a snapshot is taken. It roughly bounds the replay after a crash. */
 const snapshotBytes = 64 * 1024 * 1024
 /**
@@ -111,6 +113,7 @@ export class Maintenance {
   #written = false
   #checkpointedAt = -Infinity
   #awaitsCheckpoint = false
+  #journaledRounds = 0
   #bytesSinceCheckpoint = 0
   #bytesSinceSnapshot: number
   /** The snapshot that waits until the batches it covers are durable and committed. */
@@ -269,6 +272,8 @@ export class Maintenance {
   #requestCheckpoint (out: Outbox, now: number): void {
     const { log } = this.#replica
     if (this.#canSaveSnapshot() || this.#bytesSinceCheckpoint >= promptCheckpointBytes) return this.#checkpoint(out)
+    // After a crash, the journal restores the newest writes, so they need no checkpoint to prove that they existed.
+    if (this.#written && log.isJournaled && ++this.#journaledRounds % journaledRounds !== 0) return
     if (!log.needsCheckpoint) return
     if (log.tryQuickCheckpoint(out, now)) this.#bytesSinceCheckpoint = 0
     else if (!this.#awaitsCheckpoint) this.#queueCheckpoint(out, now)

@@ -52,6 +52,8 @@ export interface ReadPlan {
   readonly fillerTerm: Term | undefined
   /** The requested batches, if the log has them in memory. Valid only while the actor handles the current message. */
   readonly memory: Uint8Array | undefined
+  /** Set if the file lacks batches. They must be flushed before the file is read, or the plan leaves its thread. */
+  readonly deferred?: { flush(): void, flushForRead(): void, readonly hasFailed: boolean }
   /** Whether the file is a thawed chunk of the archive. `segmentBase` is then its number in the folder of those. */
   readonly isCold?: boolean
   /**

@@ -35,6 +35,14 @@ export class DeferredWrite {
     }
   }
 
+  get isWaiting (): boolean {
+    return this.#start < this.#end
+  }
+
+  get hasFailed (): boolean {
+    return this.#failure !== undefined
+  }
+
   /** Defers the bytes of the newest segment from `start` to `end`. */
   add (start: number, end: number): void {
     if (this.#start === this.#end) this.#start = start

@@ -80,6 +80,12 @@ t.test('a fetch', async t => {
   )
 })
 
+t.test('a plan leaves its thread only when the file has its batches', async t => {
+  const deferred = { isFlushed: false, flushForRead: (): boolean => (deferred.isFlushed = true) }
+  through({ ...fetched, plan: { ...plan, deferred } })
+  t.ok(deferred.isFlushed)
+})
+
 t.test('its cancellation', async t => {
   const unwatch = { kind: 'unwatch', replyTo: 7, correlation: 0xfffffffe }
   t.strictSame(through(unwatch), unwatch)

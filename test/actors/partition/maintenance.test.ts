@@ -67,6 +67,19 @@ t.test('a checkpoint waits for its one place among those of the thread, unless i
   await done(cluster)
 })
 
+t.test('a trickle into the journal gets a checkpoint every five seconds, and one at its end', async t => {
+  const { cluster, leader, checkpoints } = await start()
+  Object.defineProperty(leader.log, 'isJournaled', { value: true })
+  for (let second = 0; second < 11; second++) {
+    cluster.produce(leader, ['x'])
+    await cluster.run(1000)
+  }
+  t.same(checkpoints.splice(0), [10_000, 15_000])
+  await cluster.run(10_000)
+  t.same(checkpoints, [17_000])
+  await done(cluster)
+})
+
 t.test('a snapshot is saved after 64 MiB, which include the bytes that a start has replayed, and at a stop', async t => {
   const { cluster, leader, count } = await start({ config: { segmentBytesMax: 1 } })
   await cluster.fill(2)

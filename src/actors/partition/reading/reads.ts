@@ -156,7 +156,7 @@ export class Reads {
     // Serve only records that are known to be committed, even if a new leader has yet to learn of later commits.
     const end = fetch.committedOnly === true ? lastStableOffset : highWatermark
     const hasRecords = errorCode === ErrorCode.NONE && diverging === null && offset < end
-    const plan = hasRecords ? this.plan(fetch, end) ?? null : null
+    const plan = hasRecords ? this.plan(fetch, end, true) ?? null : null
     const isThawing = hasRecords && plan === null && this.#firstOf(fetch) < Math.min(end, log.visibleStart)
     if (isThawing && this.cold?.takeFailure(this.#firstOf(fetch), fetch.bytesMax) === true) {
       errorCode = ErrorCode.KAFKA_STORAGE_ERROR
@@ -195,16 +195,22 @@ export class Reads {
   }
 
   /** Plans a client's read of the records below `end`. There is no plan yet if they must first be downloaded. */
-  plan (read: Pick<Fetch, 'offset' | 'bytesMax' | 'committedOnly' | 'passed'>, end: Offset): ReadPlan | undefined {
+  plan (
+    read: Pick<Fetch, 'offset' | 'bytesMax' | 'committedOnly' | 'passed'>,
+    end: Offset,
+    mayDefer = false
+  ): ReadPlan | undefined {
     const { offset: position, bytesMax, committedOnly } = read
     const { log } = this.#replica
     const offset = this.#firstOf(read)
     if (offset >= end) return this.#offsets.excludesHidden ? undefined : planFiller(position as Offset, end, log)
     if (offset < log.visibleStart) return this.cold?.plan(offset, bytesMax, end, committedOnly === true)
     const { transactions } = this.#state
-    if (committedOnly !== true || transactions === undefined) return log.read(offset, bytesMax, end)
+    if (committedOnly !== true || transactions === undefined) {
+      return log.read(offset, bytesMax, end, undefined, mayDefer)
+    }
     const aborted = transactions.abortedIn(offset, end, abortedRangesMax)
-    return log.read(offset, bytesMax, aborted.end as Offset, aborted.ranges)
+    return log.read(offset, bytesMax, aborted.end as Offset, aborted.ranges, mayDefer)
   }
 
   /**

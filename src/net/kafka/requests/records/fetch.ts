@@ -488,6 +488,11 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
       return
     }
     if (!isFirst && bytes === 0) return
+    plan.deferred?.flush()
+    if (plan.deferred?.hasFailed === true) {
+      part.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+      return
+    }
     this.#open++
     // A read takes a buffer however little it asks for, and a first batch can have any size that its topic allows.
     const assignedBytes = isScarce ? Math.max(bytes, Math.min(plan.bytes, ownBytes)) : bytes
