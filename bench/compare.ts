@@ -17,6 +17,7 @@
  * - V8 compiles the same source differently from process to process, which is worth a few percent. So the rounds are
  *   divided among `--starts` sets of processes: five, or one for bulk work, which takes long to warm up. The server
  *   `control` is the earlier commit again, and shows the noise that remains.
+ * - A row that fails prints its error instead of its table. The other rows still run, and the exit code is 1.
  */
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -28,7 +29,8 @@ import { type Contestant, startTarget } from './compare/targets.ts'
 import { type WarmUp, warmUp } from './compare/warm-up.ts'
 import { checkOut } from '../test/support/earlier-commit.ts'
 import { projectRoot } from '../test/support/folders.ts'
-import { benchOptions, figure, settleDisk, takeCount, takeOption, wants, warmMemory } from './harness.ts'
+import { allEnded, benchOptions, figure, settleDisk, takeCount, takeOption, wants, warmMemory } from './harness.ts'
+import { stopWarmTools } from './peers/warm-tools.ts'
 import { recordRound } from './published/rounds.ts'
 
 const threadCounts = takeOption('--threads')?.split(',').map(Number) ?? [undefined]
@@ -111,12 +113,12 @@ async function warm (row: Row, works: readonly Work[], plan: WarmUp): Promise<vo
 
 /** Clusters open a row at the same time, because its first messages are paced. */
 async function open ({ kind }: Group, row: Row, targets: readonly Target[]): Promise<Work[]> {
-  if (kind === 'cluster') return await Promise.all(targets.map(async target => await row.open(target)))
+  if (kind === 'cluster') return await allEnded(targets.map(async target => await row.open(target)))
   return await Array.fromAsync(targets, async target => await row.open(target))
 }
 
 async function close (works: readonly Work[]): Promise<void> {
-  await Promise.all(works.map(async work => await work.close?.()))
+  await allEnded(works.map(async work => await work.close?.()))
 }
 
 /** Returns the turn that counts for each server. */
@@ -179,13 +181,21 @@ async function startRested (contestant: Contestant, group: Group): Promise<Targe
   return target
 }
 
+function reportFailure (rows: readonly Row[], error: unknown): void {
+  console.log(`\n${namesOf(rows).join(', ')} FAILED:`, error)
+  process.exitCode = 1
+  // This ends the clients that are left, which would go on loading the servers.
+  stopWarmTools()
+}
+
 async function runGroup (plan: Plan): Promise<void> {
   const { group } = plan
+  const [servers, rows] = [serversOf(plan), new Map(plan.entries)]
   const starts = Math.min(options.rounds, givenStarts ?? (group.isBulk ? 1 : 5))
   for (let start = 1; start <= starts; start++) {
-    const starting = new Map(Array.from(serversOf(plan), ([label, entry]) => [label, startRested(entry, group)]))
+    const starting = new Map(Array.from(servers, ([label, entry]) => [label, startRested(entry, group)]))
     try {
-      const targets = await Promise.all(starting.values())
+      const targets = await allEnded([...starting.values()])
       report('the servers have started')
       if (group.warmUp !== undefined && !options.smoke) {
         const works = await open(group, group.warmUp, targets)
@@ -194,9 +204,18 @@ async function runGroup (plan: Plan): Promise<void> {
       }
       if (holdFile !== undefined && existsSync(holdFile)) report(`waiting until ${holdFile} is removed`)
       while (existsSync(holdFile ?? '')) await sleep(250)
-      for (const [row, entries] of plan.entries) {
+      for (const [row, entries] of rows) {
+        for (const [label, entry] of servers) {
+          const { pids, stop } = await starting.get(label)!
+          if (pids.every(pid => existsSync(`/proc/${pid}`))) continue
+          console.log(`\nThe server ${label} has ended. A new one replaces it, and is NOT WARM.`)
+          starting.set(label, stop().then(async () => await startRested(entry, group)))
+        }
         const own = await Promise.all(runningOf(entries).map(async entry => await starting.get(labelOf(entry))!))
-        await runRow(group, row, entries, own, Math.round(options.rounds * start / starts))
+        await runRow(group, row, entries, own, Math.round(options.rounds * start / starts)).catch(error => {
+          rows.delete(row)
+          reportFailure([row], error)
+        })
       }
     } finally {
       await Promise.allSettled(starting.values().map(async target => await (await target).stop()))
@@ -245,5 +264,5 @@ for (const { group, entries } of plans) {
     }
   }
 }
-for (const plan of plans) await runGroup(plan)
-process.exit(0)
+for (const plan of plans) await runGroup(plan).catch(error => reportFailure([...plan.entries.keys()], error))
+process.exit()

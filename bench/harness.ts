@@ -98,6 +98,12 @@ export function wants (named: readonly string[], name: string): boolean {
   return named.length === 0 || named.includes(name)
 }
 
+/** Like `Promise.all`, but a failure waits for the other work, which would otherwise disturb the next measurement. */
+export async function allEnded<T> (work: ReadonlyArray<Promise<T>>): Promise<T[]> {
+  await Promise.allSettled(work)
+  return await Promise.all(work)
+}
+
 export interface Percentiles {
   readonly p50: number
   readonly p99: number

@@ -1,5 +1,5 @@
 /** The unmeasured turns before a row's rounds. */
-import { figure } from '../harness.ts'
+import { allEnded, figure } from '../harness.ts'
 import type { Turn } from './row.ts'
 
 /** A server is warm when its compilers take less than this share of its CPU. */
@@ -45,7 +45,7 @@ export async function warmUp (works: readonly Work[], plan: WarmUp, report: (tex
       else cold.delete(work)
     }
     const due = done < min || keepsAll ? works : [...cold.keys()]
-    if (isConcurrent) await Promise.all(due.map(run))
+    if (isConcurrent) await allEnded(due.map(run))
     else for (const work of due) await run(work)
   }
 }

@@ -43,6 +43,8 @@ async function call (name: string, args: readonly string[], withinMs: number): P
     child.stderr!.setEncoding('utf8').on('data', (text: string) => {
       errors = (errors + text).slice(-2000)
     })
+    // A call to a JVM that has ended fails below, with the JVM's own error.
+    child.stdin!.on('error', () => {})
     jvm = { child, lines: createInterface(child.stdout!)[Symbol.asyncIterator]() }
   }
   const { child, lines } = jvm
