@@ -5,6 +5,7 @@
  * them. Brokers have their default threads, or run once for each number in `--threads`. A row can name its servers and
  * their threads, as `flood/this/kafka` and `flood/1` do. At most three clusters run at once.
  *
+ *   --node VERSION  also runs this checkout on that Node.js. The server of 22.15.0 is named `node22`
  *   --warm-up N  limits the turns in which a Kafka cluster warms up, which takes it minutes
  *   --warm-up-seconds S  limits the time of each warm-up
  *   --idle S     the seconds for which the brokers of a burst row idle first; 600 by default. They start at once, and
@@ -29,6 +30,7 @@ import { type Contestant, startTarget } from './compare/targets.ts'
 import { type WarmUp, warmUp } from './compare/warm-up.ts'
 import { checkOut } from '../test/support/earlier-commit.ts'
 import { projectRoot } from '../test/support/folders.ts'
+import { installNode } from '../test/system/platforms/tools.ts'
 import { allEnded, benchOptions, figure, settleDisk, takeCount, takeOption, wants, warmMemory } from './harness.ts'
 import { stopWarmTools } from './peers/warm-tools.ts'
 import { recordRound } from './published/rounds.ts'
@@ -39,11 +41,15 @@ const clusterWarmUpTurns = takeCount('--warm-up') ?? 30
 const warmUpSeconds = takeCount('--warm-up-seconds')
 const idleSeconds = takeCount('--idle')
 const holdFile = takeOption('--hold')
+const nodeVersion = takeOption('--node')
 const options = benchOptions()
 const idleMs = 1000 * (idleSeconds ?? (options.smoke ? 0 : 600))
 const [revision = 'HEAD', ...laterRevisions] = options.names
 const earlier = { name: 'earlier', root: checkOut(revision) }
-const commits = [earlier, ...laterRevisions.map(name => ({ name, root: checkOut(name) }))]
+const commits: Contestant[] = [earlier, ...laterRevisions.map(name => ({ name, root: checkOut(name) }))]
+if (nodeVersion !== undefined) {
+  commits.push({ name: `node${parseInt(nodeVersion)}`, root: projectRoot, node: await installNode(nodeVersion) })
+}
 const namedRows = options.rows.map(row => row.split('/'))
 const rowNames = namedRows.map(([name]) => name!)
 const others: readonly Contestant[] = [

@@ -45,6 +45,8 @@ export interface RingmqClusterOptions {
   readonly network: NetworkKind
   /** Of the checkout that is measured. */
   readonly root: string | undefined
+  /** The executable of another Node.js than this one. */
+  readonly node?: string | undefined
   /** Undefined leaves each broker its default. */
   readonly threads: number | undefined
   readonly folder?: string
@@ -57,7 +59,7 @@ export interface RingmqClusterOptions {
 }
 
 export async function startRingmqCluster (options: RingmqClusterOptions): Promise<ClusterSubject> {
-  const { flush, network: kind, root, threads, shape } = options
+  const { flush, network: kind, root, node, threads, shape } = options
   const { flags = [], env = {}, folder = dataFolder(`cluster-${flush}`) } = options
   rmSync(folder, { recursive: true, force: true })
   const network = await openNetwork(kind, nodes).then(shape)
@@ -65,6 +67,7 @@ export async function startRingmqCluster (options: RingmqClusterOptions): Promis
     network,
     folder,
     root,
+    node,
     each: () => ({ env }),
     flags: [...flags, '--log-flush', flush, ...threads === undefined ? [] : ['--threads', String(threads)]]
   })

@@ -15,6 +15,8 @@ export interface Contestant {
   readonly name: string
   /** The checkout of RingMQ. Kafka has none. */
   readonly root?: string
+  /** The executable of another Node.js than this one. */
+  readonly node?: string
   readonly flags?: readonly string[]
   readonly topicSettings?: Readonly<Record<string, string>>
   /** The threads of each RingMQ broker; undefined leaves the broker's default. */
@@ -33,7 +35,7 @@ const settings = [
 let targets = 0
 
 export async function startTarget (contestant: Contestant, group: Group): Promise<Target> {
-  const { root, flags = [], topicSettings, threads } = contestant
+  const { root, node = process.execPath, flags = [], topicSettings, threads } = contestant
   const { kind, flush } = group
   const folder = dataFolder(`target-${targets++}`)
   const remove = (): void => rmSync(folder, { recursive: true, force: true })
@@ -54,7 +56,7 @@ export async function startTarget (contestant: Contestant, group: Group): Promis
     return { addresses, pids: pidsOf(cluster), port, root, tls, stop: async () => await cluster.close().then(remove) }
   }
   if (root === undefined) return single(await startKafka(folder, { answers: answersKafka, settings }))
-  const options = { flush, root, dataDir: `${folder}/data`, ...threads === undefined ? {} : { threads } }
+  const options = { flush, root, node: [node], dataDir: `${folder}/data`, ...threads === undefined ? {} : { threads } }
   const common = [...flags, '--bind-addr', '127.0.0.1', '--log-internal-flush', flush]
   if (kind === 'plain') {
     const jobsPort = await freePort()
@@ -72,7 +74,7 @@ async function securityIn (folder: string): Promise<SecurityFolder> {
 }
 
 async function startCluster (
-  { root, threads, flags = [] }: Contestant,
+  { root, node, threads, flags = [] }: Contestant,
   { flush, roundTripMs }: Group,
   folder: string,
   security: SecurityFolder | undefined
@@ -84,6 +86,7 @@ async function startCluster (
     flush,
     network: 'plain',
     root,
+    node,
     threads,
     folder,
     skipsRestart: true,

@@ -18,6 +18,8 @@ export interface ProcessOptions {
   /** 0: a free one. */
   readonly port?: number
   readonly flags?: readonly string[]
+  /** The executable of another Node.js than this one. */
+  readonly node?: string | undefined
   /** Node's own flags. */
   readonly nodeFlags?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
@@ -63,11 +65,11 @@ export class BrokerProcess {
 
   /** Begins to start one; see {@link ready}. */
   static spawn (
-    { dataDir, port = 0, flags = [], nodeFlags = [], env = {}, wrapper = [], root }: ProcessOptions
+    { dataDir, port = 0, flags = [], nodeFlags = [], env = {}, wrapper = [], root, node }: ProcessOptions
   ): BrokerProcess {
     const [command, ...words] = [
       ...wrapper,
-      ...startCommand(root, nodeFlags),
+      ...startCommand(root, nodeFlags).with(0, node ?? process.execPath),
       '--bind-port',
       String(port),
       '--data-dir',

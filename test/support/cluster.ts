@@ -23,6 +23,8 @@ export interface ClusterOptions {
   }
   /** Of the checkout whose brokers these are; this one unless said. */
   readonly root?: string | undefined
+  /** The executable of another Node.js than this one. */
+  readonly node?: string | undefined
   /** Opens the connections through which the brokers are observed. */
   readonly connect?: ClusterClientOptions['connect']
 }
@@ -121,6 +123,7 @@ export class Cluster {
       port: node.place.clientPort,
       flags: [...this.#flags(node), ...flags],
       wrapper: network.wrapper(index),
+      node: this.#options.node,
       ...env === undefined ? {} : { env },
       ...root === undefined ? {} : { root }
     })
