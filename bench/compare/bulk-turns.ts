@@ -1,8 +1,12 @@
 /** Long turns of the Java client and franz-go, with messages of 1 KiB and the clients' default batching. */
+import { RingMQ } from '../../src/client/index.ts'
 import { settleDisk } from '../harness.ts'
 import { Client } from '../../test/support/wire/client.ts'
 import { type ClientRun, type Driver, javaConsumer, javaProducer } from '../peers/clients.ts'
+import { fill, newGroup, randomKeys } from '../share/backlog.ts'
+import { readShared } from '../share/cpu.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
+import { cpuOf } from './cpu.ts'
 import type { Row, Target, Turn } from './row.ts'
 
 const partitions = 8
@@ -67,6 +71,28 @@ export function fetchesRow (name: string, driver: Driver, messages: number): Row
       }
       filled.add(target)
       return { turn: async () => await turnOf(target, driver, run) }
+    }
+  }
+}
+
+/** The load is that of `share/cpu.ts`: in each turn, a new share group reads the same backlog. */
+export function shareRow (topic: string, records: number): Row {
+  return {
+    name: topic,
+    countsMessages: true,
+    open: async target => {
+      const client = new RingMQ({ brokers: [...target.addresses] })
+      await fill(client, { topic, records, valueBytes, keyOf: randomKeys(10_000) })
+      let groups = 0
+      return {
+        turn: async () => {
+          const group = await newGroup(client, false, groups++)
+          const [used, start] = [watchUsage(target.pids), performance.now()]
+          await readShared(target.port, group, topic, records)
+          return { count: records, seconds: (performance.now() - start) / 1000, ...cpuOf(target, used()) }
+        },
+        close: async () => await client.close()
+      }
     }
   }
 }

@@ -1,7 +1,7 @@
 /** The rows of the comparison, and the size of a turn in each. */
 import { franzConsumer, franzProducer, javaConsumer, javaProducer } from '../peers/clients.ts'
 import { appendRow } from './append-turns.ts'
-import { batchesRow, fetchesRow } from './bulk-turns.ts'
+import { batchesRow, fetchesRow, shareRow } from './bulk-turns.ts'
 import { creationRow } from './creation-turns.ts'
 import { fetchTurn } from './fetch-turns.ts'
 import { delayedTurn, jobBatchesTurn, jobsTurn } from './pending-turns.ts'
@@ -37,7 +37,8 @@ export function allGroups (smoke: boolean): Group[] {
     batchesRow('java-batches', javaProducer, size(250_000)),
     batchesRow('franz-batches', franzProducer, size(500_000)),
     fetchesRow('java-fetches', javaConsumer, size(1_000_000)),
-    fetchesRow('franz-fetches', franzConsumer, size(1_000_000))
+    fetchesRow('franz-fetches', franzConsumer, size(1_000_000)),
+    shareRow('share-reads', size(400_000))
   ]
   const synced = [appendRow('one-synced', small), appendRow('small-synced', { ...small, partitions: 64 })]
   const partitions = [creationRow('creation', size(100), size(1200)), partitionsRow('64-synced', smoke)]

@@ -7,7 +7,7 @@ import { KafkaAppend, OffsetLedger, sharesOf } from '../loads/kafka-append.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
 import { recordBatch } from '../../test/support/wire/wire.ts'
 import type { Row, Target, Turn } from './row.ts'
-import { rateOf } from './table.ts'
+import { costOf, rateOf } from './table.ts'
 
 interface Load {
   readonly partitions: number
@@ -85,9 +85,14 @@ export function partitionsRow (name: string, smoke: boolean): Row {
     bytes: 300e6,
     open: target => ({
       turn: async () => {
-        const one = rateOf(await onNewTopic(target, { ...load, partitions: 1 }, lengthOf(3)))
+        const one = await onNewTopic(target, { ...load, partitions: 1 }, lengthOf(3))
         const many = await onNewTopic(target, { ...load, partitions: 64 }, lengthOf(6))
-        const ratio = { 'one partition, per second': one, "rate ÷ one partition's": rateOf(many) / one }
+        const ratio = {
+          'one partition, per second': rateOf(one),
+          'one partition, CPU µs each': costOf(one),
+          "rate ÷ one partition's": rateOf(many) / rateOf(one),
+          "messages per core ÷ one partition's": costOf(one) / costOf(many)
+        }
         return { ...many, details: { ...many.details, ...ratio } }
       }
     })

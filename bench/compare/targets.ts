@@ -8,6 +8,7 @@ import { startKafkaCluster } from '../cluster/kafka-cluster.ts'
 import { type ClusterSubject, pidsOf, startRingmqCluster } from '../cluster/subject.ts'
 import { startKafka } from '../../test/support/programs/kafka.ts'
 import { answersKafka, dataFolder, startRingmq, type Subject } from '../../test/support/programs/subjects.ts'
+import { kafkaShareSettings } from '../share/cpu.ts'
 import { countingEnv } from './counts.ts'
 import type { Group, Target } from './row.ts'
 
@@ -30,7 +31,8 @@ const settings = [
   'log.segment.delete.delay.ms=20',
   'log.initial.task.delay.ms=1000',
   'broker.session.timeout.ms=60000',
-  'controller.quorum.fetch.timeout.ms=10000'
+  'controller.quorum.fetch.timeout.ms=10000',
+  ...kafkaShareSettings
 ]
 let targets = 0
 

@@ -17,7 +17,7 @@ const rows: ReadonlyArray<Omit<Backlog, 'keyOf'>> = [
   { topic: '100B-lz4', records: 1_000_000, compression: 'lz4' },
   { topic: '1KiB', records: 400_000, valueBytes: 1024 }
 ]
-const kafkaSettings = [
+export const kafkaShareSettings = [
   'share.coordinator.state.topic.replication.factor=1',
   'share.coordinator.state.topic.min.isr=1',
   // A new member gets its partitions with its second heartbeat, and the idle time until then would count.
@@ -38,7 +38,7 @@ export async function measureCpu (options: BenchOptions): Promise<void> {
   const own = contestant('RingMQ', await startRingmq({ flush: 'os', flags: ['--log-internal-flush', 'os'] }))
   const servers = [own]
   if (wants(options.servers, 'kafka')) {
-    const node = await startKafka(dataFolder('kafka'), { answers: answersKafka, settings: kafkaSettings })
+    const node = await startKafka(dataFolder('kafka'), { answers: answersKafka, settings: kafkaShareSettings })
     servers.push(contestant('Kafka', node))
   }
   const contestants = [...servers, { ...own, name: 'RingMQ, ordered', isOrdered: true }]
@@ -72,12 +72,16 @@ export async function measureCpu (options: BenchOptions): Promise<void> {
 }
 
 /** Returns the server's CPU time per record in microseconds. */
-async function turn ({ name, server, port }: Contestant, group: string, topic: string, records: number) {
-  const flags = `--bootstrap-server 127.0.0.1:${port} --topic ${topic} --group ${group} --num-records ${records}`
+async function turn ({ server, port }: Contestant, group: string, topic: string, records: number) {
   const used = watchUsage([server.pid])
+  await readShared(port, group, topic, records)
+  const { ranSeconds, compilingSeconds } = used()
+  return 1e6 * (ranSeconds - compilingSeconds) / records
+}
+
+export async function readShared (port: number, group: string, topic: string, records: number): Promise<void> {
+  const flags = `--bootstrap-server 127.0.0.1:${port} --topic ${topic} --group ${group} --num-records ${records}`
   const args = `${flags} --threads 4 --timeout 120000 --hide-header`.split(' ')
   const { stdout } = await runWarmTool('shareConsumerPerformance', args, { withinMs: 300_000 })
-  const { ranSeconds, compilingSeconds } = used()
-  if (Number(stdout.split(', ').at(-2)) !== records) throw new Error(`${name} has ${records} records: ${stdout}`)
-  return 1e6 * (ranSeconds - compilingSeconds) / records
+  if (Number(stdout.split(', ').at(-2)) !== records) throw new Error(`${topic} has ${records} records: ${stdout}`)
 }
