@@ -1,13 +1,15 @@
 /**
  * `npm run bench compare -- [COMMIT… --rounds N --rows R,… --servers S,… --threads N,… --starts N --smoke]`: the CPU
- * that the rows of `compare/rows.ts` and `compare/replica-rows.ts` cost this checkout, divided by what they cost an
+ * that the rows of `compare/rows.ts` and the files that it imports cost this checkout, divided by what they cost an
  * earlier commit (by default the newest) and, for bulk work and clusters, Apache Kafka. Further commits run beside
  * them. Brokers have their default threads, or run once for each number in `--threads`. A row can name its servers and
  * their threads, as `flood/this/kafka` and `flood/1` do. At most three clusters run at once.
  *
  *   --node VERSION  also runs this checkout on that Node.js. The server of 22.15.0 is named `node22`
- *   --warm-up N  limits the turns in which a Kafka cluster warms up, which takes it minutes
+ *   --warm-up N  limits the turns in which Kafka warms up for clusters and everyday rows, which takes it minutes
  *   --warm-up-seconds S  limits the time of each warm-up
+ *   --row-warm-up-seconds S  sets another limit for the warm-up that each row has of its own
+ *   --share X    multiplies the length of the turns in `compare/everyday-rows.ts`
  *   --idle S     the seconds for which the brokers of a burst row idle first; 600 by default. They start at once, and
  *                their rows come last
  *   --hold FILE  starts and warms the first servers, but measures nothing while this file exists
@@ -26,19 +28,21 @@ import { startIdlers } from './compare/idlers.ts'
 import type { Group, Row, Target, Turn, Work } from './compare/row.ts'
 import { allGroups } from './compare/rows.ts'
 import { costOf, labelOf, type Outcome, rateOf, tableOf } from './compare/table.ts'
-import { type Contestant, startTarget } from './compare/targets.ts'
+import { type Contestant, firstRestMs, startTarget } from './compare/targets.ts'
 import { type WarmUp, warmUp } from './compare/warm-up.ts'
 import { checkOut } from '../test/support/earlier-commit.ts'
 import { projectRoot } from '../test/support/folders.ts'
 import { installNode } from '../test/system/platforms/tools.ts'
-import { allEnded, benchOptions, figure, settleDisk, takeCount, takeOption, wants, warmMemory } from './harness.ts'
+import { allEnded, benchOptions, figure, settleDisk, takeCount, takeOption, takeShare, wants, warmMemory } from './harness.ts'
 import { stopWarmTools } from './peers/warm-tools.ts'
 import { recordRound } from './published/rounds.ts'
 
 const threadCounts = takeOption('--threads')?.split(',').map(Number) ?? [undefined]
 const givenStarts = takeCount('--starts')
-const clusterWarmUpTurns = takeCount('--warm-up') ?? 30
+const warmUpTurnsMax = takeCount('--warm-up') ?? 30
 const warmUpSeconds = takeCount('--warm-up-seconds')
+const rowWarmUpSeconds = takeCount('--row-warm-up-seconds') ?? warmUpSeconds
+const share = takeShare()
 const idleSeconds = takeCount('--idle')
 const holdFile = takeOption('--hold')
 const nodeVersion = takeOption('--node')
@@ -67,12 +71,10 @@ const clustersMax = 3
 const warmUps = {
   short: { min: 20, max: 20 },
   bulk: { min: 5, max: 24 },
-  cluster: { min: Math.min(4, clusterWarmUpTurns), max: clusterWarmUpTurns, isConcurrent: true },
+  group: { min: Math.min(4, warmUpTurnsMax), max: warmUpTurnsMax, isConcurrent: true },
   // A new kind of load makes the JVM compile much of its code again.
-  clusterRow: { min: 1, max: clusterWarmUpTurns, isConcurrent: true, keepsAll: true }
+  clusterRow: { min: 1, max: warmUpTurnsMax, isConcurrent: true, keepsAll: true }
 } satisfies Record<string, WarmUp>
-/** RingMQ collects the garbage of its start at its first rest, which would discard code that the warm-up compiled. */
-const firstRestMs = 7000
 
 const isCount = (word: string): boolean => /^\d+$/.test(word)
 
@@ -112,14 +114,15 @@ interface Plan {
 
 const report = (text: string): void => console.error(`${process.uptime().toFixed(0)} s, ${text}`)
 
-async function warm (row: Row, works: readonly Work[], plan: WarmUp): Promise<void> {
-  const own = { min: row.warmUpTurns ?? plan.min, secondsMax: warmUpSeconds }
+async function warm (row: Row, works: readonly Work[], plan: WarmUp, secondsMax?: number): Promise<void> {
+  const own = { min: row.warmUpTurns ?? plan.min, secondsMax }
   if (!options.smoke) await warmUp(works, { ...plan, ...own }, text => report(`${row.name}, ${text}`))
 }
 
-/** Clusters open a row at the same time, because its first messages are paced. */
-async function open ({ kind }: Group, row: Row, targets: readonly Target[]): Promise<Work[]> {
-  if (kind === 'cluster') return await allEnded(targets.map(async target => await row.open(target)))
+/** Long-lived clients open a row at the same time, because they wait for paced messages, groups and restarts. */
+async function open (group: Group, row: Row, targets: readonly Target[]): Promise<Work[]> {
+  const isConcurrent = group.kind === 'cluster' || group.warmUp !== undefined
+  if (isConcurrent) return await allEnded(targets.map(async target => await row.open(target)))
   return await Array.fromAsync(targets, async target => await row.open(target))
 }
 
@@ -128,7 +131,7 @@ async function close (works: readonly Work[]): Promise<void> {
 }
 
 /** Returns the turn that counts for each server. */
-async function runRound ({ kind, isBulk }: Group, row: Row, works: readonly Work[], round: number): Promise<Turn[]> {
+async function runRound ({ flush, isBulk }: Group, row: Row, works: readonly Work[], round: number): Promise<Turn[]> {
   const count = isBulk || options.smoke ? 1 : 12
   const bytes = options.smoke ? 0 : 1.3 * (row.bytes ?? 0)
   const turns = works.map((): Turn[] => [])
@@ -138,7 +141,7 @@ async function runRound ({ kind, isBulk }: Group, row: Row, works: readonly Work
     for (const place of works.keys()) {
       const index = (round + turn + place) % works.length
       // A server that syncs must not wait for what the previous one left unwritten.
-      if (kind === 'cluster' && bytes > 0) settleDisk()
+      if (isBulk && flush === 'always' && bytes > 0) settleDisk()
       if (isBulk) warmMemory(bytes)
       turns[index]!.push(await works[index]!.turn())
     }
@@ -156,7 +159,7 @@ async function runRow (
 ): Promise<void> {
   await Promise.all(entries.map(async ({ idlers }) => await idlers?.ready))
   const opened = await open(group, row, targets)
-  await warm(row, opened, warmUps[group.kind === 'cluster' ? 'clusterRow' : group.isBulk ? 'bulk' : 'short'])
+  await warm(row, opened, warmUps[group.kind === 'cluster' ? 'clusterRow' : group.isBulk ? 'bulk' : 'short'], rowWarmUpSeconds)
   const left = [...opened]
   const works = entries.map(({ idlers }) => idlers ?? left.shift()!)
   const countsBytes = group.isBulk && row.countsMessages !== true
@@ -205,7 +208,7 @@ async function runGroup (plan: Plan): Promise<void> {
       report('the servers have started')
       if (group.warmUp !== undefined && !options.smoke) {
         const works = await open(group, group.warmUp, targets)
-        await warm(group.warmUp, works, warmUps.cluster)
+        await warm(group.warmUp, works, warmUps.group, warmUpSeconds)
         await close(works)
       }
       if (holdFile !== undefined && existsSync(holdFile)) report(`waiting until ${holdFile} is removed`)
@@ -252,7 +255,7 @@ function checkNames (named: readonly string[], names: readonly string[]): void {
 }
 
 const namesOf = (all: ReadonlyArray<{ readonly name: string }>): string[] => all.map(({ name }) => name)
-const groups = allGroups(options.smoke)
+const groups = allGroups(options.smoke, share)
 checkNames(rowNames, namesOf(groups.flatMap(({ rows }) => rows)))
 checkNames(namedRows.flatMap(words => words.slice(1)), [
   ...namesOf([...commits, ...others]),

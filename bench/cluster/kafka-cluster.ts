@@ -29,12 +29,17 @@ const flags = [
   '-XX:MaxInlineLevel=15',
   '-Djava.awt.headless=true'
 ]
+const scramSettings = [
+  'sasl.enabled.mechanisms=SCRAM-SHA-256',
+  'listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config=' +
+  'org.apache.kafka.common.security.scram.ScramLoginModule required;'
+]
 
 interface KafkaClusterOptions {
   readonly folder?: string
   /** Lines that override the usual settings. */
   readonly settings?: readonly string[]
-  /** With this, the brokers replicate over TLS. */
+  /** With this, the brokers replicate over TLS, and its administrator can log in with SCRAM over TLS. */
   readonly security?: SecurityFolder | undefined
 }
 
@@ -47,8 +52,10 @@ export async function startKafkaCluster (
   const network = await openNetwork(kind, nodes)
   const { places } = network
   const controllers = places.map(({ raftAddress }, i) => `${i + 1}@${raftAddress}`).join()
-  const tlsAddresses = await Promise.all(places.map(async ({ host }) => `${host}:${await freePort()}`))
-  const links = tlsAddresses.map(address => security ? `,SSL://${address}` : '')
+  const freeAddresses = async (): Promise<string[]> =>
+    await Promise.all(places.map(async ({ host }) => `${host}:${await freePort()}`))
+  const [linkAddresses, tlsAddresses] = [await freeAddresses(), await freeAddresses()]
+  const links = linkAddresses.map((address, i) => security ? `,SSL://${address},SASL_SSL://${tlsAddresses[i]}` : '')
   const properties = places.map(({ host, clientPort, raftAddress }, i) => {
     const dataDir = join(folder, `node-${i + 1}`)
     mkdirSync(dataDir, { recursive: true })
@@ -62,9 +69,9 @@ export async function startKafkaCluster (
         `listeners=PLAINTEXT://${host}:${clientPort},CONTROLLER://${raftAddress}${links[i]}`,
         `advertised.listeners=PLAINTEXT://${host}:${clientPort}${links[i]}`,
         'controller.listener.names=CONTROLLER',
-        'listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL',
+        'listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL',
         `inter.broker.listener.name=${security ? 'SSL' : 'PLAINTEXT'}`,
-        ...security ? certificateSettings(dataDir, security) : [],
+        ...security ? [...certificateSettings(dataDir, security), ...scramSettings] : [],
         `log.dirs=${join(dataDir, 'log')}`,
         `initial.broker.registration.timeout.ms=${startsWithinMs}`,
         'num.partitions=1',
@@ -80,8 +87,10 @@ export async function startKafkaCluster (
     )
     return file
   })
+  const format = ['format', '--cluster-id', clusterId]
+  if (security) format.push('--add-scram', `SCRAM-SHA-256=[name=admin,password="${security.adminPassword}"]`)
   await Promise.all(properties.map(async file => {
-    await runKafkaTool('storage', ['format', '--cluster-id', clusterId, '-c', file], { javaFlags: lightJavaFlags })
+    await runKafkaTool('storage', [...format, '-c', file], { javaFlags: lightJavaFlags })
   }))
   const addresses = places.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const servers: Array<Server | undefined> = places.map(() => undefined)

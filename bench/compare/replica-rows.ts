@@ -8,6 +8,16 @@ export function replicaGroups (smoke: boolean): Group[] {
   const keyed = { partitions: size(100), hasKeys: true, consumers: 2, producerSettings: { 'linger.ms': 5 } }
   const prompt = { ...keyed, perSecond: 1000, firstMessages: size(20_000), messages: size(3000) }
   const ordinary = { ...prompt, producerSettings: { 'linger.ms': 25 } }
+  const events = { isJson: true, groups: 3 }
+  const zstd = { 'compression.type': 'zstd' }
+  const production = {
+    ...ordinary,
+    ...events,
+    perSecond: 10_000,
+    firstMessages: size(100_000),
+    messages: size(30_000),
+    producerSettings: { ...ordinary.producerSettings, ...zstd }
+  }
   const wide = { ...ordinary, partitions: size(400), perSecond: 300, firstMessages: size(6000), messages: size(900) }
   const bulk = { partitions: 6, messages: size(100_000), tailMs: 0 }
   const large = { ...bulk, messages: size(200_000), producerSettings: { 'batch.size': 256 * 1024 } }
@@ -23,13 +33,14 @@ export function replicaGroups (smoke: boolean): Group[] {
   // A producer has at most five requests in flight, so it takes several to fill the link.
   const distant = { partitions: 1, producers: 4, valueBytes: 50_000, producerSettings: { 'batch.size': 1_000_000 } }
   // Compilers count calls, not bytes, so small requests warm a server up much sooner.
-  const warmUp = messagesRow('warm-up', {
+  const small = {
     ...keyed,
     partitions: 12,
     messages: 10_000,
     valueBytes: 300,
     producerSettings: { 'batch.size': 400, 'max.request.size': 1500, 'buffer.memory': 40_000 }
-  })
+  }
+  const smallEvents = { ...small, ...events, producerSettings: { ...small.producerSettings, ...zstd } }
   const rows = [
     messagesRow('ordinary', ordinary),
     messagesRow('linger-5', prompt),
@@ -45,10 +56,11 @@ export function replicaGroups (smoke: boolean): Group[] {
       messagesRow(`sdk-1-of-${partitions}`, { ...oneBusy(partitions), usesSdk: true })
     ])
   ]
+  const tlsRows = [messagesRow('production', production), messagesRow('ordinary-tls', ordinary)]
   const cluster = { kind: 'cluster', flush: 'always', isBulk: true } as const
   return [
-    { ...cluster, warmUp, rows },
-    { ...cluster, warmUp, hasTls: true, rows: [messagesRow('ordinary-tls', ordinary)] },
+    { ...cluster, warmUp: messagesRow('warm-up', small), rows },
+    { ...cluster, warmUp: messagesRow('warm-up', smallEvents), hasTls: true, rows: tlsRows },
     // At 60 ms, a small machine may run out of CPU before the link is full.
     ...[60, 200].map(roundTripMs => ({
       ...cluster,

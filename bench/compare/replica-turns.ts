@@ -5,11 +5,12 @@ import { eventually, removeTopic, topicWithThree } from '../../test/support/repl
 import { projectRoot } from '../../test/support/folders.ts'
 import { warmMemoryAside } from '../harness.ts'
 import type { SerialLoad } from '../loads/serial-sdk.ts'
-import { type Delivery, loadDefaults, openJavaClients, type TopicClients, type TopicLoad } from '../peers/topic-load.ts'
+import { type Delivery, loadDefaults, openJavaClients, type TopicClients, type TopicLoad, valueBytesOf } from '../peers/topic-load.ts'
 import type { Flush } from '../../test/support/programs/subjects.ts'
 import { startTurns } from '../turn-process.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
 import { watchCounts } from './counts.ts'
+import { cpuOf } from './cpu.ts'
 import type { Row, Target, Turn, Work } from './row.ts'
 
 export interface ReplicaLoad extends TopicLoad {
@@ -30,7 +31,7 @@ export interface ReplicaLoad extends TopicLoad {
 
 let topics = 0
 const paced = new WeakSet<Target>()
-const bytesOf = ({ messages, valueBytes = loadDefaults.valueBytes }: ReplicaLoad): number => messages * valueBytes
+const bytesOf = (load: ReplicaLoad): number => load.messages * valueBytesOf(load)
 
 /** The topic and the clients last through all turns. */
 export function messagesRow (name: string, load: ReplicaLoad): Row {
@@ -118,32 +119,32 @@ async function sumEnds (admin: ClusterClient, topic: string, partitions: number)
 
 async function openClients (target: Target, topic: string, load: ReplicaLoad): Promise<TopicClients> {
   const { addresses, tls, root = projectRoot } = target
-  if (load.usesSdk !== true) return await openJavaClients(tls?.addresses ?? addresses, topic, load, tls?.caFile)
+  if (load.usesSdk !== true) return await openJavaClients(tls?.addresses ?? addresses, topic, load, tls?.propertiesFile)
   const serial: SerialLoad = { ...loadDefaults, ...load, root, brokers: addresses.join(), topic }
   const { turn, stop } = await startTurns<Delivery>('serial-sdk.ts', serial)
   return { run: turn, close: async () => stop() }
 }
 
-async function measure ({ pids, root }: Target, clients: TopicClients, load: ReplicaLoad): Promise<Turn> {
+async function measure (target: Target, clients: TopicClients, load: ReplicaLoad): Promise<Turn> {
+  const { pids, root } = target
   const { messages, tailMs } = load
   const counted = root === undefined ? undefined : await watchCounts(pids)
   const used = watchUsage(pids)
   const { seconds, p50, p99, networkBytes } = await clients.run(messages)
   if (tailMs !== undefined) await sleep(tailMs).then(async () => await untilIdle(pids))
-  const { ranSeconds, compilingSeconds, helperSeconds, switches } = used()
+  const usage = used()
+  const [cpu, { switches }] = [cpuOf(target, usage), usage]
   const details: Record<string, number> = {
     'median ms': p50,
     'p99 ms': p99,
     "clients' bytes per message": networkBytes / messages,
-    'context switches per message': switches / messages
+    'context switches per message': switches / messages,
+    ...cpu.details
   }
   if (counted !== undefined) {
-    details["% of CPU in V8's helper threads"] = 100 * helperSeconds / ranSeconds
     const { batches, perBatch } = await counted()
     const all = { messages: messages / batches, ...perBatch, 'context switches': switches / batches }
     for (const [name, count] of Object.entries(all)) details[`per batch: ${name}`] = count
   }
-  // Three JVMs go on compiling for many minutes, which a cluster in production has long finished.
-  const compilingShare = root === undefined ? compilingSeconds / ranSeconds : undefined
-  return { count: messages, seconds, ranSeconds: ranSeconds - compilingSeconds, compilingShare, details }
+  return { count: messages, seconds, ...cpu, details }
 }

@@ -13,9 +13,13 @@ export interface Target {
   readonly port: number
   readonly jobsPort?: number
   readonly login?: Login | undefined
-  /** Where the clients of a cluster connect with TLS, if they do. */
-  readonly tls?: { readonly addresses: readonly string[], readonly caFile: string } | undefined
+  /** Where Java clients connect with TLS and SCRAM, if they do, and their settings for that. */
+  readonly tls?: { readonly addresses: readonly string[], readonly propertiesFile: string } | undefined
   readonly topicSettings?: Readonly<Record<string, string>> | undefined
+  /** Ends a single RingMQ broker and starts it again, which changes `pids`. */
+  readonly restart?: (signal: NodeJS.Signals) => Promise<void>
+  /** Returns a single broker's counterpart with TLS and SCRAM, which the caller must stop. See {@link Group.hasTls}. */
+  readonly secured?: () => Promise<Target>
   stop(): Promise<void>
 }
 
@@ -23,7 +27,7 @@ export interface Turn {
   /** Requests, jobs or messages; in rows of bulk work, MB. */
   readonly count: number
   readonly seconds: number
-  /** The servers' CPU time. That of a cluster leaves out a JVM's compilers. */
+  /** The servers' CPU time. Most rows leave out a JVM's compilers, as `cpu.ts` does. */
   readonly ranSeconds: number
   /** The share of a JVM's whole CPU time that its compilers took. */
   readonly compilingShare?: number | undefined
@@ -37,7 +41,7 @@ export interface Work {
   readonly ready?: Promise<void>
   turn(): Promise<Turn>
   /** Checks the results, and frees what the turns shared. */
-  close?(): Promise<void>
+  close?(): Promise<unknown>
 }
 
 export interface Row {
@@ -61,7 +65,10 @@ export interface Group {
   readonly isBulk: boolean
   /** Work that warms the servers up once, so that each row needs only a short warm-up of its own. */
   readonly warmUp?: Row
-  /** The brokers of a cluster use TLS between them, and so do their Java clients. */
+  /**
+   * The brokers of a cluster use TLS between them, and so do their Java clients. A single Kafka broker gets a further
+   * listener with TLS, so that it need not warm up twice.
+   */
   readonly hasTls?: true
   readonly roundTripMs?: number
   readonly rows: readonly Row[]

@@ -3,6 +3,7 @@ import { franzConsumer, franzProducer, javaConsumer, javaProducer } from '../pee
 import { appendRow } from './append-turns.ts'
 import { batchesRow, fetchesRow, shareRow } from './bulk-turns.ts'
 import { creationRow } from './creation-turns.ts'
+import { everydayGroup } from './everyday-rows.ts'
 import { fetchTurn } from './fetch-turns.ts'
 import { delayedTurn, jobBatchesTurn, jobsTurn } from './pending-turns.ts'
 import { replicaGroups } from './replica-rows.ts'
@@ -14,7 +15,7 @@ const row = (name: string, turn: (target: Target) => Promise<Turn>): Row => ({
   open: target => ({ turn: async () => await turn(target) })
 })
 
-export function allGroups (smoke: boolean): Group[] {
+export function allGroups (smoke: boolean, share: number): Group[] {
   const size = (messages: number): number => smoke ? messages / 100 : messages
   const pipelined = { connections: 8, inFlight: 5 }
   const small = { connections: 64, inFlight: 1, recordsPerBatch: 1, requests: 3000 }
@@ -48,6 +49,7 @@ export function allGroups (smoke: boolean): Group[] {
     { kind: 'plain', flush: 'always', isBulk: false, rows: synced },
     { kind: 'plain', flush: 'always', isBulk: true, rows: partitions },
     { kind: 'plain', flush: 'os', isBulk: true, rows: bulk },
+    everydayGroup(smoke, share),
     ...replicaGroups(smoke),
     // These rows come last, so that their brokers idle while the others run.
     { kind: 'plain', flush: 'os', isBulk: true, rows: [burstRow('burst', smoke)] },

@@ -61,7 +61,7 @@ async function saturate ({ port, pids, login }: Target, load: Load, { seconds, c
   }
 }
 
-async function withClient ({ port, login }: Target, use: (client: Client) => Promise<void>): Promise<void> {
+export async function withClient ({ port, login }: Target, use: (client: Client) => Promise<void>): Promise<void> {
   const client = await Client.connect(port, login)
   await use(client).finally(() => client.close())
 }

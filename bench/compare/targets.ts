@@ -7,7 +7,9 @@ import { delayed } from '../cluster/distant.ts'
 import { startKafkaCluster } from '../cluster/kafka-cluster.ts'
 import { type ClusterSubject, pidsOf, startRingmqCluster } from '../cluster/subject.ts'
 import { startKafka } from '../../test/support/programs/kafka.ts'
+import { startSecuredKafka } from '../../test/support/programs/secured-kafka.ts'
 import { answersKafka, dataFolder, startRingmq, type Subject } from '../../test/support/programs/subjects.ts'
+import type { Login } from '../../test/support/wire/login.ts'
 import { kafkaShareSettings } from '../share/cpu.ts'
 import { countingEnv } from './counts.ts'
 import type { Group, Target } from './row.ts'
@@ -34,6 +36,9 @@ const settings = [
   'controller.quorum.fetch.timeout.ms=10000',
   ...kafkaShareSettings
 ]
+/** RingMQ collects the garbage of its start at its first rest, which would discard code that the warm-up compiled. */
+export const firstRestMs = 7000
+const stopMsMax = 120_000
 let targets = 0
 
 export async function startTarget (contestant: Contestant, group: Group): Promise<Target> {
@@ -53,21 +58,48 @@ export async function startTarget (contestant: Contestant, group: Group): Promis
     const security = (group.hasTls ?? contestant.hasTlsLinks) === true ? await securityIn(folder) : undefined
     const cluster = await startCluster(contestant, group, `${folder}/data`, security)
     const { addresses, tlsAddresses = addresses } = cluster
-    const tls = group.hasTls && { addresses: tlsAddresses, caFile: security!.paths.ca }
+    const tls = group.hasTls && { addresses: tlsAddresses, propertiesFile: security!.paths.clientProperties }
     const port = Number(addresses[0]!.split(':')[1])
     return { addresses, pids: pidsOf(cluster), port, root, tls, stop: async () => await cluster.close().then(remove) }
   }
-  if (root === undefined) return single(await startKafka(folder, { answers: answersKafka, settings }))
+  if (root === undefined) {
+    if (!group.hasTls) return single(await startKafka(folder, { answers: answersKafka, settings }))
+    const security = await securityIn(folder)
+    // An authorizer would also cost the rows without TLS.
+    const kafka = await startSecuredKafka(folder, security, { settings: [...settings, 'authorizer.class.name='] })
+    const secured = { ...withLogin(single(kafka), security), stop: async () => {} }
+    return { ...single({ ...kafka, port: kafka.plainPort }), secured: async () => secured }
+  }
   const options = { flush, root, node: [node], dataDir: `${folder}/data`, ...threads === undefined ? {} : { threads } }
   const common = [...flags, '--bind-addr', '127.0.0.1', '--log-internal-flush', flush]
   if (kind === 'plain') {
     const jobsPort = await freePort()
-    return { ...single(await startRingmq({ ...options, flags: [...common, '--jobs-port', `${jobsPort}`] })), jobsPort }
+    const plain = { ...options, flags: [...common, '--jobs-port', `${jobsPort}`] }
+    let broker = await startRingmq(plain)
+    const pids = [broker.server.pid]
+    return {
+      ...single(broker),
+      pids,
+      jobsPort,
+      restart: async signal => {
+        await broker.server.stop(signal, stopMsMax)
+        broker = await startRingmq({ ...plain, port: broker.port, keepData: true })
+        pids[0] = broker.server.pid
+      },
+      secured: async () => await startTarget(contestant, { ...group, kind: 'tls' }),
+      stop: async () => await single(broker).stop()
+    }
   }
-  const { ca, adminPassword, paths } = await securityIn(folder)
-  const login = { ca, user: 'admin', password: adminPassword }
-  const secured = [...common, '--security', 'on', '--security-dir', paths.brokerDir, '--jobs-port', '0']
-  return { ...single(await startRingmq({ ...options, flags: secured, login })), login }
+  const security = await securityIn(folder)
+  const secured = [...common, '--security', 'on', '--security-dir', security.paths.brokerDir, '--jobs-port', '0']
+  return withLogin(single(await startRingmq({ ...options, flags: secured, login: loginOf(security) })), security)
+}
+
+const loginOf = ({ ca, adminPassword }: SecurityFolder): Login => ({ ca, user: 'admin', password: adminPassword })
+
+function withLogin (target: Target, security: SecurityFolder): Target {
+  const tls = { addresses: target.addresses, propertiesFile: security.paths.clientProperties }
+  return { ...target, login: loginOf(security), tls }
 }
 
 async function securityIn (folder: string): Promise<SecurityFolder> {

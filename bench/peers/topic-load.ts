@@ -3,16 +3,22 @@ import { runWarmClass } from './warm-tools.ts'
 
 export interface TopicLoad {
   readonly valueBytes?: number
+  /** The values are events in JSON of 115 to 180 bytes, instead of random bytes. */
+  readonly isJson?: boolean
   readonly producers?: number
-  /** The members of one group. Without any, a message has arrived when it is acknowledged. */
+  /** More than one consumer group needs `isJson`. */
+  readonly groups?: number
+  /** The members of each group. Without any, a message has arrived when it is acknowledged. */
   readonly consumers?: number
   /** 0 sends as fast as the brokers allow. */
   readonly perSecond?: number
   /** Random keys spread the messages over the partitions. */
   readonly hasKeys?: boolean
+  /** Each key names one of this many users, so that keys repeat. */
+  readonly users?: number
   /** Each message goes to partition 0, once the previous one has arrived. */
   readonly isSerial?: boolean
-  readonly producerSettings?: Readonly<Record<string, number>>
+  readonly producerSettings?: Readonly<Record<string, number | string>>
 }
 
 export interface Delivery {
@@ -29,16 +35,25 @@ export interface TopicClients {
   close(): Promise<unknown>
 }
 
-export const loadDefaults = { valueBytes: 1024, producers: 1, consumers: 0, perSecond: 0 }
+export interface JavaClients extends TopicClients {
+  /** In each pass, a consumer without a group reads and verifies everything that these clients have sent. */
+  read(passes: number): Promise<Pick<Delivery, 'seconds'>>
+}
+
+export const loadDefaults = { valueBytes: 1024, producers: 1, groups: 1, consumers: 0, perSecond: 0, users: 0 }
+const meanEventBytes = 145
 let loads = 0
 
-/** Several sets of clients can run at the same time. @param caFile  with this, they use TLS */
+export const valueBytesOf = ({ isJson = false, valueBytes = loadDefaults.valueBytes }: TopicLoad): number =>
+  isJson ? meanEventBytes : valueBytes
+
+/** Several sets of clients can run at the same time. @param propertiesFile  their settings for TLS and the login */
 export async function openJavaClients (
   brokers: readonly string[],
   topic: string,
   { producerSettings, ...load }: TopicLoad,
-  caFile?: string
-): Promise<TopicClients> {
+  propertiesFile?: string
+): Promise<JavaClients> {
   const name = `load-${loads++}`
   const call = async (command: string, ...args: string[]): Promise<string> =>
     (await runWarmClass('TopicLoad', [command, name, ...args], 300_000)).stdout
@@ -48,18 +63,20 @@ export async function openJavaClients (
     ...producerSettings,
     brokers,
     topic,
-    ...caFile !== undefined && { caFile }
+    ...propertiesFile !== undefined && { propertiesFile }
   }
   await call('open', ...Object.entries(options).map(pair => pair.join('=')))
+  const run = async <Figures>(command: string, count: number): Promise<Figures> => {
+    await call(command, String(count))
+    // The JVM serves one call at a time, so a call waits only briefly for the end of the run.
+    for (;;) {
+      const result = await call('await')
+      if (result !== '') return JSON.parse(result) as Figures
+    }
+  }
   return {
-    run: async messages => {
-      await call('start', String(messages))
-      // The JVM serves one call at a time, so a call waits only briefly for the end of the run.
-      for (;;) {
-        const result = await call('await')
-        if (result !== '') return JSON.parse(result) as Delivery
-      }
-    },
+    run: async messages => await run('send', messages),
+    read: async passes => await run('read', passes),
     close: async () => await call('close')
   }
 }

@@ -57,6 +57,8 @@ export interface RingmqOptions {
   readonly threads?: number
   /** Gives each of the `threads` a port of its own, behind the broker's. */
   readonly threadAddresses?: boolean
+  /** The port of an earlier start; by default a free one. */
+  readonly port?: number
   /** Keeps what an earlier start left in the folder. */
   readonly keepData?: boolean
   readonly dataDir?: string
@@ -77,7 +79,7 @@ export async function startRingmq (options: RingmqOptions): Promise<Subject> {
   const dataDir = options.dataDir ?? dataFolder('ringmq')
   if (options.keepData !== true) rmSync(dataDir, { recursive: true, force: true })
   const { root = projectRoot, threadAddresses = false } = options
-  const port = await freePorts(threadAddresses ? 1 + (options.threads ?? availableParallelism()) : 1)
+  const port = options.port ?? await freePorts(threadAddresses ? 1 + (options.threads ?? availableParallelism()) : 1)
   const flags = [...threadAddresses ? ['--thread-addresses'] : [], ...options.flags ?? []]
   const [command, ...words] = [...options.node ?? [process.execPath], ...startCommand(root).slice(1)]
   const server = await Server.start(

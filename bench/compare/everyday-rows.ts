@@ -1,0 +1,46 @@
+/** The rows in which one broker with its default settings unpacks batches, syncs a flood, or serves a backlog. */
+import { backlogRow, type EverydayLoad, mixedRow, securedRow, sendsRow } from './everyday-turns.ts'
+import type { Group } from './row.ts'
+import { firstRestMs } from './targets.ts'
+
+const codecs = ['lz4', 'snappy', 'zstd', 'gzip']
+
+const packed = (codec: string, load: EverydayLoad): EverydayLoad => ({
+  ...load,
+  topicSettings: { 'cleanup.policy': 'compact' },
+  producerSettings: { ...load.producerSettings, 'compression.type': codec }
+})
+
+/** @param share  multiplies the length of a turn, but not the size of a backlog */
+export function everydayGroup (smoke: boolean, share = 1): Group {
+  const size = (count: number): number => smoke ? count / 100 : count
+  const turn = (count: number): number => Math.max(1, Math.round(share * size(count)))
+  const restMs = smoke ? 0 : firstRestMs
+  const events = { partitions: 12, isJson: true, users: 100_000 }
+  const paced = { ...events, consumers: 1, perSecond: 40_000, messages: turn(100_000) }
+  const keyed = { ...paced, producerSettings: { 'linger.ms': 20, 'batch.size': 128 * 1024 } }
+  const changelog = { ...events, messages: turn(400_000), producerSettings: { 'linger.ms': 100 } }
+  const write = { partitions: 8, messages: turn(150_000) }
+  const large = { partitions: 8, messages: size(200_000), passes: turn(3) }
+  const small = { ...events, messages: size(600_000), passes: turn(3), producerSettings: { 'batch.size': 1024 } }
+  const wide = { ...events, partitions: size(300), messages: size(1_200_000), passes: turn(2) }
+  // Compilers count calls, not bytes, so small requests warm a server up much sooner.
+  const requests = { ...events, producerSettings: { 'batch.size': 600, 'max.request.size': 1500 } }
+  const warming = { ...requests, consumers: 1, messages: size(10_000) }
+  const restarts = [['restart', 'SIGTERM'], ['kill', 'SIGKILL']] as const
+  const rows = [
+    // The paced rows come first, because a broker whose load has swung keeps its partitions on several threads.
+    ...codecs.map(codec => sendsRow(`keyed-${codec}`, packed(codec, keyed))),
+    ...['lz4', 'zstd'].map(codec => sendsRow(`changelog-${codec}`, packed(codec, changelog))),
+    sendsRow('write', write),
+    securedRow('tls-write', write, { ...requests, messages: size(100_000) }, restMs),
+    backlogRow('read-wide', { ...wide, producerSettings: { 'linger.ms': 200 } }),
+    // These rows come last, because a restart undoes the warm-up.
+    ...restarts.flatMap(([name, signal]) => [
+      backlogRow(name, { ...large, restart: { signal, restMs } }),
+      backlogRow(`${name}-small`, { ...small, restart: { signal, restMs } })
+    ])
+  ]
+  const warmUp = mixedRow('warm-up', [warming, ...codecs.map(codec => packed(codec, warming))])
+  return { kind: 'plain', flush: 'always', isBulk: true, hasTls: true, warmUp, rows }
+}

@@ -1,0 +1,141 @@
+/** Turns of long-lived Java clients on one broker. A row's topic and clients last through all of its turns. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type JavaClients, openJavaClients, type TopicLoad, valueBytesOf } from '../peers/topic-load.ts'
+import { untilIdle, watchUsage } from '../usage.ts'
+import { cpuOf } from './cpu.ts'
+import type { Row, Target, Turn, Work } from './row.ts'
+import { withClient } from './saturated-turns.ts'
+import { costOf } from './table.ts'
+
+export interface EverydayLoad extends TopicLoad {
+  readonly partitions: number
+  /** The size of a turn, or of a backlog. */
+  readonly messages: number
+  readonly topicSettings?: Readonly<Record<string, string>>
+}
+
+export interface Backlog extends EverydayLoad {
+  /** How often a turn reads the backlog. */
+  readonly passes: number
+  /** Only RingMQ restarts. Kafka reads old and new segments in the same way, and would be cold for minutes. */
+  readonly restart?: { readonly signal: NodeJS.Signals, readonly restMs: number }
+}
+
+const counted = { countsMessages: true, warmUpTurns: 2 }
+let topics = 0
+
+/** Returns the clients of a new topic, which is deleted when they close. */
+async function openTopic (target: Target, { topicSettings, ...load }: EverydayLoad): Promise<JavaClients> {
+  const topic = `everyday-${topics++}`
+  await withClient(target, async client => await client.createTopic(topic, load.partitions, topicSettings))
+  const clients = await openJavaClients(target.addresses, topic, load, target.tls?.propertiesFile)
+  let sent = 0
+  return {
+    ...clients,
+    run: async messages => {
+      sent += messages
+      return await clients.run(messages)
+    },
+    close: async () => {
+      await clients.close()
+      await withClient(target, async client => {
+        const held = (await client.offsets(topic, load.partitions, -1)).reduce((sum, offset) => sum + offset)
+        if (held !== sent) throw new Error(`${topic} holds ${held} messages, not ${sent}`)
+        await client.deleteTopic(topic)
+      })
+      await untilIdle(target.pids)
+    }
+  }
+}
+
+async function openSends (target: Target, load: EverydayLoad): Promise<Required<Pick<Work, 'turn' | 'close'>>> {
+  const clients = await openTopic(target, load)
+  return {
+    turn: async () => {
+      // These messages wake the partitions that fell asleep during the other servers' turns.
+      await clients.run(Math.min(load.messages, 2000))
+      const used = watchUsage(target.pids)
+      const { seconds, p50, p99 } = await clients.run(load.messages)
+      await untilIdle(target.pids)
+      const cpu = cpuOf(target, used())
+      return { count: load.messages, seconds, ...cpu, details: { 'median ms': p50, 'p99 ms': p99, ...cpu.details } }
+    },
+    close: clients.close
+  }
+}
+
+export function sendsRow (name: string, load: EverydayLoad): Row {
+  const bytes = load.messages * valueBytesOf(load)
+  return { name, ...counted, bytes, open: async target => await openSends(target, load) }
+}
+
+/** @param warmUp  runs once before the turns, because RingMQ's secured broker and Kafka's TLS are still cold */
+export function securedRow (name: string, load: EverydayLoad, warmUp: EverydayLoad, restMs: number): Row {
+  return {
+    ...sendsRow(name, load),
+    warmUpTurns: 4,
+    open: async plain => {
+      const target = await plain.secured!()
+      if (target.root !== undefined) await sleep(restMs)
+      const first = await openTopic(target, warmUp)
+      await first.run(warmUp.messages)
+      await first.close()
+      const { turn, close } = await openSends(target, load)
+      return { turn, close: async () => await close().finally(target.stop) }
+    }
+  }
+}
+
+/** Each turn runs all loads, so that the compilers meet every codec before the first row is measured. */
+export function mixedRow (name: string, loads: readonly EverydayLoad[]): Row {
+  const count = loads.reduce((sum, { messages }) => sum + messages, 0)
+  return {
+    name,
+    open: async target => {
+      const all = await Array.fromAsync(loads, async load => await openTopic(target, load))
+      return {
+        turn: async () => {
+          const used = watchUsage(target.pids)
+          let seconds = 0
+          for (const [index, clients] of all.entries()) seconds += (await clients.run(loads[index]!.messages)).seconds
+          return { count, seconds, ...cpuOf(target, used()) }
+        },
+        close: async () => {
+          for (const clients of all) await clients.close()
+        }
+      }
+    }
+  }
+}
+
+export function backlogRow (name: string, { passes, restart, ...load }: Backlog): Row {
+  return {
+    name,
+    ...counted,
+    open: async target => {
+      // A producer that waits for syncs may make larger batches. But what a kill leaves depends on the syncs.
+      const isUnsynced = target.root !== undefined && restart?.signal !== 'SIGKILL'
+      const clients = await openTopic(target, { ...load, topicSettings: isUnsynced ? { 'ringmq.flush': 'os' } : {} })
+      await clients.run(load.messages)
+      if (restart !== undefined && target.restart !== undefined) {
+        await target.restart(restart.signal)
+        await sleep(restart.restMs)
+      }
+      const read = async (count: number): Promise<Turn> => {
+        const used = watchUsage(target.pids)
+        const { seconds } = await clients.read(count)
+        return { count: count * load.messages, seconds, ...cpuOf(target, used()) }
+      }
+      // A broker may learn something from its first read, whose cost the warm-up would hide.
+      let first: Turn | undefined
+      return {
+        turn: async () => {
+          first ??= await read(1)
+          const turn = await read(passes)
+          return { ...turn, details: { ...turn.details, 'CPU µs each in the very first pass': costOf(first) } }
+        },
+        close: clients.close
+      }
+    }
+  }
+}
