@@ -32,8 +32,17 @@ import { type Contestant, firstRestMs, startTarget } from './compare/targets.ts'
 import { type WarmUp, warmUp } from './compare/warm-up.ts'
 import { checkOut } from '../test/support/earlier-commit.ts'
 import { projectRoot } from '../test/support/folders.ts'
-import { installNode } from '../test/system/platforms/tools.ts'
-import { allEnded, benchOptions, figure, settleDisk, takeCount, takeOption, takeShare, wants, warmMemory } from './harness.ts'
+import {
+  allEnded,
+  benchOptions,
+  figure,
+  settleDisk,
+  takeCount,
+  takeOption,
+  takeShare,
+  wants,
+  warmMemory
+} from './harness.ts'
 import { stopWarmTools } from './peers/warm-tools.ts'
 import { recordRound } from './published/rounds.ts'
 
@@ -52,6 +61,7 @@ const [revision = 'HEAD', ...laterRevisions] = options.names
 const earlier = { name: 'earlier', root: checkOut(revision) }
 const commits: Contestant[] = [earlier, ...laterRevisions.map(name => ({ name, root: checkOut(name) }))]
 if (nodeVersion !== undefined) {
+  const { installNode } = await import('../test/system/platforms/tools.ts')
   commits.push({ name: `node${parseInt(nodeVersion)}`, root: projectRoot, node: await installNode(nodeVersion) })
 }
 const namedRows = options.rows.map(row => row.split('/'))
@@ -159,7 +169,12 @@ async function runRow (
 ): Promise<void> {
   await Promise.all(entries.map(async ({ idlers }) => await idlers?.ready))
   const opened = await open(group, row, targets)
-  await warm(row, opened, warmUps[group.kind === 'cluster' ? 'clusterRow' : group.isBulk ? 'bulk' : 'short'], rowWarmUpSeconds)
+  await warm(
+    row,
+    opened,
+    warmUps[group.kind === 'cluster' ? 'clusterRow' : group.isBulk ? 'bulk' : 'short'],
+    rowWarmUpSeconds
+  )
   const left = [...opened]
   const works = entries.map(({ idlers }) => idlers ?? left.shift()!)
   const countsBytes = group.isBulk && row.countsMessages !== true

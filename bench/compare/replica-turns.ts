@@ -5,7 +5,14 @@ import { eventually, removeTopic, topicWithThree } from '../../test/support/repl
 import { projectRoot } from '../../test/support/folders.ts'
 import { warmMemoryAside } from '../harness.ts'
 import type { SerialLoad } from '../loads/serial-sdk.ts'
-import { type Delivery, loadDefaults, openJavaClients, type TopicClients, type TopicLoad, valueBytesOf } from '../peers/topic-load.ts'
+import {
+  type Delivery,
+  loadDefaults,
+  openJavaClients,
+  type TopicClients,
+  type TopicLoad,
+  valueBytesOf
+} from '../peers/topic-load.ts'
 import type { Flush } from '../../test/support/programs/subjects.ts'
 import { startTurns } from '../turn-process.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
