@@ -78,6 +78,8 @@ const others: readonly Contestant[] = [
 ]
 /** Even idle clusters take CPU, and more than these would disturb the one that is measured. */
 const clustersMax = 3
+/** A server that crashes closes its connections a moment before its process is gone. */
+const exitMs = 3000
 const warmUps = {
   short: { min: 20, max: 20 },
   bulk: { min: 5, max: 24 },
@@ -236,9 +238,10 @@ async function runGroup (plan: Plan): Promise<void> {
           starting.set(label, stop().then(async () => await startRested(entry, group)))
         }
         const own = await Promise.all(runningOf(entries).map(async entry => await starting.get(labelOf(entry))!))
-        await runRow(group, row, entries, own, Math.round(options.rounds * start / starts)).catch(error => {
+        await runRow(group, row, entries, own, Math.round(options.rounds * start / starts)).catch(async error => {
           rows.delete(row)
           reportFailure([row], error)
+          await sleep(exitMs)
         })
       }
     } finally {
