@@ -1,5 +1,5 @@
 /**
- * Chooses what a cache evicts, for keys that may be used in turn. If such a cycle is longer than the cache, evicting the
+ * Chooses what a cache evicts, if keys may be used in turn. If such a cycle is longer than the cache, evicting the
  * least recently used entry misses every time. So a key that returns, after every cached key has been used since, is
  * only a *guest*: the next guest evicts it unless it was used again, and the rest of the cycle stays cached.
  *

@@ -68,11 +68,14 @@ export async function readWindow (
   }
   try {
     const { size } = await file.stat()
+    const index = new OffsetIndex(segmentBase)
+    let bytes = new Uint8Array(0)
     for (let { entry } = from, step = windowBytes;; step = Math.max(step, searchBytes)) {
       const position = Math.min(size, entry * offsetEntryBytes)
-      const bytes = new Uint8Array(Math.min(step, size - position))
+      const wanted = Math.min(step, size - position)
+      if (bytes.length !== wanted) bytes = new Uint8Array(wanted)
       const count = await readAt(file, bytes, position)
-      const index = OffsetIndex.decode(segmentBase, bytes.subarray(0, count), segmentSpanMax)
+      OffsetIndex.decode(segmentBase, bytes.subarray(0, count), segmentSpanMax, index)
       const window = new IndexWindow(index, entry, index.count * offsetEntryBytes < step, offset)
       if (offset < window.last.offset) return window
       entry = window.last.entry

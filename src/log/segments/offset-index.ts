@@ -107,13 +107,14 @@ export class OffsetIndex {
   /**
    * Decodes an index file. Stops at the first index entry that is out of order or points at or past `positionEnd`,
    * because the rest of the file cannot be trusted.
+   * @param index  an index of the same segment to overwrite
    */
-  static decode (base: Offset, bytes: Uint8Array, positionEnd: number): OffsetIndex {
+  static decode (base: Offset, bytes: Uint8Array, positionEnd: number, index = new OffsetIndex(base)): OffsetIndex {
     assert(positionEnd <= segmentSpanMax, 'segment within its span')
-    const index = new OffsetIndex(base)
     const count = Math.floor(bytes.length / offsetEntryBytes)
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-    index.#entries = new Uint32Array(count * 2)
+    index.#count = 0
+    if (index.#entries.length < count * 2) index.#entries = new Uint32Array(count * 2)
     let lastOffset = 0
     let lastPosition = 0
     for (let i = 0; i < count; i++) {
