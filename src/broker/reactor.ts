@@ -233,6 +233,7 @@ class Reactor {
       burstFactor: burstFactor(init),
       random: ports.random,
       isAllowed: () => featureLevel() >= journalLevel,
+      copiesOnWrite: ports.copiesOnWrite,
       markUse: askMain && (async () => await askMain({ kind: 'mark-journal-use' } satisfies MainRequest)),
       findGroups: askMain && (async ticket => await askMain({ kind: 'find-groups', ticket } satisfies MainRequest)),
       onRecord: groups => {

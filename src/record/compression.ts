@@ -72,7 +72,9 @@ let excess = 0
 export const excessWork = (): number => excess
 
 /** Counts work of the current decompression that its output does not show. */
-export const addWork = (bytes: number): void => expectAtMost(workMax, work += bytes)
+export function addWork (bytes: number): void {
+  expectAtMost(workMax, work += bytes)
+}
 
 /** Within `run`, a decompression that adds more work than this fails as if its output were too large. */
 export function withWorkMax<Result> (bytes: number, run: () => Result): Result {

@@ -26,7 +26,7 @@ class Folder {
   journals!: ThreadJournals
   hosts: LogHost[] = []
   isAllowed = true
-  resources = { threads: 1, burstFactor: 1, share: wholeShare }
+  resources = { threads: 1, burstFactor: 1, share: wholeShare, copiesOnWrite: async () => false }
   readonly records: number[] = []
   readonly pool = new BlockPool(1 << 20, 4096)
   #run = 0
@@ -163,17 +163,23 @@ const busyRounds = 4.5 * unitBatches
 const busyBytes = 100
 
 /** Returns a folder whose logs have passed their preallocated zeros, and are in the middle of a padded unit. */
-async function busyFolder (t: Test): Promise<Folder> {
-  const folder = await Folder.open(t, {}, { fileBytes: 256 << 10 })
+async function busyFolder (t: Test, copiesOnWrite = false): Promise<Folder> {
+  const folder = await Folder.open(t, { copiesOnWrite: async () => copiesOnWrite }, { fileBytes: 256 << 10 })
   const unitBytes = unitBatches * batchOf(1, busyBytes).length
   t.teardown(adjust(paddingPace, { unitBytes }))
   for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 3 * unitBytes })
   await folder.write(3 * unitBatches, busyBytes)
   for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 1 << 20 })
   await folder.write(busyRounds - 3 * unitBatches, busyBytes)
-  t.ok(folder.deferredBytes(0) > 0, 'the file lacks acknowledged batches')
+  if (!copiesOnWrite) t.ok(folder.deferredBytes(0) > 0, 'the file lacks acknowledged batches')
   return folder
 }
+
+t.test('nothing is deferred where overwriting zeros needs new space', async t => {
+  const folder = await busyFolder(t, true)
+  t.ok(folder.hosts[0]!.log.isJournaled)
+  t.equal(folder.deferredBytes(0), 0)
+})
 
 t.test('a busy journaled log writes to its segment twice for each padded unit', async t => {
   const folder = await busyFolder(t)

@@ -20,6 +20,7 @@ import type { Disk } from '../../disk/disk.ts'
 import { diskQuotas, RealDisk } from '../../disk/real-disk.ts'
 import { MemoryDisk } from '../../disk/memory-disk.ts'
 import { reportingDisk } from '../../disk/reporting-disk.ts'
+import { copiesOnWrite } from '../../disk/systems.ts'
 import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import { openBatchPolicy } from '../../linux/batch-policy.ts'
 import { fairShare } from '../../base/fair-share.ts'
@@ -73,6 +74,7 @@ export interface ReactorPorts {
   readonly diskIsShared: boolean
   /** Tracks how many file descriptors are free. Undefined if they are unlimited. */
   readonly descriptors?: Descriptors
+  readonly copiesOnWrite?: typeof copiesOnWrite
   /** Serves fetches straight from the kernel's page cache with `sendfile`. Undefined if that is not used. */
   readonly pageCache?: CachedFiles | undefined
   readonly log: LogOutput
@@ -161,6 +163,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
       ),
     diskIsShared: config.dataDir !== 'memory',
     descriptors,
+    copiesOnWrite,
     pageCache: openPageCache(config, row, log.logger),
     log,
     securityFiles,

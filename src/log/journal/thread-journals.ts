@@ -66,6 +66,8 @@ export interface ThreadJournalsOptions extends JournalOwner {
   readonly random: RandomSource
   /** Whether the cluster's feature level allows writing journals. Existing journals are replayed in any case. */
   readonly isAllowed: () => boolean
+  /** Whether overwriting a file in this folder may need new space. By default it does not. */
+  readonly copiesOnWrite?: ((folder: string) => Promise<boolean>) | undefined
   /** Marks the data folder as using journals, via the thread that opened the folder. Undefined on that thread. */
   readonly markUse?: (() => Promise<void>) | undefined
   /** Finds a log's writes in a journal, through an index shared by all threads. If unset, this thread scans it. */
@@ -89,6 +91,7 @@ export class ThreadJournals {
   #crowdedUntilTick = 0
   /** The factor by which files may grow. Larger groups would only fill files that cannot. */
   #growth: number
+  #copiesOnWrite = false
   #createAtTick = 0
   /** When to look for unneeded journals again. The first search finds any that a crashed process or thread left. */
   #sweepAtTick = 0
@@ -125,6 +128,11 @@ export class ThreadJournals {
   get groupBytesMax (): number {
     const factor = this.#ticks < this.#crowdedUntilTick ? Math.min(this.#growth, groupFactorMax) : 1
     return factor * journalPace.groupBytes
+  }
+
+  /** The size of the largest group that may be deferred. None may where zeros do not reserve its space. */
+  get deferredBytesMax (): number {
+    return this.#copiesOnWrite ? 0 : journalPace.deferredGroupBytes
   }
 
   groupEnded (): void {
@@ -185,10 +193,11 @@ export class ThreadJournals {
   }
 
   async #create (): Promise<void> {
-    const { disk, thread, run, random, onRecord } = this.#options
+    const { disk, thread, run, random, onRecord, copiesOnWrite } = this.#options
     const { fileBytes, recordBytes, burstRecordsMax } = journalPace
     const folder = this.#folder
     if (await this.#fileBytesMax() < fileBytes) return
+    if (copiesOnWrite !== undefined) this.#copiesOnWrite = await copiesOnWrite(folder)
     const owners = [...(await listJournals(disk, folder)).keys()].map(ownerOf)
     if (owners.filter(owner => owner.run === run && owner.thread === thread).length >= endedMax) return
     await (this.#options.markUse?.() ?? markJournalUse(disk, folder))

@@ -10,6 +10,15 @@ import type { OffsetIndex } from '../segments/offset-index.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { VisibleSpans } from '../visible-spans.ts'
 
+/** The journaled groups that a log's newest file still lacks; see `writing/deferred-write.ts`. */
+export interface DeferredGroups {
+  readonly isWaiting: boolean
+  readonly hasFailed: boolean
+  flush(): void
+  flushForRead(): void
+  checkInvariants(): void
+}
+
 export interface ReadPlan {
   readonly segmentBase: Offset
   /** The {@link FileStat.id} of the segment's file, by which the reader detects that the file was replaced. */
@@ -53,7 +62,7 @@ export interface ReadPlan {
   /** The requested batches, if the log has them in memory. Valid only while the actor handles the current message. */
   readonly memory: Uint8Array | undefined
   /** Set if the file lacks batches. They must be flushed before the file is read, or the plan leaves its thread. */
-  readonly deferred?: { flush(): void, flushForRead(): void, readonly hasFailed: boolean }
+  readonly deferred?: DeferredGroups
   /** Whether the file is a thawed chunk of the archive. `segmentBase` is then its number in the folder of those. */
   readonly isCold?: boolean
   /**

@@ -131,7 +131,7 @@ export class GroupWriter {
     this.#ticket = isSharable ? ticket : undefined
     this.needsSync = sync && ticket !== undefined && (isSharable || !canWriteSynced)
     this.synced = sync && !this.needsSync
-    const mayDefer = this.#ticket !== undefined && !isSlow && this.bytes <= journalPace.deferredGroupBytes
+    const mayDefer = this.#ticket !== undefined && !isSlow && this.bytes <= this.#journals!.deferredBytesMax
     if (mayDefer && groupEndPosition <= segment.preallocatedEnd) {
       this.#deferred.add(position, groupEndPosition)
       if (!this.#addToJournal(parts, undefined)) this.#complete()

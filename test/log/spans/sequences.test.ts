@@ -123,7 +123,7 @@ t.test('the report of a read arrives after a compaction', async t => {
   const machine = await forgetful([...messages(30), update, ...messages(28), update])
   await closeSegment(machine.host)
   const reports: SeenSpans[] = []
-  await machine.read(seen => void reports.push(seen))
+  await machine.read(seen => reports.push(seen))
   await compact(machine.host)
   for (const seen of reports) machine.host.log.noteSeen(seen)
   t.ok(reports.length > 0)
