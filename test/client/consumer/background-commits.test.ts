@@ -20,20 +20,19 @@ async function open (t: Test) {
   override(t, systemClock, { monotonicMs: () => clock.ms })
   override(t, backgroundLimits, { gatherMs: 0, lagMsMax })
   const requests: Array<PromiseWithResolvers<void> & { offset: number }> = []
-  const [awaited, failures] = [[] as number[], [] as unknown[]]
+  const failures: unknown[] = []
   const commit = async (_generation: unknown, [next]: NextOffset[]): Promise<void> => {
     requests.push({ ...Promise.withResolvers<void>(), offset: next!.offset })
     await requests.at(-1)!.promise
   }
-  const advance = async ([next]: NextOffset[]) => awaited.push(next!.offset)
-  const offsets = { advance, finished: new FinishedOffsets(), giveUp: new AbortController().signal }
+  const offsets = { finished: new FinishedOffsets(), giveUp: new AbortController().signal }
   const reading = { member: { commit }, offsets, feed: { fail: (error: unknown) => failures.push(error) } }
   const commits = new BackgroundCommits(reading as unknown as Reading, Infinity, () => {})
   const done = async (offset: number): Promise<void> => await commits.advance(at(offset), clock.ms)
   const nextRequest = async () => await until(() => requests.length > 0).then(() => requests.shift()!)
-  await done(1)
+  await Promise.all([done(1), nextRequest().then(({ resolve }) => resolve())])
   await done(2)
-  return { commits, clock, requests, awaited, failures, done, nextRequest, inFlight: await nextRequest() }
+  return { commits, clock, requests, failures, done, nextRequest, inFlight: await nextRequest() }
 }
 
 t.test('the retry after an outage has the latest offset', async t => {
@@ -59,15 +58,29 @@ t.test("the program's commit follows the request in flight, and no earlier batch
 })
 
 t.test('batches wait while a commit is overdue, and go on after it', async t => {
-  const { clock, done, inFlight, awaited, nextRequest } = await open(t)
+  const { clock, done, inFlight, nextRequest } = await open(t)
   clock.ms += lagMsMax + 1
   const third = done(3)
   t.equal(await Promise.race([third, setImmediate('waits')]), 'waits')
   inFlight.resolve()
+  const request = await nextRequest()
+  t.equal(request.offset, 3)
+  request.resolve()
   await third
   await done(4)
-  t.strictSame(awaited, [1, 3])
   t.equal((await nextRequest()).offset, 4)
+})
+
+t.test("a batch that waits for its commit does not overwrite the program's later one", async t => {
+  const { commits, clock, done, inFlight, nextRequest, requests } = await open(t)
+  clock.ms += lagMsMax + 1
+  const both = Promise.all([done(3), commits.replace(at(0))])
+  inFlight.resolve()
+  const request = await nextRequest()
+  t.equal(request.offset, 0)
+  request.resolve()
+  await both
+  t.equal(requests.length, 0)
 })
 
 t.test('a refusal ends the pass, and leaves nothing for the next one', async t => {

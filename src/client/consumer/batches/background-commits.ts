@@ -27,8 +27,9 @@ export class BackgroundCommits implements PendingCommits {
   /** When the oldest batch began that is in no request yet, and the oldest that is in an unconfirmed one. */
   #unsentSinceMs = Infinity
   #sentSinceMs = Infinity
-  /** Whether a commit of this pass has succeeded, and none has failed for good. */
-  #isWorking = false
+  /** Whether the latest batch waits for its commit, which is then sent at once. */
+  #isAwaited = true
+  #hasFailed = false
   /** Runs while offsets are pending, and stays rejected after a failure. */
   #committing: Promise<void> | undefined
   #request: Promise<void> | undefined
@@ -43,18 +44,16 @@ export class BackgroundCommits implements PendingCommits {
   /** Records that a batch is done, and resolves when the next one may begin. */
   async advance (next: readonly NextOffset[], beganMs: number): Promise<void> {
     const { offsets, feed } = this.#reading
-    const lagMs = systemClock.monotonicMs() - Math.min(this.#sentSinceMs, this.#unsentSinceMs, beganMs)
-    if (!this.#isWorking || lagMs > this.#lagMsMax) {
-      await this.finish()
-      await offsets.advance(next)
-      this.#isWorking = true
-      return
-    }
+    if (this.#hasFailed) return await this.finish()
     for (const one of next) this.#pending.set(partitionName(one), offsets.finished.listedIn(one))
     this.#unsentSinceMs = Math.min(this.#unsentSinceMs, beganMs)
-    if (this.#committing !== undefined) return
-    this.#committing = this.#commitAll()
-    this.#committing.catch(error => feed.fail(error))
+    this.#isAwaited ||= systemClock.monotonicMs() - Math.min(this.#sentSinceMs, this.#unsentSinceMs) > this.#lagMsMax
+    if (this.#committing === undefined) {
+      this.#committing = this.#commitAll()
+      this.#committing.catch(error => feed.fail(error))
+    }
+    if (this.#isAwaited) await this.finish()
+    this.#isAwaited = false
   }
 
   /** Resolves when all finished batches are committed. */
@@ -75,12 +74,12 @@ export class BackgroundCommits implements PendingCommits {
     const { offsets, over } = this.#reading
     try {
       do {
-        await sleep(backgroundLimits.gatherMs, over)
+        if (!this.#isAwaited) await sleep(backgroundLimits.gatherMs, over)
         await outlastOutage(async () => await this.#flush(), this.#onError, offsets.giveUp)
       } while (this.#pending.size > 0)
       this.#committing = undefined
     } catch (error) {
-      this.#isWorking = false
+      this.#hasFailed = true
       this.#pending.clear() // the next pass starts at the committed offsets
       throw error
     }

@@ -42,12 +42,15 @@ export class BatchWork implements ReadingWork {
   readonly #background: BackgroundCommits | undefined
   /** The offset to commit for each partition that has delivered messages which the program has not committed. */
   readonly #delivered = new Map<string, NextOffset>()
+  readonly #onError: ConsumerLoopOptions['onError']
   #isFirstBatch = true
+  #failure: unknown
 
   constructor (reading: Reading, options: ConsumerLoopOptions, size: BatchSize, work: BatchHandler) {
     this.#reading = reading
     this.#size = size
     this.#work = work
+    this.#onError = options.onError
     if (options.commitsInBackground) {
       this.#background = reading.offsets.background = new BackgroundCommits(reading, size.slowMs, options.onError)
     }
@@ -75,6 +78,7 @@ export class BatchWork implements ReadingWork {
       const outcome = await unlessAborted(expired, async () => await this.#work(messages, { ...context, commit }))
       if (outcome !== notDone) await (this.#background?.advance(next, beganMs) ?? offsets.advance(next))
     } catch (error) {
+      this.#failure = error
       if (context.abandoned.aborted || isGenerationError(error)) this.#size.lost()
       throw error
     }
@@ -82,7 +86,11 @@ export class BatchWork implements ReadingWork {
   }
 
   async finish (): Promise<void> {
-    await this.#background?.finish()
+    await this.#background?.finish().catch((error: unknown) => {
+      // The pass ends with the commit's error, which must not hide the handler's.
+      if (this.#failure !== undefined && this.#failure !== error) this.#onError(this.#failure)
+      throw error
+    })
   }
 
   async #commit (offsets: readonly NextOffset[]): Promise<void> {
