@@ -5,7 +5,7 @@
 import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import { hash128 } from '../../../base/encoding/murmur3.ts'
 import { withUnpacked } from '../../../record/codecs/unpack.ts'
-import { CompressionError } from '../../../record/compression.ts'
+import { CompressionError, decompress, UnpackedSizeError } from '../../../record/compression.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -181,13 +181,22 @@ function payloadOf (stored: Uint8Array, pool: BufferPool): Uint8Array {
   const count = recordCountOf(stored, 0)
   if (count < 1 || count > batchRecordsMax) return noBytes
   try {
-    const codec = codecOf(stored, 0)
-    return withUnpacked(codec, stored.subarray(batchHeaderBytes), unpackedBytesMax, payload => {
-      if (count * recordBytesMin > payload.length) return noBytes
-      return codec === 0 ? payload : pool.copy(payload)
-    })
+    const payload = unpacked(codecOf(stored, 0), stored.subarray(batchHeaderBytes), pool)
+    return count * recordBytesMin <= payload.length ? payload : noBytes
   } catch (error) {
     if (error instanceof CompressionError) return noBytes
     throw error
   }
+}
+
+/** Larger contents get a buffer from the library, because a copy of borrowed ones would double their memory. */
+const copiedBytesMax = 2 ** 20
+
+function unpacked (codec: number, bytes: Uint8Array, pool: BufferPool): Uint8Array {
+  try {
+    if (codec !== 0) return withUnpacked(codec, bytes, copiedBytesMax, borrowed => pool.copy(borrowed))
+  } catch (error) {
+    if (!(error instanceof UnpackedSizeError)) throw error
+  }
+  return decompress(codec, bytes, unpackedBytesMax)
 }
