@@ -21,6 +21,8 @@ const sliceBytes = 64 * 1024
 const recordBytesMax = 16 * 1024
 /** The slice of a socket that may not grow. Once encrypted, it still fits into the smallest buffer that Node adds. */
 export const narrowSliceBytes = recordBytesMax - 64
+/** A client gets this many before its socket grows, so that quiet clients leave the account to busy ones. */
+export const narrowSlicesMin = 64
 /** What Node keeps at most, beyond the buffers of a narrow socket, after reading ahead and after full slices. */
 export const grownBytes = { reading: recordBytesMax, writing: 96 * 1024 }
 
@@ -41,6 +43,7 @@ export class StreamSocket extends EventEmitter implements NodeSocket {
   #account: BufferAccount | undefined
   #readAhead: ReadAhead | undefined
   #sliceBytes = narrowSliceBytes
+  #narrowSlicesLeft = 0
 
   /** Copies of decrypted bytes that wait for a resume. They come from about one of Node's reads. */
   readonly #held: Uint8Array[] = []
@@ -103,6 +106,7 @@ export class StreamSocket extends EventEmitter implements NodeSocket {
 
   chargeTo (account: BufferAccount): void {
     this.#account = account
+    this.#narrowSlicesLeft = narrowSlicesMin
   }
 
   #grow (bytes: number): boolean {
@@ -246,7 +250,7 @@ export class StreamSocket extends EventEmitter implements NodeSocket {
   /** Takes up to `sliceBytes` off the queue. Each send costs a system call, so short writes are copied together. */
   #takeSlice (): Uint8Array {
     const isCramped = this.#sliceBytes < Math.min(this.writableLength, sliceBytes)
-    if (isCramped && this.#grow(grownBytes.writing)) this.#sliceBytes = sliceBytes
+    if (isCramped && --this.#narrowSlicesLeft < 0 && this.#grow(grownBytes.writing)) this.#sliceBytes = sliceBytes
     const bytesMax = this.#sliceBytes
     const { length } = this.#queue[this.#next] as Uint8Array
     if (length >= bytesMax || length === this.writableLength) return this.#take(bytesMax)

@@ -8,7 +8,7 @@ import { innerOf, type NodeSocket } from '../../src/net/client-socket.ts'
 import { openSocket } from '../../src/net/node-sockets.ts'
 import { aheadBytesMax } from '../../src/net/read-ahead.ts'
 import { encryptedBytesRead } from '../../src/net/socket-internals.ts'
-import { grownBytes, narrowSliceBytes } from '../../src/net/stream-socket.ts'
+import { grownBytes, narrowSliceBytes, narrowSlicesMin } from '../../src/net/stream-socket.ts'
 import { until } from '../support/until.ts'
 import { connectedPair, type Pair, type SocketKind, testEachSocket } from './socket-kinds.ts'
 
@@ -170,11 +170,12 @@ t.test('OpenSSL gets one slice at a time, however much is unsent', async t => {
 
 t.test('a socket writes narrow slices until it may grow, and is charged once', async t => {
   const { server: { socket }, received } = await setUp(t, 'tls')
-  const bytes = randomBytes(300_000)
+  const bytes = randomBytes((narrowSlicesMin + 20) * narrowSliceBytes)
   const asked: number[] = []
   socket.chargeTo!({ growBuffers: wanted => asked.push(wanted) > 2 })
   socket.write(bytes)
   t.equal(innerOf(socket).writableLength, narrowSliceBytes)
+  t.same(asked, [], 'the first slices ask for nothing')
   await until(() => sizeOf(received) === bytes.length)
   t.ok(Buffer.concat(received).equals(bytes))
   t.same(asked, Array(3).fill(grownBytes.writing))
