@@ -4,7 +4,7 @@
  */
 import type { Offset, Term } from '../../base/ids.ts'
 import { withUnpacked } from '../../record/codecs/unpack.ts'
-import { CompressionError } from '../../record/compression.ts'
+import { CompressionError, excessWork } from '../../record/compression.ts'
 import {
   baseOffsetOf,
   baseTimestampOf,
@@ -80,12 +80,15 @@ export type Scan = (request: ScanRequest) => Promise<ScanResult>
 
 const windowBytes = 1 << 20
 const unpackedBytesMax = 64 << 20
+/** One window can hold batches that unpack to gigabytes, so the thread does other work after this much of that. */
+export const pauseWork = 8 << 20
 const maxOffsetsInSegment = 2 ** 31
 
 /** A sliding window over a file, which grows to hold the current batch. */
 class Window {
   readonly #file: DiskFile
   readonly #end: number
+  #workAtPause = excessWork()
   bytes = new Uint8Array(0)
   position: number
 
@@ -100,6 +103,11 @@ class Window {
    * `position` on.
    */
   async need (position: number, count: number): Promise<number> {
+    if (excessWork() - this.#workAtPause >= pauseWork) {
+      // Any request to the disk ends the turn.
+      await this.#file.stat()
+      this.#workAtPause = excessWork()
+    }
     const at = position - this.position
     if (at >= 0 && at + count <= this.bytes.length) return this.bytes.length - at
     const size = Math.min(Math.max(count, windowBytes), this.#end - position)
