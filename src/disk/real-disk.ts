@@ -257,3 +257,10 @@ export class RealDisk implements Disk {
     return underQuota(this.#quotas.rest, start)
   }
 }
+
+/** The numbers of ext4, XFS and tmpfs in statfs(2). */
+const inPlaceTypes = [0xef53, 0x58465342, 0x01021994]
+
+/** Whether overwriting a file there may need new space, as on btrfs and ZFS. An unknown file system counts as such. */
+export const copiesOnWrite = async (path: string): Promise<boolean> =>
+  !isLinux || !inPlaceTypes.includes((await fs.promises.statfs(path)).type)

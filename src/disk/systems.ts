@@ -1,5 +1,4 @@
 /** The ways in which operating systems and file systems differ. busy-paths.ts and the locks handle the larger ones. */
-import fs from 'node:fs'
 import { errorCode } from './errors.ts'
 
 export const isLinux = process.platform === 'linux'
@@ -27,13 +26,6 @@ export async function ifFoldersSync (sync: () => Promise<void>): Promise<void> {
  * older versions of Node.js report nothing else.
  */
 export const blockBytesOf = ({ bsize, frsize }: { bsize: number, frsize?: number }): number => frsize || bsize
-
-/** The numbers of ext4, XFS and tmpfs in statfs(2). */
-const inPlaceTypes = [0xef53, 0x58465342, 0x01021994]
-
-/** Whether overwriting a file there may need new space, as on btrfs and ZFS. An unknown file system counts as such. */
-export const copiesOnWrite = async (path: string): Promise<boolean> =>
-  !isLinux || !inPlaceTypes.includes((await fs.promises.statfs(path)).type)
 
 /** Whether ordinary programs can use a file of this name. Windows reserves the names of devices, and a final dot. */
 export const isUsableName = (name: string): boolean =>
