@@ -2,7 +2,7 @@
  * The list of all broker settings, each with its key in a file, flag, environment variable, default, allowed values and
  * description. config.ts reads and checks their values.
  */
-import { privateInterfaceNames } from '../base/private-interfaces.ts'
+import { type PrivateInterface, privateInterfaceNames } from '../base/private-interfaces.ts'
 import { archiveSettings } from './archive-settings.ts'
 import { clockSettings } from './clock-settings.ts'
 import { coordinatorSettings } from './coordinator-settings.ts'
@@ -110,7 +110,8 @@ export const settings = {
   privateInterfacesOff: setting(
     'private_interfaces_off',
     '',
-    listOf(oneOf('all', ...privateInterfaceNames)),
+    // The type keeps the names that version 0.5.0 released. A program gives later ones as text.
+    listOf(oneOf('all', ...privateInterfaceNames as ReadonlyArray<Exclude<PrivateInterface, 'zlib-handles'>>)),
     'Undocumented or experimental interfaces of Node.js that the broker does not use; their fallbacks are slower'
   ),
   maxConnections: setting(
