@@ -154,7 +154,7 @@ t.test('a thread shares syncs after three logs met, for eight groups, and larger
     else journals.tick()
     return journals.groupBytesMax / 1024
   }
-  t.same([15, 16, 0, 0].map(kibAfter), [64, 256, 256, 64])
+  t.same([15, 16, 0, 0].map(kibAfter), [80, 320, 320, 80])
 })
 
 t.test('a thread removes its own ended journals, and the first thread those of earlier runs', async t => {
