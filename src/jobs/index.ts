@@ -11,6 +11,8 @@ export { RingMQError } from '../client/errors/error.ts'
 export type { RingMQErrorCode } from '../client/errors/error.ts'
 export { asDuration, asError, asSize, hasCode, type KnownErrorCode } from '../client/narrowing.ts'
 export type { Duration, Size } from '../client/arguments.ts'
+export type { AttemptContext, StandIn } from '../client/attempts/contexts.ts'
+export type { GiveUpListener } from '../client/attempts/retry-rules.ts'
 export type { JobTick, Timing } from '../base/timing/timing.ts'
 export type { JobScheduleTiming, ScheduleTiming } from '../client/schedule-timing.ts'
 export { BrokerStorage } from './broker/broker-storage.ts'
@@ -73,6 +75,8 @@ export type { ResultSerializer } from './tasks/result-format.ts'
 export type { BackOffFunction } from './tasks/task-options.ts'
 export type { JobCompleted, JobFailed, TaskEvents } from './tasks/task-events.ts'
 export type {
+  JobContext,
+  PostponeOptions,
   ResultSource,
   Serializer,
   TaskContext,

@@ -1,7 +1,7 @@
 /** Decides between waiting and giving up after a failed attempt, for tasks, retrying consumers and share consumers. */
 import { type BackOff, backOffMs, jitterFraction } from '../../base/back-off.ts'
 import type { RandomSource } from '../../base/prng.ts'
-import type { Duration } from '../arguments.ts'
+import { type Duration, durationMs } from '../arguments.ts'
 import { checkedDuration, dayMs } from '../durations.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { PermanentError } from '../errors/permanent-error.ts'
@@ -12,6 +12,12 @@ export type WaitChooser<Subject> = (
   error: unknown,
   subject: Subject
 ) => Duration | Date | PromiseLike<Duration | Date>
+
+/**
+ * Is called with the last error when a message has become a dead letter, or a job is buried. A message is not
+ * deserialized. The call follows the storing, so a crash can lose it. If it throws, `onError` gets `LISTENER_FAILED`.
+ */
+export type GiveUpListener<Subject> = (error: unknown, subject: Subject) => unknown
 
 export interface Waits<Subject> extends BackOff {
   readonly hasJitter: boolean
@@ -75,6 +81,19 @@ export function checkedBackOff<Subject> (
   // No wait may be shorter than the chosen one, which may be a rate limit. Jitter shortens, so this makes up for it.
   const firstMs = (checkedDuration('backOff', first, 0, daysMax) ?? 1000) / (1 - jitterFraction)
   return { firstMs, msMax: Math.max(hourMs, firstMs), hasJitter: true, daysMax, choose }
+}
+
+/** @throws RingMQError  INVALID_ARGUMENT */
+export function checkedTimeoutMs (timeout: Duration | undefined): number | undefined {
+  const ms = timeout === undefined ? undefined : durationMs(timeout) ?? 0
+  if (ms === undefined || ms >= 1) return ms
+  throw invalidArgument('timeout', timeout, "milliseconds, or a text such as '30s'; at least 1ms")
+}
+
+/** @throws RingMQError  INVALID_ARGUMENT */
+export function checkedOnGiveUp<Listener> (listener: Listener): Listener {
+  if (listener === undefined || typeof listener === 'function') return listener
+  throw invalidArgument('onGiveUp', listener, 'a function')
 }
 
 /** Returns the error for an option that is given beside another name for the same thing. */

@@ -94,7 +94,7 @@ export type RingMQErrorCode =
  * | `CANCELLED` | the job of a running handler was cancelled; this is the reason of its signal |
  * | `TOO_MANY_ATTEMPTS` | a job was started repeatedly, but never finished or failed |
  * | `RESULT_DROPPED` | a job is complete, but its handler's return value is too large or cannot be serialized |
- * | `LISTENER_FAILED` | a listener of a task threw the `cause`; the job's outcome stands |
+ * | `LISTENER_FAILED` | `onGiveUp` or a listener of a task threw the `cause`; the outcome stands |
  * | `BACK_OFF_FAILED` | a task's `backOff` function gave no valid delay, so the job waits for the default one |
  * | `QUEUE_FULL` | the storage accepts no more jobs |
  * | `NOT_SUPPORTED` | the job storage lacks the feature, which the message names |

@@ -18,6 +18,8 @@ export interface BacklogCommitsOptions {
 
 /** Finished messages are committed after this time at the latest, so that less work is repeated after a crash. */
 const commitMs = 5000
+/** How long to delay a commit that is wanted soon, so that it covers more finished messages. */
+export const gatherMs = 100
 
 export class BacklogCommits {
   readonly #reading: Reading
@@ -31,6 +33,8 @@ export class BacklogCommits {
   #inFlight = new Set<PartitionBacklog>()
   #timer: NodeJS.Timeout | undefined
   #dueAtMs = Infinity
+  /** How long the progress in `#moved` may wait for its commit. */
+  #delayMsMax = commitMs
   #failure: { readonly error: unknown } | undefined
 
   /** @param onChange  called after each attempt to commit, with its partitions */
@@ -58,9 +62,11 @@ export class BacklogCommits {
     this.#reading.feed.fail(error)
   }
 
-  note (backlog: PartitionBacklog): void {
+  /** @param waitMs  the back-off of a failed message, which must be in the retry topic when that ends */
+  note (backlog: PartitionBacklog, waitMs?: number): void {
     this.#moved.add(backlog)
-    if (this.#dueAtMs === Infinity) this.startWithin(commitMs)
+    if (waitMs !== undefined) this.#delayMsMax = Math.min(this.#delayMsMax, Math.max(gatherMs, waitMs / 2))
+    if (waitMs !== undefined || this.#dueAtMs === Infinity) this.startWithin(this.#delayMsMax)
   }
 
   /** Schedules a commit within `ms`. The call is ignored while a commit runs, so `onChange` must repeat the call. */
@@ -105,6 +111,7 @@ export class BacklogCommits {
   #start (): void {
     realTimers.clearTimeout(this.#timer)
     this.#dueAtMs = Infinity
+    this.#delayMsMax = commitMs
     const backlogs = [...this.#moved].filter(({ isHeld }) => !isHeld)
     if (backlogs.length === 0 || this.#failure !== undefined) return
     for (const backlog of backlogs) this.#moved.delete(backlog)
@@ -117,7 +124,7 @@ export class BacklogCommits {
   }
 
   #changed (backlogs: readonly PartitionBacklog[]): void {
-    this.startWithin(commitMs)
+    this.startWithin(this.#delayMsMax)
     this.#onChange(backlogs)
   }
 

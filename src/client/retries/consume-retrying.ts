@@ -1,4 +1,5 @@
 /** Wires up the components of a retrying consumer. */
+import { type GroupListeners, runnerOf, type TimeLimit } from '../attempts/message-attempt.ts'
 import type { ConsumerLoopOptions } from '../consumer/consumer-options.ts'
 import { partitionsOf } from '../consumer/assignment.ts'
 import { keepRecent } from '../consumer/membership/topic-patterns.ts'
@@ -21,11 +22,12 @@ import { failureSettings, openRetryTopics, reopenRetryTopics } from './retry-top
 import { type RetriedWork, RetryingWork } from './retrying-work.ts'
 import { StartMarks } from './start-marks.ts'
 
-export interface RetryingOptions {
+export interface RetryingOptions extends Pick<GroupListeners, 'onGiveUp'> {
   /** The loop options. Their topics are those that the program named, without the retry topics. */
   readonly loop: ConsumerLoopOptions
   readonly transactions: TransactionSessionOptions
   readonly policy: CheckedPolicy
+  readonly limit: TimeLimit | undefined
   readonly work: RetriedWork
   readonly concurrency: number
 }
@@ -33,7 +35,7 @@ export interface RetryingOptions {
 /** Resolves after the stop signal, when the member has left its group. */
 export async function consumeRetrying (
   client: OpenClient,
-  { loop, policy, work, concurrency, ...options }: RetryingOptions,
+  { loop, policy, limit, onGiveUp, work, concurrency, ...options }: RetryingOptions,
   signals: RunSignals
 ): Promise<void> {
   const { router, consume } = client
@@ -61,7 +63,10 @@ export async function consumeRetrying (
     signals.stop
   )
   if (writer === undefined) return
+  const runner = runnerOf({ ...loop, onGiveUp }, policy, signals.expired)
   const shared = {
+    runner,
+    limit,
     policy,
     work,
     concurrency,
@@ -71,7 +76,7 @@ export async function consumeRetrying (
     names: new Map<string, RetryNames>(),
     marks: new StartMarks(loop.messagesMax),
     pausedThrows: new PausedThrows(loop.group, policy),
-    store: new FailureStore(router, writer, loop.onError)
+    store: new FailureStore(router, writer, loop.onError, runner)
   }
   const prepare = (matched: readonly string[]): Promise<void> => open(matched, false)
   const companions = (matched: readonly string[]): string[] => {
@@ -89,7 +94,7 @@ export async function consumeRetrying (
     { ...loop, prepare, companions, retriesOf: loop.group, onRevoked, assignor: 'range' },
     reading => new RetryingWork(reading, shared),
     signals
-  )
+  ).finally(() => runner.listenersEnded)
 }
 
 async function writerOf (

@@ -2,6 +2,7 @@
  * Stores failed messages and commits the offsets after them in one transaction. On a cluster without transactions the
  * offsets are committed second, so a crash in between stores the messages twice.
  */
+import type { MessageRunner } from '../attempts/message-attempt.ts'
 import { finishedListOf, partitionName } from '../consumer/finished-offsets.ts'
 import type { RawSend } from '../producer/message-to-send.ts'
 import type { GroupMember } from '../consumer/group-member.ts'
@@ -35,11 +36,18 @@ export class FailureStore {
   readonly #router: TopicRouter
   readonly #writer: TransactionRunner | ProducerWriter
   readonly #onError: (error: unknown) => void
+  readonly #runner: MessageRunner
 
-  constructor (router: TopicRouter, writer: TransactionRunner | ProducerWriter, onError: (error: unknown) => void) {
+  constructor (
+    router: TopicRouter,
+    writer: TransactionRunner | ProducerWriter,
+    onError: (error: unknown) => void,
+    runner: MessageRunner
+  ) {
     this.#router = router
     this.#writer = writer
     this.#onError = onError
+    this.#runner = runner
   }
 
   /**
@@ -65,6 +73,7 @@ export class FailureStore {
       return await this.store(progress.filter(({ next }) => next.topic !== error.topic), generation, member)
     }
     for (const failure of failures) publishFailure(failure)
+    for (const { error, message, waitMs } of failures) if (waitMs === undefined) this.#runner.gaveUp(error, message)
   }
 
   async #put (

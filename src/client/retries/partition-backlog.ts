@@ -1,8 +1,9 @@
 /** Holds the messages that a retrying consumer has fetched from one partition, until their outcomes are committed. */
 import { retryingMark } from '../../domain/dead-letters.ts'
+import type { MessageAttempt } from '../attempts/message-attempt.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
-import type { FinishedOffsets } from '../consumer/finished-offsets.ts'
+import { type FinishedOffsets, partitionName } from '../consumer/finished-offsets.ts'
 import type { PartitionHandlers } from '../consumer/partition-handlers.ts'
 import type { Failure, RetriedMessage } from './failed-message.ts'
 import type { Progress } from './failure-store.ts'
@@ -21,6 +22,15 @@ export interface TakenMessage {
   nextInSequence: TakenMessage | undefined
 }
 
+/** The unfinished messages of one partition or key, which are processed in order. */
+export interface Sequence {
+  readonly name: string
+  first: TakenMessage
+  last: TakenMessage
+  /** The running attempt at the first message. */
+  attempt: MessageAttempt | undefined
+}
+
 /** The most ranges of finished messages to list in an offset commit, so that the list fits into its metadata. */
 const runsMax = 150
 
@@ -29,7 +39,10 @@ const sizeOf = ({ key, value }: ConsumedMessage): number => (key?.length ?? 0) +
 export class PartitionBacklog implements AssignedPartition {
   readonly topic: string
   readonly partition: number
+  readonly name: string
   readonly handlers: PartitionHandlers
+  /** The sequences that are waiting for a worker. */
+  readonly ready = new Set<Sequence>()
   messages: TakenMessage[] = []
   /** The total size of the keys and values in `messages`. */
   bytes = 0
@@ -46,6 +59,7 @@ export class PartitionBacklog implements AssignedPartition {
     this.handlers = handlers
     this.topic = topic
     this.partition = partition
+    this.name = partitionName(this)
     this.#finished = finished
   }
 

@@ -2,9 +2,9 @@
  * The public API of the consumer that retries failed messages with a back-off. The first call loads the implementation.
  */
 import type { CallOptions, Duration } from '../arguments.ts'
-import type { RetryContext, StandIn } from '../attempts/postponement.ts'
-import { checkedRetries } from '../attempts/retry-rules.ts'
-import { checkedTimeoutMs, type TimeLimit, withTimeLimit } from '../attempts/time-limit.ts'
+import type { MessageContext, StandIn } from '../attempts/contexts.ts'
+import type { MessageAttempt, TimeLimit } from '../attempts/message-attempt.ts'
+import { checkedOnGiveUp, checkedRetries, checkedTimeoutMs, type GiveUpListener } from '../attempts/retry-rules.ts'
 import {
   checkCall,
   defaultRetries,
@@ -18,9 +18,9 @@ import { Deserializer } from '../consumer/deserializers.ts'
 import { GroupConsumer } from '../consumer/group-consumer.ts'
 import type { OpenClient } from '../open-client.ts'
 import { transactionMsOf } from '../producer/producer-options.ts'
+import type { SharedMessage } from '../share/share-handler.ts'
 import { traced } from '../tracing/tracing.ts'
 import { generateTransactionalId } from '../transactions/transactional-id.ts'
-import { AttemptContext } from './attempt-context.ts'
 import type { RetriedMessage } from './failed-message.ts'
 import type { RetriedWork } from './retrying-work.ts'
 import { type CheckedPolicy, checkedPolicy, type MessageBackOff, type RetryPolicy } from './retry-policy.ts'
@@ -36,10 +36,12 @@ export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer> extends G
    */
   readonly backOff?: Duration | MessageBackOff | undefined
   /**
-   * How long a handler may run; unlimited by default. Its `signal` is then aborted, and the attempt fails if it throws.
+   * How long a handler may run; unlimited by default. Its `cutoff` is then aborted, and the attempt fails if it throws.
    * A handler that keeps running is abandoned after the `sessionTimeout` (30 s).
    */
   readonly timeout?: Duration | undefined
+  /** Called when a message has become a dead letter. */
+  readonly onGiveUp?: GiveUpListener<SharedMessage> | undefined
   /** Where a failed message waits, and the name of the dead-letter topic. */
   readonly retry?: RetryPolicy | undefined
   /**
@@ -73,11 +75,12 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
   readonly #deserializer: Deserializer<Key, Value>
   readonly #policy: CheckedPolicy
   readonly #limit: TimeLimit | undefined
+  readonly #onGiveUp: GiveUpListener<SharedMessage> | undefined
 
   /** Get an instance from `client.retryingConsumer()`. @internal */
   constructor (options: RetryingConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
     if (options?.retries === Infinity) checkedRetries('retries', Infinity) // its error says what to use instead
-    const names = ['retry', 'backOff', 'timeout', 'transactionalId']
+    const names = ['retry', 'backOff', 'timeout', 'onGiveUp', 'transactionalId']
     // The user's `retries` option is for messages. For its own failures, the consumer loop keeps the default limit.
     const loop = { ...loopOptions(options, names), retries: defaultRetries }
     const { transactionalId, retry, timeout } = options
@@ -85,6 +88,7 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
     this.#deserializer = new Deserializer(options, loop.onError)
     this.#policy = checkedPolicy(retry, options)
+    this.#onGiveUp = checkedOnGiveUp(options.onGiveUp)
     const timeoutMs = checkedTimeoutMs(timeout)
     // A handler that hangs keeps its key for as long as a consumer that is frozen would.
     this.#limit = timeoutMs === undefined ? undefined : { timeoutMs, graceMs: loop.sessionMs }
@@ -101,7 +105,7 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
    * @example await consumer.forEach(({ value }) => sendMail(value))
    */
   async forEach<Fake extends StandIn<WorkContext> = never> (
-    work: (message: RetriedMessage<Key, Value>, context: RetryContext | Fake['context']) => unknown,
+    work: (message: RetriedMessage<Key, Value>, context: MessageContext | Fake['context']) => unknown,
     options: RetryingRunOptions = {}
   ): Promise<void> {
     checkCall(work, options, ['concurrency'])
@@ -111,23 +115,19 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
     const transactions = { transactionalId: loop.instanceId ?? generateTransactionalId(loop.group), transactionMs }
     await this.consume({ signal }, async (client, signals) => {
       const { consumeRetrying } = await import('./consume-retrying.ts')
-      // The limit excludes the wait for a deserializer, or an outage of a registry would cause dead letters.
-      const typed = this.#deserializer.before<RetriedMessage, AttemptContext>(
-        withTimeLimit(work, this.#limit),
-        AttemptContext.overOf
+      const typed = this.#deserializer.before<RetriedMessage, MessageAttempt>(
+        (message, attempt) => attempt.run(work, message),
+        attempt => attempt.over!
       )
       const tracedWork = traced<RetriedWork>(loop.group, typed, client.router.cluster)
-      await consumeRetrying(
-        client,
-        { loop, policy: this.#policy, transactions, work: tracedWork, concurrency },
-        signals
-      )
+      const rules = { policy: this.#policy, limit: this.#limit, onGiveUp: this.#onGiveUp }
+      await consumeRetrying(client, { ...rules, loop, transactions, work: tracedWork, concurrency }, signals)
     })
   }
 
   /** @prefer forEach */
   async run<Fake extends StandIn<WorkContext> = never> (
-    work: (message: RetriedMessage<Key, Value>, context: RetryContext | Fake['context']) => void | Promise<void>,
+    work: (message: RetriedMessage<Key, Value>, context: MessageContext | Fake['context']) => void | Promise<void>,
     options?: RetryingRunOptions
   ): Promise<void> {
     await this.forEach(work, options)

@@ -26,8 +26,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { programClock } from '../../base/host/program-time.ts'
-import { nextWaitMs } from '../attempts/next-wait.ts'
-import { Postponement } from '../attempts/postponement.ts'
+import { MessageAttempt, type MessageRules } from '../attempts/message-attempt.ts'
 import { isPermanent } from '../attempts/retry-rules.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { Reading, ReadingWork } from '../consumer/reading.ts'
@@ -39,17 +38,17 @@ import type { WaitingRetry } from '../consumer/waiting-retries.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { programSleep, untilAborted } from '../timers.ts'
-import { AttemptContext } from './attempt-context.ts'
-import { BacklogCommits, type BacklogCommitsOptions } from './backlog-commits.ts'
+import { BacklogCommits, type BacklogCommitsOptions, gatherMs } from './backlog-commits.ts'
 import { type Failure, ifStorable, originalOf, type RetriedMessage, publishFailure } from './failed-message.ts'
-import { PartitionBacklog, type TakenMessage } from './partition-backlog.ts'
+import { PartitionBacklog, type Sequence, type TakenMessage } from './partition-backlog.ts'
+import { PartitionTurns } from './partition-turns.ts'
 import type { PausedThrows } from './paused-throws.ts'
 import type { RetryNames } from './retry-names.ts'
 import type { CheckedPolicy } from './retry-policy.ts'
 
-export type RetriedWork = (message: RetriedMessage, context: AttemptContext) => unknown
+export type RetriedWork = (message: RetriedMessage, attempt: MessageAttempt) => unknown
 
-export interface RetryingWorkOptions extends BacklogCommitsOptions {
+export interface RetryingWorkOptions extends BacklogCommitsOptions, MessageRules {
   readonly policy: CheckedPolicy
   readonly work: RetriedWork
   readonly control: PartitionControl
@@ -62,15 +61,8 @@ export interface RetryingWorkOptions extends BacklogCommitsOptions {
   readonly names: ReadonlyMap<string, RetryNames>
 }
 
-/** The unfinished messages of one partition or key, which are processed in order. */
-interface Sequence {
-  readonly name: string
-  first: TakenMessage
-  last: TakenMessage
-}
-
-/** How long to delay a commit while only some workers are busy, so that one commit covers more finished messages. */
-const gatherMs = 100
+/** In a round, every partition may queue a batch, so many partitions get smaller ones. */
+const [roundMessages, roundBatchMin] = [10_000, 100]
 /** A partition with this many uncommitted bytes is paused, because idle workers would read ever further ahead. */
 const backlogBytesMax = 16 * 2 ** 20
 /** The outcome of an attempt that does not count, because its message is about to be read again. */
@@ -78,16 +70,18 @@ const interrupted = Symbol('interrupted')
 /** How long a message waits at least if it fails while its original partition is paused. */
 const pausedMs = 1000
 
+const signalsOf = ({ context, expired }: Reading): AbortSignal[] => [context.signal, context.abandoned, expired]
+
 export class RetryingWork implements ReadingWork {
   readonly #reading: Reading
   readonly #options: RetryingWorkOptions
   readonly #commits: BacklogCommits
   readonly #backlogs = new Map<string, PartitionBacklog>()
   readonly #sequences = new Map<string, Sequence>()
-  /** The message sequences, one for each partition or key, that are waiting for a free worker. */
-  readonly #ready = new Set<Sequence>()
-  /** The message sequences that must wait until their partition's failed messages have been stored. */
-  readonly #held: Sequence[] = []
+  /** The partitions that have a sequence waiting for a free worker, in the order of their turns. */
+  readonly #ready = new Set<PartitionBacklog>()
+  readonly #turns: PartitionTurns<PartitionBacklog>
+  #lastStarted: PartitionBacklog | undefined
   #workers = 0
   /** Whether one message is being processed alone, so that a crash can be blamed on it (see `start-marks.ts`). */
   #isIsolating = false
@@ -102,22 +96,43 @@ export class RetryingWork implements ReadingWork {
     this.#reading = reading
     this.#options = options
     this.#commits = new BacklogCommits(reading, options, backlogs => {
-      for (const sequence of this.#held.splice(0)) this.#ready.add(sequence)
+      for (const backlog of backlogs) if (backlog.ready.size > 0) this.#ready.add(backlog)
       for (const backlog of backlogs) this.#pace(backlog)
       this.#dispatch()
     })
+    this.#turns = new PartitionTurns({
+      isBusy: () => this.#isBusy,
+      withWork: () => [...this.#ready, this.#lastStarted!],
+      onChange: backlogs => {
+        // A released partition may have been assigned again, with a new backlog.
+        for (const backlog of backlogs) if (!backlog.handlers.isReleased) this.#pace(backlog)
+        this.#wake()
+      }
+    })
+    for (const signal of signalsOf(reading)) signal.addEventListener('abort', this.#tellAttempts)
   }
 
-  /** Queues the messages, and resolves when a worker has nothing to do. */
+  get messagesMax (): number {
+    const share = this.#turns.isInRound ? Math.ceil(roundMessages / this.#backlogs.size) : Infinity
+    return Math.min(this.#options.messagesMax, Math.max(roundBatchMin, share))
+  }
+
+  /** Queues the messages, and resolves when a worker has nothing to do, or other partitions should get their turn. */
   async process ({ messages, next }: MessageBatch): Promise<void> {
     // A partition must not be released between the commit of its start mark and the queueing of its messages.
-    const entered = next.map(position => this.#backlogOf(position).handlers)
-    for (const handlers of entered) handlers.enter()
+    const entered = next.map(position => this.#backlogOf(position))
+    for (const { handlers } of entered) handlers.enter()
     try {
       const givenUp = await this.#options.marks.begin(messages, this.#reading)
-      for (const message of messages) this.#queue(this.#backlogOf(message).add(message, givenUp.has(message)))
+      let backlog = entered[0]!
+      for (const message of messages) {
+        if (message.partition !== backlog.partition || message.topic !== backlog.topic) {
+          backlog = this.#backlogOf(message)
+        }
+        this.#queue(backlog.add(message, givenUp.has(message)))
+      }
     } finally {
-      for (const handlers of entered) handlers.leave()
+      for (const { handlers } of entered) handlers.leave()
     }
     for (const position of next) {
       const backlog = this.#backlogOf(position)
@@ -127,27 +142,32 @@ export class RetryingWork implements ReadingWork {
     }
     if (next.some(position => this.#isFull(this.#backlogOf(position)))) this.#commits.startWithin(0)
     this.#dispatch()
-    await this.#until(() => this.#commits.failure !== undefined || this.#wantsMore, this.#reading.over)
+    this.#turns.took(entered, messages.length >= this.#options.messagesMax)
+    const takesMore = (): boolean => this.#wantsMore || (this.#turns.isInRound && this.#isBusy)
+    await this.#until(() => this.#commits.failure !== undefined || takesMore(), this.#reading.over)
     if (this.#commits.failure !== undefined) throw this.#commits.failure.error
   }
 
   async release (partitions: readonly AssignedPartition[]): Promise<void> {
     const backlogs = partitions.flatMap(one => this.#backlogs.get(partitionName(one)) ?? [])
     const idle = Promise.all(backlogs.map(async ({ handlers }) => await handlers.release()))
+    this.#tellAttempts()
     this.#dispatch()
     await idle
     for (const backlog of backlogs) if (backlog.messages.length > 0) this.#noteSurvival(backlog)
     await this.#commits.release(backlogs)
-    for (const backlog of backlogs) this.#backlogs.delete(partitionName(backlog))
+    for (const backlog of backlogs) this.#backlogs.delete(backlog.name)
     for (const [name, { first }] of this.#sequences) if (first.backlog.handlers.isReleased) this.#sequences.delete(name)
   }
 
   async finish (): Promise<void> {
+    this.#turns.close()
     await Promise.allSettled([this.#marking])
     for (const backlog of this.#backlogs.values()) if (backlog.messages.length > 0) this.#noteSurvival(backlog)
     // Commit before waiting: the process may be killed, or lose its partitions, before its slowest handler ends.
     await this.#commits.flush()
     await this.#until(() => this.#workers === 0, this.#reading.expired)
+    for (const signal of signalsOf(this.#reading)) signal.removeEventListener('abort', this.#tellAttempts)
     await this.#commits.finish()
   }
 
@@ -158,6 +178,22 @@ export class RetryingWork implements ReadingWork {
   get #wantsMore (): boolean {
     if (this.#ready.size > 0 || this.#isIsolating) return false
     return this.#workers === 0 ? !this.#commits.isRunning : this.#workers < this.#options.concurrency
+  }
+
+  get #isBusy (): boolean {
+    const { concurrency, marks } = this.#options
+    return this.#workers >= concurrency && !this.#isIsolating && !marks.isOneAtATime
+  }
+
+  /** Passes the partitions' signals on to the running attempts, which thus need no listeners of their own. */
+  readonly #tellAttempts = (): void => {
+    const { expired } = this.#reading
+    for (const { attempt, first } of this.#sequences.values()) {
+      const { signal, abandoned } = first.backlog.handlers.context
+      if (signal.aborted) attempt?.interrupt(signal.reason)
+      if (abandoned.aborted || expired.aborted) attempt?.abandon(abandoned.reason ?? expired.reason)
+      if (expired.aborted) attempt?.end()
+    }
   }
 
   get #isOver (): boolean {
@@ -183,10 +219,11 @@ export class RetryingWork implements ReadingWork {
     return backlog
   }
 
-  /** Pauses the partition if its backlog is full or a message or commit awaits a retry. Otherwise resumes fetching. */
+  /** Pauses the partition if it is full or gives way, or a message or commit awaits a retry. Otherwise resumes it. */
   #pace (backlog: PartitionBacklog): void {
     const { isHeld, messages } = backlog
-    if (this.#isFull(backlog) || isHeld || messages[0]?.retry !== undefined) this.#reading.feed.pause(backlog)
+    const waits = isHeld || messages[0]?.retry !== undefined
+    if (waits || this.#isFull(backlog) || this.#turns.givesWay(backlog)) this.#reading.feed.pause(backlog)
     else this.#reading.feed.resume(backlog)
   }
 
@@ -196,23 +233,28 @@ export class RetryingWork implements ReadingWork {
   }
 
   #queue (taken: TakenMessage): void {
-    const name = this.#orderingKeyOf(taken.message)
+    const name = this.#orderingKeyOf(taken)
     const sequence = this.#sequences.get(name)
     if (sequence !== undefined) sequence.last = sequence.last.nextInSequence = taken
     else {
-      const added = { name, first: taken, last: taken }
+      const added = { name, first: taken, last: taken, attempt: undefined }
       this.#sequences.set(name, added)
-      this.#ready.add(added)
+      this.#makeReady(added)
     }
   }
 
+  #makeReady (sequence: Sequence): void {
+    sequence.first.backlog.ready.add(sequence)
+    this.#ready.add(sequence.first.backlog)
+  }
+
   /** Returns the ordering key. Messages with the same ordering key are processed one after another. */
-  #orderingKeyOf (message: ConsumedMessage): string {
+  #orderingKeyOf ({ message, backlog }: TakenMessage): string {
     const { concurrency, policy } = this.#options
     const { topic, key, offset } = message
     // A retry that waits for the end of a pause must not hold up those of other partitions.
     const origin = this.#namesOf(message).topic === topic ? '' : `<${this.#original(message).partition}`
-    const name = partitionName(message) + origin
+    const name = backlog.name + origin
     if (concurrency === 1 || policy.mode === 'wait') return name
     return name + (key === null ? `/${offset}` : `:${key.toString('latin1')}`)
   }
@@ -221,30 +263,35 @@ export class RetryingWork implements ReadingWork {
   #dispatch (): void {
     const { marks, concurrency } = this.#options
     if (marks.isOneAtATime && this.#workers === 0) this.#commits.startWithin(0)
-    for (const sequence of this.#ready) {
+    for (const backlog of this.#ready) {
       if (this.#isOver || this.#isIsolating || this.#workers >= concurrency) break
-      const { backlog } = sequence.first
-      if (backlog.handlers.isReleased) {
-        this.#ready.delete(sequence)
+      const { ready, handlers, isHeld, messages } = backlog
+      // A held partition returns when its failed messages have been stored.
+      if (handlers.isReleased || isHeld) {
+        this.#ready.delete(backlog)
         continue
       }
+      let sequence = ready.values().next().value
       // To find a message that crashes the process, each one runs alone, after a commit at its offset records its
       // start. That commit covers all earlier messages, so their outcomes must be stored first.
-      if (marks.isOneAtATime && !backlog.isHeld) {
+      if (marks.isOneAtATime) {
         if (this.#workers > 0 || this.#commits.isRunning) break
-        if (sequence.first !== backlog.messages[0]) continue
+        sequence = ready.values().find(({ first }) => first === messages[0])
+        if (sequence === undefined) continue
         this.#isIsolating = true
       }
-      this.#ready.delete(sequence)
-      if (backlog.isHeld) this.#held.push(sequence)
-      else this.#startWorker(sequence)
+      ready.delete(sequence!)
+      this.#ready.delete(backlog)
+      if (ready.size > 0) this.#ready.add(backlog)
+      this.#startWorker(sequence!)
     }
     if (this.#workers < concurrency) this.#commits.startWithin(this.#workers === 0 ? 0 : gatherMs)
+    if (this.#wantsMore) this.#turns.endRound()
     this.#wake()
   }
 
   #startWorker (sequence: Sequence): void {
-    const { handlers } = sequence.first.backlog
+    const { handlers } = this.#lastStarted = sequence.first.backlog
     handlers.enter()
     this.#workers++
     this.#workOn(sequence).catch(error => this.#commits.fail(error)).then(() => {
@@ -275,7 +322,7 @@ export class RetryingWork implements ReadingWork {
         if (isMarked) await (this.#marking = marks.unmark(message, this.#reading))
         return this.#setAside(sequence, turn)
       }
-      const failure = isGivenUp ? this.#giveUp(message) : await this.#attempt(taken, original)
+      const failure = isGivenUp ? this.#giveUp(message) : await this.#attempt(sequence, original)
       if (failure === interrupted) return
       if (failure !== undefined) {
         // The message was recorded as "in progress" to detect crashes. Clear that before storing the failure, which may
@@ -287,14 +334,16 @@ export class RetryingWork implements ReadingWork {
       if (failure?.waitMs === undefined) pausedThrows.end(original)
       taken.isDone = true
       taken.failure = failure
-      this.#commits.note(taken.backlog)
+      this.#commits.note(taken.backlog, failure?.waitMs)
       if (taken.nextInSequence === undefined) {
         this.#sequences.delete(sequence.name)
         return
       }
       sequence.first = taken.nextInSequence
+      // A sequence's turn is one time slice, because a change after each message would slow fast handlers down.
+      if (this.#ready.size > 0 && turns.isDue()) break
     } while (!this.#isIsolating && !marks.isOneAtATime && !sequence.first.backlog.isHeld)
-    this.#ready.add(sequence)
+    this.#makeReady(sequence)
   }
 
   /** Returns what a message from the retry topic must wait for, if anything. */
@@ -305,16 +354,19 @@ export class RetryingWork implements ReadingWork {
     return pausedThrows.grantsHeadStart(original) ? programSleep(pausedMs, over) : undefined
   }
 
-  async #attempt (taken: TakenMessage, original: RetriedMessage): Promise<Failure | typeof interrupted | undefined> {
-    const { message, backlog } = taken
-    const postponement = new Postponement()
+  async #attempt (sequence: Sequence, original: RetriedMessage): Promise<Failure | typeof interrupted | undefined> {
+    const { first: taken, first: { message, backlog } } = sequence
+    const attempt = sequence.attempt = new MessageAttempt(this.#options, 0)
+    attempt.over = backlog.handlers.over
     try {
-      await this.#options.work(original, new AttemptContext(backlog.handlers, postponement))
+      await this.#options.work(original, attempt)
     } catch (error) {
-      if (postponement.end() === undefined) return await this.#fail(taken, original, error)
+      if (attempt.postponedMs() === undefined) return await this.#fail(taken, original, error)
       this.#options.onError(error)
+    } finally {
+      sequence.attempt = undefined
     }
-    const waitMs = postponement.end()
+    const waitMs = attempt.postponedMs()
     return waitMs === undefined ? undefined : this.#postponed(message, original, waitMs)
   }
 
@@ -323,7 +375,7 @@ export class RetryingWork implements ReadingWork {
     original: RetriedMessage,
     error: unknown
   ): Promise<Failure | typeof interrupted> {
-    const { policy, pausedThrows, onError } = this.#options
+    const { runner, policy, pausedThrows, onError } = this.#options
     const { isPaused } = this.#reading
     if (signal.aborted || error instanceof WaitEnded) return interrupted
     if (!policy.countWhilePaused && !isPermanent(error) && (isPaused(message) || isPaused(original))) {
@@ -332,9 +384,8 @@ export class RetryingWork implements ReadingWork {
       return !givesWay && over.aborted && isPaused(message) ? interrupted : this.#postponed(message, original, pausedMs)
     }
     const failure = this.#failure(message, original, error)
-    const worker = `group ${failure.names.group}`
-    const attempt = { worker, subject: original, failures: original.attempt, error, signal }
-    const waitMs = await nextWaitMs(policy, attempt, onError)
+    runner.warnOfFailure(original.topic, error)
+    const waitMs = await runner.nextWaitMs({ subject: original, failures: original.attempt, error, signal })
     return { ...failure, waitMs: policy.mode === 'wait' ? waitMs : ifStorable(original, waitMs) }
   }
 
@@ -382,7 +433,7 @@ export class RetryingWork implements ReadingWork {
   #setAside (sequence: Sequence, wait: Promise<void>): void {
     this.#noteSurvival(sequence.first.backlog)
     wait.then(() => {
-      this.#ready.add(sequence)
+      this.#makeReady(sequence)
       this.#dispatch()
     })
   }

@@ -1,6 +1,6 @@
 /** Wires up the components of a share consumer, and stops them in order. */
 import { setMaxListeners } from 'node:events'
-import type { TimeLimit } from '../attempts/time-limit.ts'
+import { type MessageRunner, runnerOf } from '../attempts/message-attempt.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { outlastOutage, UncommittedError } from '../consumer/failure-policy.ts'
 import { withRole } from '../errors/broker-error.ts'
@@ -23,7 +23,7 @@ import { ShareWork } from './share-work.ts'
 import { Slots } from './slots.ts'
 
 interface RunOptions extends ShareOptions {
-  readonly handlerWith: (limit: TimeLimit | undefined) => AttemptHandler
+  readonly handler: AttemptHandler
   readonly concurrency: number
 }
 
@@ -50,12 +50,13 @@ class ShareRun {
   readonly #member: ShareMember
   readonly #acknowledger: Acknowledger
   readonly #work: ShareWork
+  readonly #runner: MessageRunner
   readonly #fetching: FetcherOptions
   readonly #fetchers = new Map<number, { readonly fetcher: LeaderFetcher, readonly ended: Promise<void> }>()
   readonly #fail = (error: unknown): void => this.#failed.abort(error)
 
-  constructor (client: OpenClient, options: RunOptions, { limit, ...rules }: AttemptRules, signals: RunSignals) {
-    const { group, handlerWith, concurrency, onError } = options
+  constructor (client: OpenClient, options: RunOptions, rules: AttemptRules, signals: RunSignals) {
+    const { group, handler, concurrency, onError } = options
     const names = options.topics.map(topic => retryNames(topic, group))
     const topics = names.flatMap(({ topic, retries }) => [topic, retries])
     const stop = AbortSignal.any([signals.stop, this.#failed.signal])
@@ -64,7 +65,8 @@ class ShareRun {
     const partitions = new SharePartitions(cluster, topics, onError)
     const slots = new Slots(concurrency)
     const retries = new RetryAllowance(concurrency)
-    const attempts = new ShareAttempts(client, names, { ...rules, handler: handlerWith(limit), onError })
+    const runner = this.#runner = runnerOf(options, rules.policy, signals.expired)
+    const attempts = new ShareAttempts(client, names, { ...rules, runner, handler, onError })
     this.#expired = signals.expired
     this.#heartbeats = cluster.apart()
     const prepare = clusterFollower(client.router, options)
@@ -78,7 +80,7 @@ class ShareRun {
       slots,
       retries,
       concurrency,
-      hasTimeLimit: limit !== undefined,
+      hasTimeLimit: rules.limit !== undefined,
       stop,
       onError,
       fail: this.#fail
@@ -103,6 +105,7 @@ class ShareRun {
     await endsWithin(left, lastRequestsMs)
     cluster.close()
     this.#heartbeats.close()
+    await this.#runner.listenersEnded
     this.#failed.signal.throwIfAborted()
   }
 

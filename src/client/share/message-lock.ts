@@ -3,10 +3,9 @@ import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { isError } from '../../base/host/realms.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
-import type { RetryContext } from '../attempts/postponement.ts'
+import type { MessageAttempt } from '../attempts/message-attempt.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Acknowledgement, Acknowledger, Lease } from './acknowledger.ts'
-import type { ShareContext } from './share-handler.ts'
 import type { MemberName } from './share-member.ts'
 import type { SharePartition } from './share-partitions.ts'
 
@@ -23,6 +22,8 @@ export class MessageLock {
   error: string | undefined
   /** How long the leader should hold the message back after this lock, in place of the group's back-off. */
   waitMs: number | undefined
+  /** Undefined until a handler starts. */
+  attempt: MessageAttempt | undefined
   readonly #partition: SharePartition
   readonly #offset: number
   readonly #holder: MemberName
@@ -31,8 +32,6 @@ export class MessageLock {
   readonly #settled = Promise.withResolvers<void>()
   #ended: PromiseWithResolvers<void> | undefined
   #state: 'held' | 'lost' | 'settling' = 'held'
-  /** Undefined until a handler starts. */
-  #controllers: Record<keyof ShareContext, AbortController> | undefined
   /** Whether the lock has certainly ended. Releasing it could then only end a newer lock on the same message. */
   #hasEnded = false
   #endMs = 0
@@ -66,31 +65,12 @@ export class MessageLock {
 
   /** Whether a handler has started, and its attempt has no outcome yet. */
   get isInUse (): boolean {
-    return this.#controllers !== undefined && this.#state !== 'settling'
+    return this.attempt !== undefined && this.#state !== 'settling'
   }
 
   /** Resolves when the attempt has an outcome, or the lock is lost. */
   async ended (): Promise<void> {
     if (this.#state === 'held') await (this.#ended ??= Promise.withResolvers()).promise
-  }
-
-  /** Returns the handler's context. Signals are costly, and Node.js creates them only when they are read. */
-  begin (postpone: RetryContext['postpone']): RetryContext {
-    const controllers = this.#controllers = { signal: new AbortController(), abandoned: new AbortController() }
-    return {
-      get signal () {
-        return controllers.signal.signal
-      },
-      get abandoned () {
-        return controllers.abandoned.signal
-      },
-      postpone
-    }
-  }
-
-  /** Asks a running handler to finish soon. */
-  interrupt (): void {
-    if (this.#state !== 'settling') this.#controllers?.signal.abort()
   }
 
   /** Tells a running handler that other consumers may get its message. */
@@ -99,8 +79,7 @@ export class MessageLock {
     this.#state = 'lost'
     this.#ended?.resolve()
     this.#stopRenewing()
-    this.interrupt()
-    this.#controllers?.abandoned.abort()
+    this.attempt?.abandon()
   }
 
   /** Abandons the message because its lock has certainly ended, as when the leader has delivered it again. */
@@ -111,7 +90,7 @@ export class MessageLock {
 
   /** Abandons the message because the lock may have ended, and reports that if a handler has started. */
   #lose (cause?: Error): void {
-    if (this.#state === 'held' && this.#controllers !== undefined) this.#report(cause)
+    if (this.#state === 'held' && this.attempt !== undefined) this.#report(cause)
     this.abandon()
   }
 
@@ -123,7 +102,7 @@ export class MessageLock {
     const outcome = await this.#owner.acknowledger.send(renewal)
     if (renewal.isWithdrawn) return
     if (outcome !== undefined && !isError(outcome)) this.#extend(outcome)
-    else if (this.#controllers === undefined) this.expire(outcome)
+    else if (this.attempt === undefined) this.expire(outcome)
     // The leader keeps the message from this member until it learns that the handler has ended.
     else this.#lose(outcome)
   }
@@ -133,6 +112,7 @@ export class MessageLock {
     if (this.#state === 'settling') return await this.settled
     const isReported = this.#state === 'lost'
     this.#state = 'settling'
+    this.attempt?.end()
     this.#ended?.resolve()
     this.#stopRenewing()
     const finishes = type === AcknowledgeType.accept || type === AcknowledgeType.reject

@@ -4,8 +4,7 @@ import { isErrorNamed } from '../../base/host/realms.ts'
 import { shareWaitsLevel } from '../../base/versions.ts'
 import { shareErrorBytesMax } from '../../domain/share-skip.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
-import { nextWaitMs } from '../attempts/next-wait.ts'
-import { Postponement } from '../attempts/postponement.ts'
+import { MessageAttempt, type MessageRules } from '../attempts/message-attempt.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { errorText } from '../errors/error-text.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -26,7 +25,7 @@ export interface Delivery {
   readonly isSuspect: boolean
 }
 
-export interface AttemptOptions extends Omit<AttemptRules, 'limit'> {
+export interface AttemptOptions extends AttemptRules, MessageRules {
   readonly handler: AttemptHandler
   readonly onError: (error: unknown) => void
 }
@@ -52,19 +51,20 @@ export class ShareAttempts {
       const error = 'consumers crashed or lost their lock several times while they processed this message'
       return await this.#giveUp(delivery, this.#failure({ ...delivery, attempt: attempt - 1 }, error))
     }
-    const postponement = new Postponement()
-    const context = lock.begin(postponement.postpone)
+    const running = lock.attempt = new MessageAttempt(this.#options, 0)
     try {
-      await handler(this.#original(delivery), context)
+      await handler(this.#original(delivery), running)
     } catch (error) {
-      const isInterrupted = context.signal.aborted || !lock.isHeld
+      const signal = running.signalOf('interrupted')
+      const isInterrupted = signal.aborted || !lock.isHeld
       if (!(isInterrupted && isErrorNamed(error, 'AbortError'))) onError(error)
-      if (postponement.end() === undefined) {
-        return isInterrupted ? AcknowledgeType.giveBack : await this.#fail(delivery, error, context.signal)
+      if (running.postponedMs() === undefined) {
+        return isInterrupted ? AcknowledgeType.giveBack : await this.#fail(delivery, error, signal)
       }
     }
-    const waitMs = postponement.end()
-    return waitMs === undefined ? AcknowledgeType.accept : await this.#postpone(lock, waitMs, context.signal)
+    const waitMs = running.postponedMs()
+    if (waitMs === undefined) return AcknowledgeType.accept
+    return await this.#postpone(lock, waitMs, running.signalOf('interrupted'))
   }
 
   async #postpone (lock: MessageLock, waitMs: number, signal: AbortSignal): Promise<AcknowledgeType> {
@@ -91,11 +91,9 @@ export class ShareAttempts {
   }
 
   async #fail (delivery: Delivery, error: unknown, signal: AbortSignal): Promise<AcknowledgeType> {
-    const { policy, sendsBackOff, onError } = this.#options
+    const { runner, sendsBackOff } = this.#options
     const failure = this.#failure(delivery, error)
-    const worker = `group ${failure.names.group}`
-    const attempt = { worker, subject: failure.message, failures: delivery.attempt, error, signal }
-    const waitMs = await nextWaitMs(policy, attempt, onError)
+    const waitMs = await runner.nextWaitMs({ subject: failure.message, failures: delivery.attempt, error, signal })
     if (waitMs === undefined) return await this.#giveUp(delivery, failure)
     if (sendsBackOff) delivery.lock.waitMs = waitMs
     publishFailure({ ...failure, waitMs })
@@ -103,7 +101,7 @@ export class ShareAttempts {
   }
 
   async #giveUp (delivery: Delivery, failure: Failure): Promise<AcknowledgeType> {
-    const { onError } = this.#options
+    const { runner, onError } = this.#options
     const { failures } = this.#topics.get(delivery.message.topic)!
     // An operator may have skipped the message, and written its dead letter.
     const holdsLock = async (): Promise<boolean> => {
@@ -112,6 +110,7 @@ export class ShareAttempts {
     }
     try {
       const isStored = await failures.storeLetter(failure, delivery.message, holdsLock)
+      if (isStored) runner.gaveUp(failure.error, failure.message)
       return isStored ? AcknowledgeType.reject : AcknowledgeType.giveBack
     } catch (error) {
       // The message stays unfinished until a later attempt succeeds or stores the dead letter.

@@ -9,9 +9,16 @@ import {
   requireObject,
   requireTopics
 } from '../arguments.ts'
-import type { RetryContext, StandIn } from '../attempts/postponement.ts'
-import { checkedBackOff, checkedRetries, twoNames } from '../attempts/retry-rules.ts'
-import { checkedTimeoutMs, type TimeLimit, withTimeLimit } from '../attempts/time-limit.ts'
+import type { MessageContext, StandIn } from '../attempts/contexts.ts'
+import type { MessageAttempt } from '../attempts/message-attempt.ts'
+import {
+  checkedBackOff,
+  checkedOnGiveUp,
+  checkedRetries,
+  checkedTimeoutMs,
+  type GiveUpListener,
+  twoNames
+} from '../attempts/retry-rules.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { checkCall, loopOptions, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
@@ -53,10 +60,12 @@ export interface ShareConsumerOptions<Key = Buffer, Value = Buffer> extends Dese
   /** The first wait, which is stored as a setting of the group and doubles up to 30 s. @prefer backOff */
   readonly retryDelay?: Duration | undefined
   /**
-   * How long a handler may run; unlimited by default. Its `signal` is then aborted, and the attempt fails if it throws.
+   * How long a handler may run; unlimited by default. Its `cutoff` is then aborted, and the attempt fails if it throws.
    * A handler that keeps running is abandoned 1 s later, or after the lock duration (30 s) in an ordered group.
    */
   readonly timeout?: Duration | undefined
+  /** Called when a message has become a dead letter. */
+  readonly onGiveUp?: GiveUpListener<SharedMessage> | undefined
   /** Where a new group starts: at the first message (`earliest`, the default), or with new messages (`latest`). */
   readonly start?: 'earliest' | 'latest' | undefined
   /**
@@ -86,6 +95,7 @@ const optionNames = [
   'backOff',
   'retryDelay',
   'timeout',
+  'onGiveUp',
   'start',
   'isolation',
   'onError',
@@ -129,7 +139,7 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
    * @example await client.shareConsumer({ group: 'mails', topics: ['orders'] }).run(({ value }) => sendMail(value))
    */
   async run<Fake extends StandIn<ShareContext> = never> (
-    work: (message: SharedMessage<Key, Value>, context: RetryContext | Fake['context']) => unknown,
+    work: (message: SharedMessage<Key, Value>, context: MessageContext | Fake['context']) => unknown,
     options: ShareRunOptions = {}
   ): Promise<void> {
     checkCall(work, options, ['concurrency'])
@@ -137,12 +147,9 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
     requireWhole('concurrency', concurrency, 1)
     await this.#runs.run(async signals => {
       const [client, { consumeShared }] = await Promise.all([this.#load(), import('./consume-shared.ts')])
-      const handlerWith = (limit: TimeLimit | undefined): AttemptHandler => {
-        // The limit excludes the wait for a deserializer, or an outage of a registry would cause dead letters.
-        const typed: AttemptHandler = this.#deserializer.before(withTimeLimit(work, limit))
-        return traced(this.#options.group, typed, client.router.cluster)
-      }
-      await consumeShared(client, { ...this.#options, handlerWith, concurrency }, signals)
+      const typed = this.#deserializer.before<SharedMessage, MessageAttempt>((one, attempt) => attempt.run(work, one))
+      const handler = traced<AttemptHandler>(this.#options.group, typed, client.router.cluster)
+      await consumeShared(client, { ...this.#options, handler, concurrency }, signals)
     }, { signal })
   }
 
@@ -184,5 +191,6 @@ function checkedOptions (options: ShareConsumerOptions<unknown, unknown>): Share
     throw invalidArgument('retryDelay', retryDelay, allowed)
   }
   const timeoutMs = checkedTimeoutMs(timeout)
-  return { group, topics, start, isolation, onError, orderBy, retries, waits, firstWaitMs, timeoutMs }
+  const onGiveUp = checkedOnGiveUp(options.onGiveUp)
+  return { group, topics, start, isolation, onError, onGiveUp, orderBy, retries, waits, firstWaitMs, timeoutMs }
 }

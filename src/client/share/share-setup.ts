@@ -6,8 +6,8 @@ import type { GroupSettingName } from '../../domain/group-settings.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { GroupAdmin } from '../admin/group-admin.ts'
 import { alterGroupSettings, groupSettings } from '../admin/group-settings.ts'
-import type { RetryRules, Waits } from '../attempts/retry-rules.ts'
-import type { TimeLimit } from '../attempts/time-limit.ts'
+import type { TimeLimit } from '../attempts/message-attempt.ts'
+import type { GiveUpListener, RetryRules, Waits } from '../attempts/retry-rules.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -21,6 +21,7 @@ import { skipEarlierRetries } from '../retries/earlier-retries.ts'
 import { retryNames } from '../retries/retry-names.ts'
 import { checkedPolicy } from '../retries/retry-policy.ts'
 import { openRetryTopics } from '../retries/retry-topics.ts'
+import type { SharedMessage } from './share-handler.ts'
 import { nameTaken } from './share-member.ts'
 
 /** The validated options of a share consumer. Those that are undefined follow the group's settings. */
@@ -36,6 +37,7 @@ export interface ShareOptions {
   readonly timeoutMs: number | undefined
   readonly start: 'earliest' | 'latest'
   readonly isolation: Isolation
+  readonly onGiveUp: GiveUpListener<SharedMessage> | undefined
   /** It never throws. */
   readonly onError: (error: unknown) => void
 }

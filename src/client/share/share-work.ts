@@ -106,7 +106,7 @@ export class ShareWork {
 
   /** Asks the running handlers to finish, and resolves when they have. */
   async drain (): Promise<void> {
-    for (const lock of this.#locks) lock.interrupt()
+    for (const lock of this.#locks) lock.attempt?.interrupt()
     while (this.#running > 0) await (this.#idle ??= Promise.withResolvers()).promise
   }
 

@@ -123,6 +123,14 @@ export class HeldJobs {
     this.drop(job)
   }
 
+  /** Counts a listener as a running handler until `ended` resolves. */
+  async countUntil (ended: Promise<unknown>): Promise<void> {
+    this.#handlers++
+    await ended
+    this.#handlers--
+    if (this.isIdle) this.#wake()
+  }
+
   /** Resolves when no handler runs, and every job is finished or has expired. */
   async idle (): Promise<void> {
     // This loops because a worker may have extended its reservation by the time the timer fires.

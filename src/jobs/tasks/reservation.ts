@@ -2,6 +2,7 @@
 import { type BackOff, backOffMs } from '../../base/back-off.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { programClock } from '../../base/host/program-time.ts'
+import { Attempt } from '../../client/attempts/attempt.ts'
 import { startDeadline } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { programSleep, startProgramTimer } from '../../client/timers.ts'
@@ -26,20 +27,15 @@ interface Progress {
   readonly onRejected: (error: unknown) => void
 }
 
-export class Reservation implements StatusWatcher {
+export class Reservation extends Attempt implements StatusWatcher {
   readonly job: Job
-  /** Set after a failure, because the handler may still be running. The promise settles when the handler ends. */
-  unfinished: Promise<unknown> | undefined
   /** What the task's listeners are told once the outcome is stored. */
   ending: Ending | undefined
   readonly #queue: QueueCore
   readonly #hold: Hold
   readonly #backOff: BackOff
-  readonly #aborting = new AbortController()
-  readonly #abandoned = Promise.withResolvers<never>()
   #cancelTouch = nothing
   #cancelDeadline = nothing
-  #cancelTimeout = nothing
   #isOver = false
   #isCut = false
   #isCutShort = false
@@ -62,14 +58,13 @@ export class Reservation implements StatusWatcher {
 
   /** Must be followed by {@link close}. */
   constructor (queue: QueueCore, job: Job) {
+    super()
     this.job = job
     this.#queue = queue
     this.#hold = queue.held.beginHandler(job, () => this.#cancel())
     queue.cancellations?.add(this)
     const msMax = Math.min(job.ttrMs / 10, 2000)
     this.#backOff = { firstMs: Math.min(msMax, 50), msMax }
-    // Avoid an unhandled rejection if the reservation is lost while `run` is not awaiting this promise.
-    this.#abandoned.promise.catch(nothing)
     this.#renew(programClock.monotonicMs() - this.#hold.lease.ageMs)
   }
 
@@ -83,11 +78,6 @@ export class Reservation implements StatusWatcher {
 
   get isCancelled (): boolean {
     return this.#isCancelled
-  }
-
-  /** Tells the handler to stop: it timed out, `close` cut it off, the job was cancelled or the reservation was lost. */
-  get signal (): AbortSignal {
-    return this.#aborting.signal
   }
 
   /** Whether the timeout of `close` has interrupted the handler. If so, its error does not count as a failure. */
@@ -120,22 +110,6 @@ export class Reservation implements StatusWatcher {
     return this.stored?.to === 'ready' && this.#hold.isSuperseded !== true
   }
 
-  /**
-   * Runs the handler. The promise rejects without waiting for the handler once other workers may get the job.
-   *
-   * @param msMax  after this time, the handler's signal is aborted and the job's TTR is no longer renewed
-   */
-  async run (handler: () => unknown, msMax: number): Promise<unknown> {
-    this.#cancelTimeout = startProgramTimer(msMax, () => this.#timeOut(msMax))
-    const running = handler()
-    try {
-      return await Promise.race([running, this.#abandoned.promise])
-    } catch (error) {
-      this.unfinished = Promise.allSettled([running])
-      throw error
-    }
-  }
-
   onStatus (status: StoredStatus): void {
     if (!this.hasOutcome && this.#showsCancellation(status)) this.#cancel()
   }
@@ -158,22 +132,21 @@ export class Reservation implements StatusWatcher {
       this.#hasInvalidProgress = true
       return
     }
-    if (!this.#isTouchNear && !this.#isOver && !this.signal.aborted) this.#touchSoon()
+    if (!this.#isTouchNear && !this.#isOver && !this.isAborted('signal')) this.#touchSoon()
   }
 
   /** Aborts the handler when `close` has timed out, and waits at most `reactMsMax` for it to return. */
   cut (reason: unknown): void {
     if (this.#isCut) return
     this.#isCut = true
-    this.#cancelTimeout()
-    this.#cancelTimeout = startProgramTimer(reactMsMax, () => this.#abandoned.reject(reason))
-    this.#end(reason)
+    this.setTimer(reactMsMax, () => this.stopWaiting(reason))
+    this.#cutOff(reason)
   }
 
   /** Aborts the signal of a handler that may have missed messages. It keeps its job until it returns. */
   cutShort (reason: unknown): void {
     this.#isCutShort = true
-    this.#aborting.abort(reason)
+    this.abort(reason, 'signal', 'cutoff')
   }
 
   /**
@@ -185,8 +158,8 @@ export class Reservation implements StatusWatcher {
   async finish (outcome: Outcome): Promise<void> {
     if (this.#queue.delaysOutcomes && !this.#isOver && !this.#isCut) {
       this.#followsPuts = true
-      this.#cancelTimeout()
-      if (this.signal.aborted) this.#touchIn(0, 0)
+      this.clearTimer()
+      if (this.isAborted('signal')) this.#touchIn(0, 0)
     }
     // The handler need not have awaited its own calls about the job, or its puts. Their errors are the handler's.
     const ownCalls = this.#queue.endOf(reads.handler(this.id))
@@ -212,7 +185,7 @@ export class Reservation implements StatusWatcher {
     this.#isOver = true
     this.#cancelTouch()
     this.#cancelDeadline()
-    this.#cancelTimeout()
+    this.end()
     this.#queue.cancellations?.remove(this)
     this.#queue.held.endHandler(this.job)
   }
@@ -238,7 +211,7 @@ export class Reservation implements StatusWatcher {
     this.#isOver = this.#isCancelled = true
     this.#cancelDeadline()
     this.#queue.cancellations?.remove(this)
-    this.#end(new RingMQError('CANCELLED', `job ${this.id} was cancelled`))
+    this.#cutOff(new RingMQError('CANCELLED', `job ${this.id} was cancelled`))
   }
 
   get #isFinished (): boolean {
@@ -250,15 +223,15 @@ export class Reservation implements StatusWatcher {
    * expired reservation would look like a worker crash, and each retry of such a job runs alone, blocking all other
    * tasks of the process.
    */
-  #timeOut (msMax: number): void {
+  protected override timeOut (msMax: number): void {
     const { id } = this.job
     const leftMs = this.#deadlineMs - this.#backOff.msMax - programClock.monotonicMs()
-    this.#cancelTimeout = startProgramTimer(Math.max(0, leftMs), () => {
+    this.setTimer(Math.max(0, leftMs), () => {
       this.#hasHung = true
       const message = `the handler of job ${id} kept running after its timeout, and keeps its slot until it returns`
-      this.#abandoned.reject(new RingMQError('NOT_RESERVED', message))
+      this.stopWaiting(new RingMQError('NOT_RESERVED', message))
     })
-    this.#end(new RingMQError('TIMEOUT', `the handler of job ${id} took longer than ${msMax} ms`))
+    this.#cutOff(new RingMQError('TIMEOUT', `the handler of job ${id} took longer than ${msMax} ms`))
   }
 
   /**
@@ -315,15 +288,15 @@ export class Reservation implements StatusWatcher {
     }
   }
 
-  #end (reason: unknown): void {
+  #cutOff (reason: unknown): void {
     this.#isRenewing = false
     this.#cancelTouch()
-    this.#aborting.abort(reason)
+    this.abort(reason, 'signal', 'cutoff')
   }
 
   #lose (reason: unknown): void {
     this.#isOver = true
-    this.#end(reason)
-    this.#abandoned.reject(reason)
+    this.#cutOff(reason)
+    this.stopWaiting(reason)
   }
 }

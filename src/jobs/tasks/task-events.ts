@@ -52,6 +52,9 @@ type Listener = (event: never) => unknown
 /** A program that has more is adding a listener for each job, and never removes it. */
 const listenersMax = 10_000
 
+export const errorOf = ({ job, error }: Ending, stored: { readonly error?: string | undefined }): unknown =>
+  error ?? new Error(stored.error ?? `the handler has released or buried job ${job.id}`)
+
 export class TaskListeners {
   readonly #listeners = { completed: new Set<Listener>(), failed: new Set<Listener>() }
   readonly #serializer: Serializer<unknown>
@@ -83,10 +86,7 @@ export class TaskListeners {
     const name = stored.to === 'deleted' ? 'completed' : 'failed'
     if (this.#listeners[name].size === 0) return
     const { job, result } = ending
-    const details = stored.to === 'deleted' ? { result } : {
-      error: ending.error ?? new Error(stored.error ?? `the handler has released or buried job ${job.id}`),
-      willRetry: isReleased
-    }
+    const details = stored.to === 'deleted' ? { result } : { error: errorOf(ending, stored), willRetry: isReleased }
     const event = { job, value: this.#valueOf(job), ...details }
     // The list is copied, because a listener may add another.
     for (const listener of [...this.#listeners[name]]) {

@@ -1,6 +1,12 @@
 /** What a program gives a task, and what its handler gets. */
 import type { Duration } from '../../client/arguments.ts'
-import { checkedBackOff, checkedRetries, type RetryRules } from '../../client/attempts/retry-rules.ts'
+import type { AttemptContext } from '../../client/attempts/contexts.ts'
+import {
+  checkedBackOff,
+  checkedRetries,
+  type GiveUpListener,
+  type RetryRules
+} from '../../client/attempts/retry-rules.ts'
 import { jobWaitDaysMax } from '../../client/durations.ts'
 import { invalidArgument } from '../../client/errors/error.ts'
 import {
@@ -49,6 +55,7 @@ export interface TaskRun<Progress = unknown> {
    * Aborted when the handler should end: it has timed out, the job is cancelled or lost, or the timeout of `close` has
    * expired. A handler that ends with its work undone must throw, for example with `signal.throwIfAborted()`: returning
    * after its own timeout completes the job.
+   * @prefer AttemptContext.cutoff
    */
   readonly signal: AbortSignal
   /**
@@ -66,6 +73,18 @@ export interface TaskRun<Progress = unknown> {
 }
 
 /** What a handler receives in addition to its value. */
+export interface JobContext<Progress = unknown> extends TaskContext<Progress>, AttemptContext {
+  /** Releases the job to run again after a delay or at a date, without using up a retry. */
+  postpone(this: void, delay: Duration | Date, options?: PostponeOptions): Promise<void>
+}
+
+/** Options of `postpone` in a task. */
+export interface PostponeOptions {
+  /** Whether the other jobs with this job's key wait for the delay too; false by default. */
+  readonly holdKey?: boolean | undefined
+}
+
+/** A {@link JobContext} without `cutoff`, `postponements` and the options of `postpone`. */
 export interface TaskContext<Progress = unknown> extends TaskRun<Progress> {
   /** Releases the job to run again after a delay or at a date, without using up a retry. */
   postpone(this: void, delay: Duration | Date): Promise<void>
@@ -128,16 +147,22 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown> {
   readonly backOff?: Duration | BackOffFunction | undefined
   /** How long a handler may run; `'1h'` by default. It may take longer than the job's TTR, which is extended. */
   readonly timeout?: Duration | undefined
+  /** Called when the task has buried a job. */
+  readonly onGiveUp?: GiveUpListener<Job> | undefined
   /** Called with each error, and with the job if there is one. By default, errors are printed. */
   readonly onError?: ((error: unknown, job: Job | undefined) => void) | undefined
 }
 
-/** Like {@link TaskOptions}, but the handler is optional and receives the full {@link TaskContext}. */
-export interface TaskDefinition<T, Result = unknown, Progress = unknown, Read = Json<Result>>
-  extends Omit<TaskOptions<T>, 'handler'>
-{
+/** Like {@link TaskOptions}, but the handler is optional. `new Task()` gives it a {@link JobContext} as `Context`. */
+export interface TaskDefinition<
+  T,
+  Result = unknown,
+  Progress = unknown,
+  Read = Json<Result>,
+  Context = TaskContext<Progress>
+> extends Omit<TaskOptions<T>, 'handler'> {
   /** Processes one job. A task that only puts jobs needs no handler. */
-  readonly handler?: ((value: T, context: TaskContext<Progress>) => Result | PromiseLike<Result>) | undefined
+  readonly handler?: ((value: T, context: Context) => Result | PromiseLike<Result>) | undefined
   /** Converts results to bytes and back; JSON by default. Workers and the readers of results need the same one. */
   readonly resultSerializer?: ResultSerializer<Result, Read> | undefined
 }
@@ -153,6 +178,7 @@ const optionNames = [
   'crashRetries',
   'backOff',
   'timeout',
+  'onGiveUp',
   'onError'
 ] as const satisfies ReadonlyArray<keyof TaskDefinition<unknown>>
 const defaultRetries = 3
@@ -167,14 +193,15 @@ export interface TaskSettings extends RetryRules<Job> {
   readonly concurrency: number
   readonly crashRetries: number
   readonly timeoutMs: number
+  readonly onGiveUp: GiveUpListener<Job> | undefined
   readonly onError: TaskOptions<unknown>['onError']
 }
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): TaskSettings {
   checkOptions(options, optionNames)
-  const { topic, handler, serializer = json, concurrency = 1, retries = defaultRetries, onError } = options
-  for (const [name, callback] of Object.entries({ handler, onError })) {
+  const { topic, handler, serializer = json, concurrency = 1, retries = defaultRetries, onGiveUp, onError } = options
+  for (const [name, callback] of Object.entries({ handler, onGiveUp, onError })) {
     if (callback !== undefined && typeof callback !== 'function') throw invalidArgument(name, callback, 'a function')
   }
   warnIfSeconds('timeout', options.timeout)
@@ -189,6 +216,7 @@ export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): T
     crashRetries: checkedRetries('crashRetries', options.crashRetries ?? Math.max(retries, defaultRetries)),
     waits: checkedBackOff(options.backOff, jobWaitDaysMax),
     timeoutMs: checkedDuration('timeout', options.timeout, 1) ?? 3_600_000,
+    onGiveUp,
     onError
   }
 }

@@ -3,8 +3,8 @@ import { type BackOff, backOffMs } from '../../base/back-off.ts'
 import { BoundedMap } from '../../base/collections/bounded.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { hasFakeTimers } from '../../base/host/program-time.ts'
-import type { Duration } from '../../client/arguments.ts'
-import { nextWaitMs } from '../../client/attempts/next-wait.ts'
+import { lazySignal } from '../../client/attempts/attempt.ts'
+import { AttemptRunner, holdsKey, warnOfLateReturn } from '../../client/attempts/attempt-runner.ts'
 import { guarded } from '../../client/callbacks.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { EventLoopTurns } from '../../client/consumer/event-loop-turns.ts'
@@ -13,7 +13,6 @@ import { endCaller } from '../../client/loop-stop.ts'
 import { programSleep, untilAborted } from '../../client/timers.ts'
 import { hasTracer, runJobInSpan, runOutsideSpans } from '../../client/tracing/spans.ts'
 import { warnOnce } from '../../client/warnings.ts'
-import { checkedDelay, warnIfSeconds } from '../queue/arguments.ts'
 import { ChildResults } from './child-results.ts'
 import { checkedContent, failureOf } from '../queue/feature-arguments.ts'
 import { isolation } from './isolation.ts'
@@ -24,8 +23,8 @@ import { changes } from '../queue/relations.ts'
 import { Reservation } from './reservation.ts'
 import { currentHandler, giveBackMsMax, givenBack, interrupted, reactMsMax, untilStopped, within } from '../stopping.ts'
 import type { Outcome } from '../storage/storage.ts'
-import { TaskListeners } from './task-events.ts'
-import { json, type TaskContext, type TaskSettings } from './task-options.ts'
+import { errorOf, TaskListeners } from './task-events.ts'
+import { type JobContext, json, type TaskSettings } from './task-options.ts'
 
 /** The back-off between attempts to reserve while the storage is failing. */
 const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
@@ -33,15 +32,13 @@ const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
 const stalledDelayMs = 5000
 /** An interrupted job waits this long if its task still runs, which would otherwise retry it on the closed client. */
 const interruptedDelayMs = 1000
-/** This is only a warning: some handlers deliberately work until their timeout, and return to complete the job. */
-const returnedLate = "a task's handler has returned after its timeout, which completes its job; " +
-  'to have the job retried, throw, for example with signal.throwIfAborted()'
 const clearedMax = 10_000
 
 export class TaskWorkers {
   readonly listeners: TaskListeners
   readonly #core: QueueCore
   readonly #settings: TaskSettings
+  readonly #runner: AttemptRunner<Job>
   readonly #lifecycle = new Lifecycle({ drain: async () => await this.#workers, release: () => this.#release() })
   /** Aborted when this task or its queue stops. */
   readonly #stopping: AbortSignal
@@ -65,7 +62,12 @@ export class TaskWorkers {
   constructor (core: QueueCore, settings: TaskSettings) {
     this.#core = core
     this.#settings = settings
-    this.listeners = new TaskListeners(settings.serializer, (error, job) => this.#report(error, job))
+    const { topic: worker, serializer } = settings
+    const onGiveUp = settings.onGiveUp && this.#callOnGiveUp.bind(this)
+    const onError = (error: unknown, job: Job): void => this.#report(error, job)
+    const expired = AbortSignal.any([this.#lifecycle.expired, core.cut])
+    this.#runner = new AttemptRunner({ worker, rules: settings, onError, onGiveUp, expired })
+    this.listeners = new TaskListeners(serializer, onError)
     this.#stopping = AbortSignal.any([this.#lifecycle.draining, core.draining])
   }
 
@@ -89,6 +91,7 @@ export class TaskWorkers {
     cut.addEventListener('abort', onCut)
     await Promise.all(Array.from({ length: this.#settings.concurrency }, async () => await this.#work()))
     cut.removeEventListener('abort', onCut)
+    await this.#runner.listenersEnded
   }
 
   async #release (): Promise<void> {
@@ -144,6 +147,11 @@ export class TaskWorkers {
       this.#report(error, job)
     } finally {
       this.listeners.notify(reservation)
+      const { stored, ending } = reservation
+      if (stored?.to === 'buried' && ending !== undefined) {
+        this.#runner.gaveUp(errorOf(ending, stored), ending.job)
+        this.#core.held.countUntil(this.#runner.listenersEnded)
+      }
       this.#reservations.delete(reservation)
       reservation.close()
     }
@@ -181,10 +189,10 @@ export class TaskWorkers {
   }
 
   async #run (reservation: Reservation, worker: symbol): Promise<void> {
-    const { job, signal } = reservation
+    const { job } = reservation
     do {
       while (this.#turns.isDue() && !hasFakeTimers()) await this.#turns.next()
-      if (this.#stopping.aborted || signal.aborted) return await reservation.finish(givenBack)
+      if (this.#stopping.aborted || reservation.isAborted('signal')) return await reservation.finish(givenBack)
       // Nothing may be awaited between this check and the handler, because another handler can block the event loop.
       if (!this.#core.held.isDoubtful(job)) return await reservation.finish(await this.#handle(reservation, worker))
     } while ((await this.#core.confirm([job], { signal: this.#stopping, awaitsClaim: true })).length > 0)
@@ -192,20 +200,24 @@ export class TaskWorkers {
 
   /** Calls the handler, and returns the job's outcome. */
   async #handle (reservation: Reservation, worker: symbol): Promise<Outcome> {
-    const { job: stored, signal } = reservation
+    const { job: stored } = reservation
     const job = { ...stored, attempts: stored.attempts + this.#core.releases.of(stored.id) }
     const children = new ChildResults(this.#core, job)
-    const run: TaskContext = {
+    const postponements = 0
+    const run = reservation.contextOf<JobContext>({
       job,
-      signal,
-      postpone: delay => this.#postpone(job, delay),
+      signal: lazySignal,
+      cutoff: lazySignal,
+      postponements,
+      postpone: (delay, options) =>
+        this.#postpone(job, this.#runner.postponementMs(delay, postponements), holdsKey(options)),
       progress: progress => {
         warnIfJsonChanges(job.topic, 'progress', progress)
         reservation.report(progress, error => this.#report(error, job))
       },
       results: (task?: object) => children.results(task) as Promise<never>,
       children: () => children.statuses() as Promise<never>
-    }
+    })
     const awaits = (id?: number): void => {
       if (id !== job.id) isolation.leave(worker)
     }
@@ -213,15 +225,17 @@ export class TaskWorkers {
     const handler = { owners: [this, this.#core], job, awaits, isRunning: true, cutShort }
     const call = (): unknown => currentHandler.run(handler, this.#settings.handler!, this.#valueOf(job), run)
     try {
-      const result = await reservation.run(hasTracer() ? () => runJobInSpan(job, call) : call, this.#settings.timeoutMs)
+      const tracedCall = hasTracer() ? () => runJobInSpan(job, call) : call
+      const result = await reservation.runWithin(this.#settings.timeoutMs, tracedCall)
       if (reservation.isCancelled) return interrupted
       reservation.ending = { job, result }
       children.check()
-      if (signal.aborted && !reservation.hasOutcome) {
+      if (reservation.isAborted('signal') && !reservation.hasOutcome) {
+        const { signal } = reservation
         // `close` aborted the handler, so its work may be unfinished. Throwing makes the job run again, without using
         // up one of its retries.
         if (reservation.isCut || reservation.isCutShort) throw signal.reason
-        if ((signal.reason as RingMQError).code === 'TIMEOUT') warnOnce(returnedLate)
+        if ((signal.reason as RingMQError).code === 'TIMEOUT') warnOfLateReturn('task', 'completes its job')
       }
       // Serialize a result only if it is kept, because other handlers may return anything, such as a connection.
       return job.keepsResult === true ? this.#completion(job, result) : { to: 'deleted' }
@@ -239,10 +253,10 @@ export class TaskWorkers {
       }
       const failures = stored.attempts - (stored.crashes ?? 0)
       const failure = failureOf(error ?? String(error))
+      const { signal } = reservation
       // After a handler's timeout, only a tenth of the TTR or two seconds may be left to store the outcome.
       const answerMsMax = signal.aborted ? Math.min(Math.ceil(job.ttrMs / 20), 1000) : undefined
-      const attempt = { worker: job.topic, subject: job, failures, error, signal, answerMsMax }
-      const delayMs = await nextWaitMs(this.#settings, attempt, problem => this.#report(problem, job))
+      const delayMs = await this.#runner.nextWaitMs({ subject: job, failures, error, signal, answerMsMax })
       if (delayMs !== undefined) {
         this.#clear(job)
         return { to: 'ready', delayMs, ...failure }
@@ -251,6 +265,16 @@ export class TaskWorkers {
       return { to: 'buried', ...failure }
     } finally {
       endCaller(handler)
+    }
+  }
+
+  /** The listener counts as a handler, so that it can read during a stop. It holds no job, so its id matches none. */
+  async #callOnGiveUp (error: unknown, job: Job): Promise<void> {
+    const caller = { owners: [this, this.#core], job: { ...job, id: -1 }, awaits: () => {}, isRunning: true }
+    try {
+      await currentHandler.run(caller, this.#settings.onGiveUp!, error, job)
+    } finally {
+      endCaller(caller)
     }
   }
 
@@ -280,14 +304,12 @@ export class TaskWorkers {
   }
 
   /** Handlers need not await `postpone`: an invalid delay throws synchronously, and a failed request is retried. */
-  #postpone (job: Job, delay: Duration | Date): Promise<void> {
-    const delayMs = checkedDelay(delay)
-    warnIfSeconds('postpone', delay)
-    const postponing = this.#core.finish(
-      job,
-      { to: 'ready', delayMs, postpone: true },
-      changes.jobs([job], this.#core.storage)
-    )
+  #postpone (job: Job, delayMs: number, holdKey: boolean): Promise<void> {
+    const outcome: Outcome = { to: 'ready', delayMs, postpone: true, ...holdKey && { holdKey } }
+    const postponing = this.#core.finish(job, outcome, changes.jobs([job], this.#core.storage)).catch(error => {
+      if (!holdKey || (error as RingMQError).code !== 'NOT_SUPPORTED') throw error
+      this.#report(error, job) // the job is postponed without the hold when its handler has ended
+    })
     postponing.catch(() => {})
     return postponing
   }

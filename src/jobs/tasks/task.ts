@@ -1,6 +1,7 @@
 /** Runs a handler for each job of a topic, for programs that do not want to reserve and finish jobs by hand. */
 import { recogniseCopies } from '../../base/host/copies.ts'
 import { isPlainObject, isUint8Array } from '../../base/host/realms.ts'
+import type { StandIn } from '../../client/attempts/contexts.ts'
 import { RingMQError, shown } from '../../client/errors/error.ts'
 import type { JobScheduleTiming } from '../../client/schedule-timing.ts'
 import { warnOnce } from '../../client/warnings.ts'
@@ -27,7 +28,15 @@ import { warnIfJsonChanges } from './json-changes.ts'
 import type { StopOptions, UniqueJob } from '../queue/queue-options.ts'
 import type { AddedJob } from '../storage/storage-control.ts'
 import type { TaskEvents } from './task-events.ts'
-import { json, type Serializer, type TaskDefinition, taskSettings, type ValueToPut } from './task-options.ts'
+import {
+  type JobContext,
+  json,
+  type Serializer,
+  type TaskContext,
+  type TaskDefinition,
+  taskSettings,
+  type ValueToPut
+} from './task-options.ts'
 import { TaskWorkers } from './task-workers.ts'
 
 const batchJobNames = ['value', ...putOptionNames]
@@ -41,12 +50,18 @@ const batchJobNames = ['value', ...putOptionNames]
  * @example
  * const emails = new Task(queue, {
  *   topic: 'emails',
- *   handler: async ({ to }: { to: string }, { signal }) => await send(to, signal)
+ *   handler: async ({ to }: { to: string }, { cutoff }) => await send(to, cutoff)
  * })
  * emails.start()
  * await emails.put({ to: 'anna@example.com' }, { delay: '5m' })
  */
-export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> {
+export class Task<
+  T,
+  Result = unknown,
+  Progress = unknown,
+  Read = Json<Result>,
+  Fake extends StandIn<TaskContext<Progress>> = never
+> {
   readonly #topic: string
   readonly #queue: JobQueue
   readonly #serializer: Serializer<T>
@@ -54,9 +69,12 @@ export class Task<T, Result = unknown, Progress = unknown, Read = Json<Result>> 
   readonly #workers: TaskWorkers
 
   /** @throws RingMQError  INVALID_ARGUMENT */
-  constructor (queue: JobQueue, options: TaskDefinition<T, Result, Progress, Read>) {
+  constructor (
+    queue: JobQueue,
+    options: TaskDefinition<T, Result, Progress, Read, JobContext<Progress> | Fake['context']>
+  ) {
     const core = coreOf(queue)
-    const settings = taskSettings(options as TaskDefinition<unknown>)
+    const settings = taskSettings(options as unknown as TaskDefinition<unknown>)
     this.#topic = settings.topic
     this.#queue = queue
     this.#serializer = settings.serializer as Serializer<T>

@@ -1,11 +1,12 @@
 /** A topic and a share group of the same name, and consumers that record what they are given. */
 import type { Test } from 'tap'
-import type { AttemptHandler } from '../../../src/client/share/share-handler.ts'
 import {
   type DeadLetter,
+  type MessageContext,
   RingMQ,
   type ShareConsumer,
   type ShareConsumerOptions,
+  type SharedMessage,
   type ShareHandler
 } from '../../../src/index.ts'
 import { until } from '../../support/until.ts'
@@ -33,7 +34,7 @@ export class Stage {
 
   start (
     { concurrency, ...options }: Partial<ShareConsumerOptions> & { concurrency?: number } = {},
-    handler: AttemptHandler = () => {}
+    handler: (message: SharedMessage, context: MessageContext) => unknown = () => {}
   ): ShareConsumer & { ended: Promise<void> } {
     const consumer = this.client.shareConsumer({
       group: this.name,

@@ -10,7 +10,7 @@ import { cases } from './cases.ts'
 import { compareExports } from './compare.ts'
 import { compile, emitDeclarations, type EntryPoints, entryPointsIn, errorsIn } from './declarations.ts'
 import { optionUses } from './options.ts'
-import { methodUses, partitionByUses, programOf, sharedOptionUses } from './uses.ts'
+import { contextUses, methodUses, partitionByUses, programOf, sharedOptionUses } from './uses.ts'
 
 t.setTimeout(300_000)
 
@@ -43,9 +43,10 @@ t.test('releases', { skip, timeout: 300_000 }, async t => {
   }
 
   const generated = [...optionUses(program, types4), ...optionUses(program, types5)]
-  const errors = errorsOf(today, [...methodUses, ...sharedOptionUses, ...partitionByUses, ...generated.flatMap(([, uses]) => uses)])
+  const uses5 = [...partitionByUses, ...contextUses]
+  const errors = errorsOf(today, [...methodUses, ...sharedOptionUses, ...uses5, ...generated.flatMap(([, uses]) => uses)])
   t.strictSame(generated.filter(([, uses]) => uses.every(use => errors.has(use))), [], 'each options type has a valid use')
-  for (const [version, types, written] of [['0.4.0', types4, sharedOptionUses], ['0.5.0', types5, partitionByUses]] as const) {
+  for (const [version, types, written] of [['0.4.0', types4, sharedOptionUses], ['0.5.0', types5, uses5]] as const) {
     // To save time, a release compiles only those generated uses that fail today.
     const released = errorsOf(types, [...written, ...errors.keys()])
     t.strictSame([...methodUses, ...written].filter(use => released.has(use)), [], `the written uses are valid in ${version}`)
@@ -56,6 +57,9 @@ t.test('releases', { skip, timeout: 300_000 }, async t => {
   t.strictSame(compareExports(program, types5, today), [
     // Programs of version 0.4.0 need it, and `partitionByUses` shows that those of 0.5.0 do not notice.
     'ProducerOptions.partitionBy: has a new signature',
+    // `contextUses` shows that a program which calls a handler itself can still omit these.
+    ...['RetryingConsumer.forEach', 'RetryingConsumer.run', 'ShareConsumer.run'].flatMap(method =>
+      ['cutoff', 'postponements'].map(name => `${method}(work)(context).${name}: is new and required`)),
     'StrictRingMQ.producer(options).partitionBy: has a new signature'
   ], "today's exports keep the types of version 0.5.0")
 })

@@ -131,6 +131,19 @@ export const partitionByUses = [
     `is<false>()(null! as (${wrong}) extends ${ofOrders}['partitionBy'] ? true : false)`)
 ]
 
+/** In version 0.5.0, a handler's context has neither `cutoff` nor `postponements`. */
+export const contextUses = [
+  ...handlerUses('RetryingConsumer', 'forEach', 'RetryContext'),
+  ...handlerUses('RetryingConsumer', 'run', 'RetryContext'),
+  ...handlerUses('ShareConsumer', 'run', 'RetryContext'),
+  "(): Pick<mq.ShareConsumer, 'run'> => ({ run: async work => " +
+  '{ await work(anything, { signal, abandoned: signal, postpone: async delay => console.log(delay) }) } })',
+  '({ handler }: jobs.TaskDefinition<Order>, context: jobs.TaskContext) => handler!({ id: 1 }, context)',
+  '({ handler }: ConstructorParameters<typeof jobs.Task>[1], context: jobs.TaskContext) => handler!(1, context)',
+  'is<jobs.Task<Order, number, string>>()' +
+  "(new jobs.Task(anything, { topic: 't', handler: ({ id }: Order, _: jobs.TaskContext<string>) => id }))"
+]
+
 const importOf = (file: string | undefined): string => JSON.stringify(file!.replace(/\.d\.ts$/, '.js'))
 
 /** Returns a program with one use on each line. */

@@ -41,6 +41,23 @@ t.test('a listener that throws, rejects or hangs affects no job and no other lis
   for (const error of errors) t.match(error, { code: 'LISTENER_FAILED', message: /listener .*'completed' of a .*oops/ })
 })
 
+t.test('a closing queue waits for onGiveUp, which can still use it', async t => {
+  const seen: unknown[] = []
+  const gate = Promise.withResolvers<void>()
+  const onGiveUp = async (error: unknown, { id }: { id: number }): Promise<void> => {
+    seen.push(String(error))
+    await gate.promise
+    seen.push((await task.status(id)).state)
+  }
+  const { queue, task } = await open(t, { handler: fail, retries: 0, onGiveUp })
+  task.start()
+  await task.put(1)
+  await until(() => seen.length === 1)
+  setImmediate(gate.resolve)
+  await queue.close()
+  t.same(seen, ['Error: oops', 'buried'])
+})
+
 t.test('only a stored completion or failure causes an event', async t => {
   const endings: Record<string, (context: TaskContext) => unknown> = {
     postponed: ({ postpone }) => postpone('1h'),

@@ -1,0 +1,162 @@
+/** What follows the attempts of a task, a share consumer or a retrying consumer: their waits, and their reports. */
+import { setMaxListeners } from 'node:events'
+import { programClock } from '../../base/host/program-time.ts'
+import { isPlainObject } from '../../base/host/realms.ts'
+import { cryptoRandom } from '../../base/prng.ts'
+import { allowedDuration, type Duration, optionsProblem } from '../arguments.ts'
+import { checkedDelay, warnIfSeconds } from '../durations.ts'
+import { errorText } from '../errors/error-text.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
+import { TryAgainError } from '../errors/try-again-error.ts'
+import { sleep, startProgramTimer, untilAborted } from '../timers.ts'
+import { warn, warnOnce } from '../warnings.ts'
+import { type GiveUpListener, isPermanent, type RetryRules, waitMsAfter, type Waits } from './retry-rules.ts'
+
+export interface RunnerOptions<Subject> {
+  /** Names the worker in warnings and errors: a task's topic, or `group NAME`. */
+  readonly worker: string
+  readonly rules: RetryRules<Subject>
+  /** Receives the errors of the program's `backOff` and `onGiveUp`. It never throws. */
+  readonly onError: (error: unknown, subject: Subject) => void
+  readonly onGiveUp: GiveUpListener<Subject> | undefined
+  /** Aborted when `close` has timed out. */
+  readonly expired: AbortSignal
+}
+
+interface FailedAttempt<Subject> {
+  readonly subject: Subject
+  readonly failures: number
+  readonly error: unknown
+  /** The wait for the `backOff` function ends when this signal is aborted, unless it was aborted before. */
+  readonly signal: AbortSignal
+  /** How long the `backOff` function may take. */
+  readonly answerMsMax?: number | undefined
+}
+
+const causeBytesMax = 256
+/** How long a call of `onGiveUp` can delay a stop. It may itself be awaiting that stop. */
+const listenerMsMax = 10_000
+const warningIntervalMs = 60_000
+/** After this many postponements, one without a wait is probably a mistake, such as `Number(null)`. */
+const spinsMax = 20
+
+export class AttemptRunner<Subject> {
+  /** Resolves when a stop need no longer wait for the calls of `onGiveUp` so far. */
+  listenersEnded: Promise<unknown> = Promise.resolve()
+  readonly #options: RunnerOptions<Subject>
+  #nextWarningMs = -Infinity
+  #unreported = 0
+
+  constructor (options: RunnerOptions<Subject>) {
+    this.#options = options
+  }
+
+  /** Returns how long to wait for the next attempt, or undefined to give up. A faulty `backOff` prevents no retry. */
+  async nextWaitMs (attempt: FailedAttempt<Subject>): Promise<number | undefined> {
+    const { worker, rules, onError } = this.#options
+    const { subject, failures, error } = attempt
+    const waitMs = waitMsAfter(rules, failures, error, cryptoRandom)
+    warnOfTryAgain(worker, error, 'call postpone')
+    if (waitMs === undefined) return undefined
+    if (isPermanent(error)) {
+      warnOnce(
+        `${worker} retries a message despite its PermanentError, because an ordered group gives up only if its ` +
+          'option retries is finite'
+      )
+    }
+    if (rules.waits.choose === undefined) return waitMs
+    return await ask(rules.waits, attempt).catch(cause => {
+      const message = `the backOff function of ${worker} failed, so the default applies: ${textOf(cause)}`
+      onError(new RingMQError('BACK_OFF_FAILED', message, { cause }), subject)
+    }) ?? waitMs
+  }
+
+  /** Returns the wait that a call of `postpone` asks for. @throws RingMQError  INVALID_ARGUMENT */
+  postponementMs (delay: Duration | Date | undefined, postponements: number): number {
+    const { worker, rules: { waits } } = this.#options
+    if (delay === undefined) {
+      warnOnce(`postpone was called without a delay in ${worker}, so it waits as after a first failure`)
+      return waitMsAfter({ retries: 1, waits }, 1, undefined, cryptoRandom)!
+    }
+    const delayMs = checkedDelay(delay, waits.daysMax)
+    warnIfSeconds('postpone', delay)
+    if (delayMs === 0 && postponements >= spinsMax) {
+      warnOnce(`a handler of ${worker} keeps calling postpone with 0 or a past date, so it runs again at once`)
+    }
+    return delayMs
+  }
+
+  /** Reports a failure that `onError` does not get, at a limited rate. */
+  warnOfFailure (topic: string, error: unknown): void {
+    const nowMs = programClock.monotonicMs()
+    this.#unreported++
+    if (nowMs < this.#nextWarningMs) return
+    const count = this.#unreported === 1 ? '' : ` (${this.#unreported} failures since the last warning)`
+    warn(`${this.#options.worker} has failed to process a message of ${topic}${count}: ${textOf(error)}`)
+    this.#nextWarningMs = nowMs + warningIntervalMs
+    this.#unreported = 0
+  }
+
+  /** Call it when the dead letter or the burial is stored. The listener holds up no other work. */
+  gaveUp (error: unknown, subject: Subject): void {
+    const { worker, onGiveUp, onError, expired } = this.#options
+    if (onGiveUp === undefined) return
+    const told = new Promise(resolve => resolve(onGiveUp(error, subject))).catch(cause => {
+      onError(new RingMQError('LISTENER_FAILED', `onGiveUp of ${worker} threw: ${textOf(cause)}`, { cause }), subject)
+    })
+    setMaxListeners(0, expired)
+    const ended = new AbortController()
+    told.then(() => ended.abort())
+    const wait = untilAborted(sleep(listenerMsMax, ended.signal), expired).then(() => ended.abort())
+    this.listenersEnded = this.listenersEnded.then(() => wait)
+  }
+}
+
+const textOf = (error: unknown): string => errorText(error, causeBytesMax)
+
+/** Reads the options of `postpone`. Anything else only warns, because earlier versions ignored a second argument. */
+export function holdsKey (options: unknown): boolean {
+  if (!isPlainObject(options)) return false
+  const problem = optionsProblem(options, ['holdKey'])
+  if (problem !== undefined) warnOnce(`postpone: ${problem.message}`)
+  const { holdKey = false } = options as { holdKey?: unknown }
+  if (typeof holdKey !== 'boolean') throw invalidArgument('holdKey', holdKey, 'true or false')
+  return holdKey
+}
+
+/** This is only a warning: some handlers deliberately work until their timeout, and then return. */
+export function warnOfLateReturn (kind: 'task' | 'consumer', effect: string): void {
+  warnOnce(
+    `a ${kind}'s handler has returned after its timeout, which ${effect}; ` +
+      'to have it retried, throw, for example with cutoff.throwIfAborted()'
+  )
+}
+
+export function warnOfTryAgain (worker: string, error: unknown, remedy: string): void {
+  if (!(error instanceof TryAgainError)) return
+  warnOnce(
+    `a TryAgainError from a handler of ${worker} counts as an ordinary failure, because it is meant for a consumer's ` +
+      `deserializers; to wait without using up a retry, ${remedy}`
+  )
+}
+
+/** Returns undefined if the attempt is interrupted before the function has answered. */
+async function ask<Subject> (
+  { choose, daysMax }: Waits<Subject>,
+  { failures, error, subject, signal, answerMsMax: msMax = 5000 }: FailedAttempt<Subject>
+): Promise<number | undefined> {
+  const { promise: late, reject } = Promise.withResolvers<never>()
+  const cancel = startProgramTimer(msMax, () => reject(new RingMQError('TIMEOUT', `it took longer than ${msMax} ms`)))
+  try {
+    const answer = Promise.race([choose!(failures, error, subject), late]).then(delay => delayMsOf(delay, daysMax))
+    return await (signal.aborted ? answer : untilAborted(answer, signal))
+  } finally {
+    cancel()
+  }
+}
+
+function delayMsOf (delay: Duration | Date | undefined, daysMax: number): number {
+  if (delay !== undefined && delay !== -1) return checkedDelay(delay, daysMax)
+  // In BullMQ, -1 ends the retries.
+  throw invalidArgument('delay', delay, `${allowedDuration}; to end the retries, throw a PermanentError in the handler`)
+}

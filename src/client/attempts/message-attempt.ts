@@ -1,0 +1,122 @@
+/** An attempt in a retrying consumer or a share consumer. */
+import { programClock } from '../../base/host/program-time.ts'
+import type { Duration } from '../arguments.ts'
+import type { ConsumedMessage } from '../consumer/consumed-message.ts'
+import { RingMQError } from '../errors/error.ts'
+import type { SharedMessage } from '../share/share-handler.ts'
+import { warnOnce } from '../warnings.ts'
+import { Attempt, lazySignal } from './attempt.ts'
+import { AttemptRunner, holdsKey, warnOfLateReturn } from './attempt-runner.ts'
+import type { MessageContext } from './contexts.ts'
+import { type GiveUpListener, isPermanent, type RetryRules } from './retry-rules.ts'
+
+export type MessageRunner = AttemptRunner<SharedMessage>
+
+export interface TimeLimit {
+  readonly timeoutMs: number
+  /** How much longer the consumer waits for a handler that ignores its signal. */
+  readonly graceMs: number
+}
+
+export interface MessageRules {
+  readonly runner: MessageRunner
+  readonly limit: TimeLimit | undefined
+}
+
+export interface GroupListeners {
+  readonly group: string
+  readonly onError: (error: unknown) => void
+  readonly onGiveUp: GiveUpListener<SharedMessage> | undefined
+}
+
+/** A consumer's `onError` gets no second argument, because it may be `console.error`. */
+export const runnerOf = (
+  { group, onError, onGiveUp }: GroupListeners,
+  rules: RetryRules<SharedMessage>,
+  expired: AbortSignal
+): MessageRunner =>
+  new AttemptRunner({ worker: `group ${group}`, rules, onError: error => onError(error), onGiveUp, expired })
+
+export class MessageAttempt extends Attempt {
+  /** Ends a wait for the deserializers, if more than `signal` must end it. */
+  over: AbortSignal | undefined
+  readonly #rules: MessageRules
+  readonly #postponements: number
+  #topic = ''
+  #timeout: RingMQError | undefined
+  #dueMs: number | undefined
+
+  constructor (rules: MessageRules, postponements: number) {
+    super()
+    this.#rules = rules
+    this.#postponements = postponements
+  }
+
+  /** The limit begins here, after the deserializers, or an outage of a registry would cause dead letters. */
+  run<Message extends ConsumedMessage<unknown, unknown>> (
+    work: (message: Message, context: MessageContext) => unknown,
+    message: Message
+  ): unknown {
+    const { limit } = this.#rules
+    const context = this.contextOf<MessageContext>({
+      signal: lazySignal,
+      abandoned: lazySignal,
+      cutoff: lazySignal,
+      postpone: (delay, options?: unknown) => this.#postpone(delay, options),
+      postponements: this.#postponements
+    })
+    this.#topic = message.topic
+    return limit === undefined ? work(message, context) : this.#runLimited(limit, () => work(message, context))
+  }
+
+  /** Asks the handler to finish soon. */
+  interrupt (reason?: unknown): void {
+    this.abort(reason, 'interrupted', 'signal')
+  }
+
+  /** Tells the handler that other consumers may get its message. */
+  abandon (reason?: unknown): void {
+    this.abort(reason, 'interrupted', 'signal', 'cutoff', 'abandoned')
+  }
+
+  /** Notes that the handler has ended, and returns the rest of the wait if it has asked for one. */
+  postponedMs (): number | undefined {
+    this.hasReturned = true
+    return this.#dueMs === undefined ? undefined : Math.max(0, Math.ceil(this.#dueMs - programClock.monotonicMs()))
+  }
+
+  /** An abandoned handler loses its slot, or the retries of one message that hangs would come to occupy all of them. */
+  protected override timeOut (msMax: number): void {
+    // The text names no offset, so that `ringmq group keys` shows it once for all keys.
+    const text = `the handler of a message of ${this.#topic} took longer than ${msMax} ms`
+    const errorOf = (more = ''): RingMQError => new RingMQError('TIMEOUT', text + more, { canRetry: true })
+    this.setTimer(this.#rules.limit!.graceMs, () => {
+      this.stopWaiting(this.#timeout = errorOf(', ignored its signal, and may still be running'))
+      this.abort(this.#timeout, 'abandoned')
+    })
+    this.abort(this.#timeout = errorOf(), 'signal', 'cutoff')
+  }
+
+  async #runLimited ({ timeoutMs }: TimeLimit, handler: () => unknown): Promise<void> {
+    try {
+      await this.runWithin(timeoutMs, handler)
+      if (this.#timeout !== undefined && this.#dueMs === undefined) warnOfLateReturn('consumer', 'finishes its message')
+    } catch (error) {
+      // Most calls that are aborted throw an error that does not say why.
+      throw isPermanent(error) ? error : this.#timeout ?? error
+    } finally {
+      this.clearTimer()
+    }
+  }
+
+  /** It takes effect only when the handler has ended, or the key's next attempt could run beside it. */
+  #postpone (delay: Duration | Date, options: unknown): Promise<void> {
+    const delayMs = this.#rules.runner.postponementMs(delay, this.#postponements)
+    if (holdsKey(options)) {
+      throw new RingMQError('INVALID_ARGUMENT', "only tasks have holdKey; use a share consumer with orderBy: 'key'")
+    }
+    if (this.hasReturned) warnOnce('postpone has no effect after its handler has ended; await the work that calls it')
+    else this.#dueMs ??= programClock.monotonicMs() + delayMs
+    return Promise.resolve()
+  }
+}

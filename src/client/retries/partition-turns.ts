@@ -1,0 +1,75 @@
+/**
+ * Lets the other partitions of a retrying consumer, above all those of its retry topics, get past one with a backlog.
+ *
+ * The consumer takes a batch from its feed only when a worker is idle, and the feed delivers in the order of arrival.
+ * So when the workers have been busy for a while, a *round* begins: the partitions that have work queued give way, and
+ * the consumer takes a batch of each other one. The round ends when a worker is idle.
+ */
+import { realTimers } from '../../base/host/real-timers.ts'
+
+export interface TurnTaker<Partition> {
+  /** Whether every worker is busy, and further messages may be queued. */
+  readonly isBusy: () => boolean
+  readonly withWork: () => Partition[]
+  /** Is called with the partitions that have begun or ceased to give way. */
+  readonly onChange: (partitions: Iterable<Partition>) => void
+}
+
+const tickMs = 250
+/** A consumer that keeps up has no rounds, because pausing a partition delays its next fetch. */
+const ticksBeforeRound = 2
+
+export class PartitionTurns<Partition> {
+  readonly #taker: TurnTaker<Partition>
+  readonly #timer = realTimers.setInterval(() => this.#tick(), tickMs).unref()
+  /** Undefined between rounds. */
+  #givingWay: Set<Partition> | undefined
+  #ticks = 0
+
+  /** Must be followed by {@link close}. */
+  constructor (taker: TurnTaker<Partition>) {
+    this.#taker = taker
+  }
+
+  get isInRound (): boolean {
+    return this.#givingWay !== undefined
+  }
+
+  givesWay (partition: Partition): boolean {
+    return this.#givingWay?.has(partition) === true
+  }
+
+  /** Notes a batch whose first handlers have started. Fast handlers are never busy at a tick, but they are now. */
+  took (partitions: readonly Partition[], isFull: boolean): void {
+    if (this.#givingWay !== undefined) {
+      for (const partition of partitions) this.#givingWay.add(partition)
+      this.#taker.onChange(partitions)
+    } else if (isFull) this.#review()
+    else this.#ticks = 0
+  }
+
+  endRound (): void {
+    if (!this.isInRound) return
+    this.#ticks = 0
+    this.#change(undefined)
+  }
+
+  close (): void {
+    realTimers.clearInterval(this.#timer)
+  }
+
+  #tick (): void {
+    this.#ticks++
+    this.#review()
+  }
+
+  #review (): void {
+    if (this.#ticks >= ticksBeforeRound && this.#taker.isBusy()) this.#change(new Set(this.#taker.withWork()))
+  }
+
+  #change (givingWay: Set<Partition> | undefined): void {
+    const changed = new Set(this.#givingWay).symmetricDifference(new Set(givingWay))
+    this.#givingWay = givingWay
+    this.#taker.onChange(changed)
+  }
+}
