@@ -5,6 +5,7 @@ import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
 import { type Isolation, isolationLevels } from '../../client/cluster/isolation.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
 import { isReached } from '../../client/reader/find-offsets.ts'
+import { cutAt, offsetsFrom } from '../../client/reader/topic-extent.ts'
 import type { ReadPosition, ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -13,7 +14,7 @@ import type { MessageDecoder } from './message-decoder.ts'
 import type { SchemaFlags } from './schema-flags.ts'
 import { newestStarts } from './newest-messages.ts'
 import { printNote } from '../terminal/output.ts'
-import { chosenPartitions, offsetsFrom, parsePlace } from './positions.ts'
+import { chosenPartitions, parsePlace } from './positions.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
 
 export interface ConsumeFlags extends ClientFlags, SchemaFlags {
@@ -132,17 +133,6 @@ async function partitionOfGroup (cluster: Cluster, topic: string, name: string):
     if (error instanceof BrokerError) return []
     throw error
   }
-}
-
-/** Ends each range before its first message with a timestamp of `ms` or later. */
-async function cutAt (
-  cluster: Cluster,
-  topic: string,
-  ranges: ReadonlyMap<number, OffsetRange>,
-  ms: number
-): Promise<Map<number, OffsetRange>> {
-  const ends = await offsetsFrom(cluster, topic, ranges, ms)
-  return new Map(Array.from(ranges, ([partition, { start }]) => [partition, { start, end: ends.get(partition)! }]))
 }
 
 async function startOf (

@@ -1,5 +1,5 @@
 /** Parses the positions that users give in flags: partitions, offsets, times, and message counts before the end. */
-import type { Cluster, OffsetRange, TopicInfo } from '../../client/cluster/cluster.ts'
+import type { TopicInfo } from '../../client/cluster/cluster.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
 
@@ -42,21 +42,4 @@ export function chosenPartitions (topic: TopicInfo, partition: number): number[]
     )
   }
   return [partition]
-}
-
-/** Returns each partition's first offset with a timestamp of `ms` or later, or its end offset if there is none. */
-export async function offsetsFrom (
-  cluster: Cluster,
-  topic: string,
-  ranges: ReadonlyMap<number, OffsetRange>,
-  ms: number
-): Promise<Map<number, number>> {
-  const found = await cluster.askLeaders(
-    topic,
-    async info => await cluster.offsetsAt(info, [...ranges.keys()], ms, 'read-uncommitted', { acceptsStale: true })
-  )
-  return new Map(Array.from(ranges, ([partition, { start, end }]) => {
-    const offset = found.get(partition) ?? -1
-    return [partition, offset < 0 ? end : Math.min(Math.max(offset, start), end)]
-  }))
 }

@@ -4,7 +4,8 @@ import { addPartitions, deleteBelow, previewDeletion } from '../../client/admin/
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printNote, printResult } from '../terminal/output.ts'
-import { chosenPartitions, offsetsFrom, parsePlace, type Place } from '../messages/positions.ts'
+import { offsetsFrom } from '../../client/reader/topic-extent.ts'
+import { chosenPartitions, parsePlace, type Place } from '../messages/positions.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
 

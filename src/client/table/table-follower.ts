@@ -18,7 +18,8 @@ import { startDeadline } from '../deadlines.ts'
 import { RingMQError } from '../errors/error.ts'
 import { runOutsideSpans } from '../tracing/spans.ts'
 import type { EntryListener, TableEntries } from './table-entries.ts'
-import { findExtent, findStart, type ReplayOptions, type ReplayStart, TableReplay } from './table-replay.ts'
+import { findExtent } from '../reader/topic-extent.ts'
+import { findStart, type ReplayOptions, type ReplayStart, TableReplay } from './table-replay.ts'
 
 export interface TableFollowerOptions extends ReplayOptions {
   readonly topic: string

@@ -10,7 +10,7 @@
  *   behind. The deleted key would stay in the table for ever, so the replay fails.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
-import type { Cluster, OffsetRange, TopicInfo } from '../cluster/cluster.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { idsOf } from '../cluster/topic-ids.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
@@ -18,13 +18,8 @@ import { isOutage } from '../consumer/failure-policy.ts'
 import { retrying } from '../deadlines.ts'
 import { RingMQError } from '../errors/error.ts'
 import { type Chunk, fetchTimeoutMs, PartitionFetcher } from '../reader/partition-fetcher.ts'
+import { findExtent, type TopicExtent } from '../reader/topic-extent.ts'
 import { type EntryListener, TableEntries } from './table-entries.ts'
-
-/** A topic and the offsets of all its partitions at one moment. */
-export interface TopicExtent {
-  readonly topic: TopicInfo
-  readonly offsets: ReadonlyMap<number, OffsetRange>
-}
 
 interface Cleanup {
   /** How long the topic keeps the records that mark a key as deleted: its `delete.retention.ms`. */
@@ -50,23 +45,6 @@ const refreshMs = 10_000
  * is always allowed, because even a healthy table is up to one fetch behind and would otherwise keep reloading.
  */
 const tombstoneMsMin = 2000
-
-/**
- * Returns a topic and the current offset range of each partition. The ranges do not stop at an open transaction,
- * because that could miss committed messages: some may come after the transaction, or the transaction itself may be
- * committed and only lack its commit record. Each broker first confirms that it still leads the partition, because a
- * former leader lacks the newest writes.
- */
-export async function findExtent (cluster: Cluster, name: string): Promise<TopicExtent> {
-  return await retrying(cluster.timeoutMs, async inTime => {
-    const topic = (await inTime(cluster.topics([name])))[0]!
-    const partitions = topic.partitions.map(({ index }) => index)
-    return {
-      topic,
-      offsets: await inTime(cluster.offsets(topic, partitions, 'read-uncommitted', { confirmsLeader: true }))
-    }
-  }, isOutage)
-}
 
 /** @throws RingMQError  UNKNOWN_TOPIC_OR_PARTITION, or INVALID_CONFIG if the topic is not compacted */
 export async function findStart (router: TopicRouter, name: string): Promise<ReplayStart> {

@@ -1,7 +1,7 @@
 /** Offset lookups against a broker with scripted responses. */
 import t from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
-import { findExtent } from '../../../src/client/table/table-replay.ts'
+import { findExtent } from '../../../src/client/reader/topic-extent.ts'
 import { leaderResponse, serveApis } from '../kit.ts'
 
 t.test('offsets are requested again when the leader dies, and a table has the leader confirmed', async t => {
