@@ -55,7 +55,7 @@ export type {
 } from './consumer/consumer-options.ts'
 export type { AssignedTopic } from './consumer/assignment.ts'
 export type { MessageWorker } from './consumer/ordered-work.ts'
-export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom } from './reader/reader.ts'
+export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom, ReadUntil } from './reader/reader.ts'
 export type { Table, TableChange, TableInput, TableOptions } from './table/table.ts'
 export type { BatchContext, BatchHandler, PortionContext, PortionWorker } from './consumer/batches/batch-work.ts'
 export type { ConsumedMessage, NextOffset } from './consumer/consumed-message.ts'

@@ -56,7 +56,7 @@ export class MessageFeed extends PartitionFetcher {
         continue
       }
       // Move to the end of the fetched data, to skip any commit or abort records after the last message.
-      source.position = chunk.end
+      source.position = Math.min(chunk.end, source.end)
       this.drop(chunk)
     }
     return undefined

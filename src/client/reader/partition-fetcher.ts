@@ -374,7 +374,7 @@ export class PartitionFetcher {
     const isReplaced = topicIds === undefined
       ? known !== undefined && known.id !== topic.id
       : topicIds.get(topic.name) !== idOf(topic)
-    if (isReplaced) throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic.name} was deleted and recreated`)
+    if (isReplaced) throw topicRecreated(topic.name)
     this.#topics.set(topic.name, topic)
     this.#topicIds.set(topic.name, idOf(topic))
   }
@@ -626,6 +626,9 @@ export const offsetGone = ({ topic, partition }: AssignedPartition, offset: numb
     `offset ${offset} is out of range in partition ${partition} of ${topic}`,
     false
   )
+
+export const topicRecreated = (topic: string): BrokerError =>
+  new BrokerError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic} was deleted and recreated`)
 
 export const unreadable = ({ topic, partition }: AssignedPartition, offset: number, node: number | undefined): string =>
   `the broker cannot read offset ${offset} in partition ${partition} of ${topic} from its disk or archive; ` +

@@ -20,6 +20,9 @@ import type { TopicReading, TopicReadingOptions } from './topic-reading.ts'
  */
 export type ReadFrom = 'earliest' | 'latest' | { readonly offset: number } | { readonly time: PointInTime }
 
+/** Where to stop: at the end of the topic, or before each partition's first message at or after a time. */
+export type ReadUntil = 'end' | { readonly time: PointInTime }
+
 /** Options of `client.reader()`. */
 export interface ReaderOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {
   readonly topic: string
@@ -27,6 +30,11 @@ export interface ReaderOptions<Key = Buffer, Value = Buffer> extends Deserialize
   readonly partitions?: readonly number[] | undefined
   /** Where to start; `earliest` by default. */
   readonly from?: ReadFrom | undefined
+  /**
+   * Where a loop ends. It then reads only what the topic holds when the loop begins, even if the time lies in the
+   * future. By default a loop waits for new messages.
+   */
+  readonly until?: ReadUntil | undefined
   /** Which transactional messages the reader sees. With `read-committed`, the default, it sees only committed ones. */
   readonly isolation?: Isolation | undefined
   /**
@@ -57,6 +65,7 @@ const optionNames = [
   'topic',
   'partitions',
   'from',
+  'until',
   'isolation',
   'onError',
   'deserializers'
@@ -94,6 +103,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
       topic,
       partitions: requirePartitions(partitions),
       from: startOf(from),
+      until: endOf(options.until),
       isolation,
       onError: guarded(onError),
       signal: this.#closed.signal
@@ -124,6 +134,8 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
    * Yields messages as they arrive, in order within each partition, until the loop exits or the client or this reader
    * is closed. Inside a running handler, the loop goes on while the client closes. A later loop continues after the
    * last message.
+   *
+   * With the option `until`, the loop ends there. If the client's `close` ends it earlier, it throws `CLOSED`.
    *
    * @example
    * for await (const { offset, value } of client.reader({ topic: 'orders', from: 'latest' })) {
@@ -160,7 +172,10 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
         }, { once: true })
       }
       if (stop.aborted) return undefined
-      reading ??= await untilAborted(outlastOutage(async () => await this.#get(), this.#options.onError, stop), stop)
+      if (reading === undefined) {
+        reading = await untilAborted(outlastOutage(async () => await this.#get(), this.#options.onError, stop), stop)
+        reading?.forgetEnds()
+      }
       return await reading?.next(stop)
     }
     return iterate<ConsumedMessage, ConsumedMessage<Key, Value>>({
@@ -170,9 +185,13 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
         try {
           message = await next()
           if (message !== undefined) return message
+          if (!stop!.aborted || reading?.isAtEnd === true) left.abort() // the loop has reached `until`
           byClient?.end()
-          if (!left.signal.aborted && !this.#closed.signal.aborted) byClient?.tellCallers()
-          return undefined
+          if (left.signal.aborted || this.#closed.signal.aborted) return undefined
+          byClient?.tellCallers()
+          if (this.#options.until === undefined) return undefined
+          // The code after the loop would take a part of the messages for all of them.
+          throw new RingMQError('CLOSED', `the client was closed before the reader of ${this.#options.topic} had ended`)
         } catch (error) {
           // `for await` does not call `leave` after an error, but a program that calls `next` itself may go on.
           byClient?.end()
@@ -287,6 +306,14 @@ export function requirePartitions (partitions: readonly number[] | undefined): n
   }
   for (const partition of partitions) requireWhole('partitions', partition, 0)
   return [...new Set(partitions)]
+}
+
+function endOf (until: ReadUntil | undefined): TopicReadingOptions['until'] {
+  if (until === undefined || until === 'end') return until
+  if (typeof until === 'object' && until !== null && 'time' in until && optionsProblem(until, ['time']) === undefined) {
+    return { time: requireMoment('time', until.time) }
+  }
+  throw invalidArgument('until', until, "'end' or { time: new Date('2026-12-01') }")
 }
 
 export function startOf (from: ReadFrom, name = 'from'): number | Place {

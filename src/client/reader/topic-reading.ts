@@ -4,7 +4,7 @@ import { realTimers } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Admission } from '../admission.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
-import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import type { Cluster, OffsetRange, TopicInfo } from '../cluster/cluster.ts'
 import { idsOf } from '../cluster/topic-ids.ts'
 import { ClusterChangedError } from '../errors/cluster-changed-error.ts'
 import { invalidArgument } from '../errors/error.ts'
@@ -18,7 +18,8 @@ import { findOffsets, type Place } from './find-offsets.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { MessageFeed, messageOf } from './message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
-import { fetchTimeoutMs, offsetGone, unreadable } from './partition-fetcher.ts'
+import { fetchTimeoutMs, offsetGone, type PartitionStart, topicRecreated, unreadable } from './partition-fetcher.ts'
+import { cutAt, findExtent } from './topic-extent.ts'
 import { addedPartitions } from './topic-reader.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { fetchPartition } from '../cluster/wire.ts'
@@ -28,6 +29,8 @@ export interface TopicReadingOptions {
   /** The partitions to read. Undefined means all, including those that are added later. */
   readonly partitions: readonly number[] | undefined
   readonly from: number | Place
+  /** Where each loop ends. Undefined means that it follows the topic. */
+  readonly until: 'end' | { readonly time: number } | undefined
   readonly isolation: Isolation
   /** Called with each error that the reader recovers from. It never throws. */
   readonly onError: (error: unknown) => void
@@ -43,6 +46,8 @@ export class TopicReading {
   readonly #admission: Admission
   readonly #options: TopicReadingOptions
   readonly #stop: AbortSignal
+  /** Listens only while a feed is open, so that the client does not keep a finished reader in memory. */
+  readonly #onStop = (): void => this.#closeFeed()
   readonly #turns = new EventLoopTurns()
   /** The offset in each partition at which fetching starts when the next MessageFeed is opened. */
   readonly #offsets = new Map<number, number>()
@@ -59,6 +64,8 @@ export class TopicReading {
   #open: { readonly feed: MessageFeed, readonly cluster: Cluster } | undefined
   /** The messages that wait for a deserializer, one for each loop at most, and the means to end each wait. */
   readonly #held = new Map<ConsumedMessage, AbortController>()
+  /** With `until`, the offsets at which the latest loop ends. Replacing the object discards a lookup in flight. */
+  #extent: { ranges?: ReadonlyMap<number, OffsetRange> } | undefined
 
   private constructor (router: TopicRouter, admission: Admission, options: TopicReadingOptions, topic: TopicInfo) {
     this.#topic = topic
@@ -79,13 +86,14 @@ export class TopicReading {
     if (unknown !== undefined) throw invalidArgument('partitions', unknown, `0 to ${known.length - 1}`)
     await reading.#place(options.from, partitions)
     if (reading.#stop.aborted) return reading
-    reading.#stop.addEventListener('abort', () => reading.#closeFeed(), { once: true })
-    if (options.partitions === undefined) reading.#watchPartitions()
+    if (options.partitions === undefined && options.until === undefined) reading.#watchPartitions()
     return reading
   }
 
   async #place (place: number | Place, partitions: readonly number[]): Promise<void> {
-    const { topic, isolation } = this.#options
+    const { topic, until } = this.#options
+    // One period must begin where the previous one ends, even if that is behind an open transaction.
+    const isolation = until !== undefined && typeof place === 'object' ? 'read-uncommitted' : this.#options.isolation
     const found = typeof place === 'number'
       ? partitions.map(partition => [partition, place] as const)
       : await findOffsets(this.#router.cluster, topic, partitions, place, isolation)
@@ -111,11 +119,44 @@ export class TopicReading {
     if (this.#pausesAdded) this.pause(partition)
   }
 
+  /** With `until`, makes {@link next} look up where the partitions end. Each loop begins with this call. */
+  forgetEnds (): void {
+    if (this.#options.until === undefined) return
+    this.#closeFeed()
+    this.#extent = {}
+  }
+
+  /** It notices a replaced cluster or topic itself, because a position beyond the new end would never be fetched. */
+  async #findEnds (): Promise<void> {
+    const [{ topic: name, partitions, until }, { cluster }, extent] = [this.#options, this.#router, this.#extent!]
+    const { topic, offsets } = await findExtent(cluster, name, partitions)
+    const ranges = typeof until === 'object' ? await cutAt(cluster, name, offsets, until.time) : offsets
+    if (extent !== this.#extent || extent.ranges !== undefined) return
+    if (cluster.id !== this.#clusterId) throw new ClusterChangedError(this.#clusterId, cluster.id)
+    if (topic.id !== this.#topic.id) throw topicRecreated(name)
+    for (const partition of ranges.keys()) if (!this.#offsets.has(partition)) this.#add(partition)
+    extent.ranges = ranges
+  }
+
+  /** Returns the partitions that have not reached their ends, with what is left of each. */
+  #unread (): PartitionStart[] {
+    return Array.from(this.#offsets, ([partition, from]) => {
+      return { topic: this.#options.topic, partition, from, end: this.#extent?.ranges?.get(partition)?.end ?? Infinity }
+    }).filter(({ from, end }) => from < end)
+  }
+
+  /** Whether all messages before `until` have been delivered. */
+  get isAtEnd (): boolean {
+    if (this.#extent?.ranges === undefined) return false
+    return this.#open?.feed.sources.every(({ position, end }) => position! >= end) ?? this.#unread().length === 0
+  }
+
   /** Moves to the beginning of the new topic, if the topic was recreated. */
   async #followRecreation (): Promise<void> {
     const topic = await this.#router.findFor('Read', this.#options.topic, false)
     if (topic.id === this.#topic.id) return
     this.#closeFeed()
+    this.forgetEnds()
     this.#topic = topic
     this.#clusterId = this.#router.cluster.id
     const before = new Set(this.#offsets.keys())
@@ -145,6 +186,7 @@ export class TopicReading {
     const former = this.#clusterId
     if (former === id) return // another loop was quicker
     this.#closeFeed()
+    this.forgetEnds()
     this.#clusterId = id
     const moved = found.filter(({ partition, seenMs, offset }) => {
       const hasSought = seenMs !== this.#seenUntilMs.get(partition)
@@ -173,11 +215,12 @@ export class TopicReading {
       const cluster = this.#router.cluster.apart(fetchTimeoutMs)
       const feed = new MessageFeed(
         cluster,
-        Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })),
+        this.#unread(),
         { isolation, onOutage: onError, rack: cluster.rack, topicIds: idsOf([this.#topic]), clusterId: this.#clusterId }
       )
       for (const partition of this.#paused) feed.pause({ topic, partition })
       this.#open = { feed, cluster }
+      this.#stop.addEventListener('abort', this.#onStop)
     }
     return this.#open.feed
   }
@@ -190,6 +233,7 @@ export class TopicReading {
       this.#seenUntilMs.set(partition, Math.max(this.#seenUntilMs.get(partition) ?? -1, newestMs))
     }
     this.#open = undefined
+    this.#stop.removeEventListener('abort', this.#onStop)
     for (const [{ partition }, wait] of this.#held) {
       this.#offsets.set(partition, this.position(partition))
       wait.abort()
@@ -225,16 +269,20 @@ export class TopicReading {
   }
 
   /**
-   * Waits for the next message, through outages of any length. It returns undefined if the signal is aborted.
+   * Waits for the next message, through outages of any length. It returns undefined if the signal is aborted, or if
+   * the reading {@link isAtEnd}.
    * @param until  must also be aborted when the reader is closed
    * @throws RingMQError  any other error of the feed; the next call starts a new feed
    */
   async next (until: AbortSignal): Promise<ConsumedMessage | undefined> {
     if (this.#turns.isDue()) await this.#turns.next()
     while (!until.aborted) {
-      const feed = this.#feed()
       try {
-        const message = feed.next()
+        if (this.#extent !== undefined && this.#extent.ranges === undefined) {
+          await untilAborted(outlastOutage(() => this.#findEnds(), this.#options.onError, until), until)
+          continue
+        }
+        const message = this.#feed().next()
         if (message !== undefined) return message
       } catch (error) {
         this.#closeFeed()
@@ -245,7 +293,11 @@ export class TopicReading {
         if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_ID') await this.#followRecreation()
         throw error
       }
-      await feed.arrival(until)
+      if (this.isAtEnd) {
+        this.#closeFeed() // a program that makes a reader each day need not close it
+        break
+      }
+      await this.#feed().arrival(until)
     }
     return undefined
   }
