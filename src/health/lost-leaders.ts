@@ -1,6 +1,6 @@
 /** Logs partitions that lose their leader. The lines are aggregated, because thousands can lose it at once. */
 import type { Logger } from '../base/logging/logger.ts'
-import { lostMajorityAdvice } from '../domain/lost-majority.ts'
+import { lostMajorityAdvice } from '../domain/controller-refusals.ts'
 
 const namesMax = 10
 

@@ -10,8 +10,8 @@
  * ```
  */
 import { healthLevel } from '../../base/versions.ts'
+import { controllerRefusals, lostMajorityAdvice } from '../../domain/controller-refusals.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
-import { lostMajorityAdvice } from '../../domain/lost-majority.ts'
 import type { MemberId, TopicId } from '../../base/ids.ts'
 import { internalTopicsLevel } from '../../domain/internal-topics.ts'
 import type { Actor, Outbox, Reply } from '../../runtime/actor.ts'
@@ -438,8 +438,7 @@ export class Controller implements Actor<ControllerMessage> {
         rejection(
           request,
           reason === undefined ? ErrorCode.NOT_CONTROLLER : ErrorCode.DUPLICATE_RESOURCE,
-          reason ??
-            `no active controller is known at this moment; a majority of the brokers may be down; ${lostMajorityAdvice}`
+          reason ?? `${controllerRefusals.unknown}; a majority of the brokers may be down; ${lostMajorityAdvice}`
         ),
         this.#out
       )
@@ -547,7 +546,7 @@ export class Controller implements Actor<ControllerMessage> {
     const refusal = this.#twins.refusal(requested)
     if (refusal !== undefined) respond(refusal, this.#out)
     else if (this.#active !== undefined) this.#active.handle(requested, respond, this.#out, this.#now)
-    else respond(rejection(requested, ErrorCode.NOT_CONTROLLER, 'the controller has moved'), this.#out)
+    else respond(rejection(requested, ErrorCode.NOT_CONTROLLER, controllerRefusals.moved), this.#out)
   }
 
   /**

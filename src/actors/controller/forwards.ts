@@ -3,6 +3,7 @@
  * deadline, so a lost message only causes a retriable error. A reply is held until this broker has replayed the change
  * that it reports, so a client that creates a topic through this broker also finds the topic here.
  */
+import { controllerRefusals } from '../../domain/controller-refusals.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { MemberId, Offset } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -43,7 +44,7 @@ export class Forwards {
   /** @returns the message to send to `to`, or undefined if the request was rejected because too many are in flight */
   add (request: ActiveRequest, respond: Respond, to: MemberId, out: Outbox, now: number): Forward | undefined {
     if (this.#inFlight.size >= inFlightMax) {
-      respond(rejection(request, ErrorCode.NOT_CONTROLLER, 'too many requests wait for the controller'), out)
+      respond(rejection(request, ErrorCode.NOT_CONTROLLER, controllerRefusals.tooMany), out)
       return undefined
     }
     const limitMs = 'timeoutMs' in request ? Math.min(Math.max(0, request.timeoutMs) + graceMs, longestMs) : defaultMs

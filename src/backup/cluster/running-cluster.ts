@@ -3,7 +3,7 @@ import { backOffMs } from '../../base/back-off.ts'
 import { decode } from '../../base/encoding/msgpack.ts'
 import { type Noted, notesOf } from '../../domain/backup-note.ts'
 import { backupRead } from '../../protocol/apis/backup-read.ts'
-import { lostMajorityAdvice } from '../../domain/lost-majority.ts'
+import { lostMajorityAdvice } from '../../domain/controller-refusals.ts'
 import { BackupError } from '../../store/backup-error.ts'
 import type { ClusterPort, ClusterSource, Cut, DescribedCluster, SourcePartition } from '../source.ts'
 import {

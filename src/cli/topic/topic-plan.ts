@@ -4,8 +4,8 @@
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
-import { retrying } from '../../client/deadlines.ts'
-import { checkTopic, lacksController } from '../../client/errors/broker-error.ts'
+import { outlastElection } from '../../client/cluster/elections.ts'
+import { checkTopic } from '../../client/errors/broker-error.ts'
 import { createTopics } from '../../protocol/apis/create-topics.ts'
 
 /** As a partition or replica count, this asks for the broker's default. In a response, it means "not revealed". */
@@ -22,7 +22,7 @@ type Plan = TopicShape & { readonly isReduced: boolean }
 
 /** Resolves default partition and replica counts. With too few brokers, it lowers the replicas (`isReduced`). */
 export const planTopic = async (cluster: Cluster, name: string, wanted: TopicShape): Promise<Plan> =>
-  await retrying(cluster.timeoutMs, async () => await planOnce(cluster, name, wanted), lacksController)
+  await outlastElection(cluster, async () => await planOnce(cluster, name, wanted))
 
 async function planOnce (cluster: Cluster, name: string, wanted: TopicShape): Promise<Plan> {
   if (wanted.partitions === byDefault || wanted.replicas === byDefault) {

@@ -547,10 +547,7 @@ export class Admin {
     return await this.#run(work)
   }
 
-  /**
-   * Runs an operation that changes the cluster. Only the search for a live broker is retried: repeating an operation
-   * whose response was lost could report an error, such as TOPIC_ALREADY_EXISTS, although it succeeded.
-   */
+  /** Runs a change once a broker responds. Each change retries by itself, because only it knows when that is safe. */
   async #run<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
     return await this.#admit(async client => {
       const { cluster } = client.router

@@ -20,6 +20,7 @@ import { BrokerError, check } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
+import { electionFailures } from '../cluster/elections.ts'
 import { retrying } from '../deadlines.ts'
 
 export type ClusterStatus = ResponseToRead<typeof clusterStatus>
@@ -262,10 +263,9 @@ export class ClusterAdmin {
     right: 'Describe' | 'Alter' = 'Alter'
   ): Promise<ResponseToRead<A>> {
     const isRead = right === 'Describe'
+    const isElection = electionFailures(this.#cluster)
     const canRetry = (error: unknown): boolean =>
-      error instanceof ConnectionError
-        ? isRead && error.code === 'TIMEOUT'
-        : error instanceof BrokerError && error.code === 'NOT_CONTROLLER'
+      (isRead && error instanceof ConnectionError && error.code === 'TIMEOUT') || isElection(error)
     return await retrying(this.#connection === undefined ? this.#cluster.timeoutMs : 0, async inTime => {
       const sent = Promise.resolve(this.#connection ?? this.#cluster.any()).then(to =>
         to.request(api, version, request)

@@ -16,8 +16,9 @@ import { listConnections } from '../../protocol/apis/list-connections.ts'
 import { testWebhooks } from '../../protocol/apis/test-webhooks.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { type OwnFeature, requestExtension } from '../cluster/extension-apis.ts'
-import { beforeDeadline, retrying } from '../deadlines.ts'
-import { BrokerError, check, isDenial, lacksController, type Needs } from '../errors/broker-error.ts'
+import { outlastElection } from '../cluster/elections.ts'
+import { beforeDeadline } from '../deadlines.ts'
+import { BrokerError, check, isDenial, type Needs } from '../errors/broker-error.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { type ListedAlert, mergeAlerts, mergeHistories } from './monitor-merge.ts'
 
@@ -150,11 +151,12 @@ export class MonitorAdmin {
 
   async #alter (request: RequestToWrite<typeof alterSilence>): Promise<Silence[]> {
     const cluster = this.#cluster
-    return await retrying(cluster.timeoutMs, async () => {
+    return await outlastElection(cluster, async doubt => {
       const response = await requestExtension(await cluster.any(), alterSilence, request, feature)
+      if (doubt !== undefined && response.errorCode === ErrorCode.RESOURCE_NOT_FOUND) return []
       check(response.errorCode, response.errorMessage, { cluster: 'Alter', user: cluster.username })
       return response.silences
-    }, lacksController)
+    })
   }
 
   /**

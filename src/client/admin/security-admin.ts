@@ -1,4 +1,5 @@
 /** Manages users, ACLs and quotas. It uses Kafka's standard requests, so it also works with Kafka brokers. */
+import { isControllerRefusal } from '../../domain/controller-refusals.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { alterClientQuotas } from '../../protocol/apis/alter-client-quotas.ts'
@@ -49,6 +50,8 @@ const userOptions = ['password', 'mechanisms', 'iterations', 'disconnect'] satis
 const aclsAtOnce = 1000
 
 const codeOf = (mechanism: ScramMechanism): number => scramMechanisms.indexOf(mechanism) + 1
+const isInDoubt = ({ errorCode, errorMessage }: Result): boolean =>
+  errorCode === ErrorCode.NOT_CONTROLLER && !isControllerRefusal(errorMessage)
 
 /** Implements the user, ACL and quota methods of `Admin`, where they are documented. */
 export class SecurityAdmin {
@@ -106,15 +109,19 @@ export class SecurityAdmin {
     if (!hasExisted) throw new BrokerError(ErrorCode.RESOURCE_NOT_FOUND, `there is no user ${shown(name)}`)
   }
 
-  /** @returns false if the user has no such credential */
+  /** @returns false if the user certainly had no such credential */
   async #deleteCredential (name: string, mechanism: ScramMechanism): Promise<boolean> {
     const request = { deletions: [{ name, mechanism: codeOf(mechanism) }], upsertions: [], disconnect: false }
+    let mayBeDeleted = false
     const { results } = await this.#request(alterUserScramCredentials, 0, request, {
       needs: { cluster: 'Alter' },
-      results: ({ results }) => results.filter(({ errorCode }) => errorCode !== ErrorCode.RESOURCE_NOT_FOUND),
+      results: ({ results }) => {
+        mayBeDeleted ||= results.some(isInDoubt)
+        return results.filter(({ errorCode }) => errorCode !== ErrorCode.RESOURCE_NOT_FOUND)
+      },
       canRepeat: false
     })
-    return results.every(({ errorCode }) => errorCode === ErrorCode.NONE)
+    return mayBeDeleted || results.every(({ errorCode }) => errorCode === ErrorCode.NONE)
   }
 
   async createAcls (acls: readonly Acl[]): Promise<void> {

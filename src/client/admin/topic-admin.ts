@@ -3,9 +3,11 @@ import { systemClock } from '../../base/clock.ts'
 import { createPartitions } from '../../protocol/apis/create-partitions.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
-import { BrokerError, checkTopic, isDenial, lacksController } from '../errors/broker-error.ts'
+import { BrokerError, checkTopic, isDenial } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import { outlastElection } from '../cluster/elections.ts'
 import { beforeDeadline, retrying } from '../deadlines.ts'
+import { ConnectionError } from '../errors/connection-error.ts'
 
 /** The client supplies these two texts, because a DeleteRecords response has no error message. */
 const compactedOnly =
@@ -35,15 +37,19 @@ export async function previewDeletion (cluster: Cluster, topic: string): Promise
  * @returns the broker's warning, if it has one
  */
 export async function addPartitions (cluster: Cluster, topic: string, total: number): Promise<string | undefined> {
-  return await retrying(cluster.timeoutMs, async () => {
+  return await outlastElection(cluster, async doubt => {
     const { results } = await cluster.requestSlow(createPartitions, 3, {
       topics: [{ name: topic, count: total, assignments: null }],
       timeoutMs: cluster.timeoutMs,
       validateOnly: false
     })
+    if (doubt !== undefined && results[0]?.errorCode === ErrorCode.INVALID_PARTITIONS) {
+      const [found] = await cluster.topics([topic])
+      if (found?.partitions.length === total) return undefined
+    }
     for (const { errorCode, errorMessage } of results) checkTopic(topic, errorCode, errorMessage, 'Alter')
     return results[0]?.errorMessage || undefined
-  }, lacksController)
+  })
 }
 
 /**
@@ -60,23 +66,27 @@ export async function deleteBelow (
 ): Promise<Map<number, number>> {
   const starts = new Map<number, number>()
   let hasStorageError = false
-  await retrying(cluster.timeoutMs, async inTime => {
-    const info = await inTime(cluster.topic(topic))
-    const { partitions } = info
-    const left = [...offsets].filter(([partition]) => !starts.has(partition))
-    await inTime(freeSpace(cluster, info, left, hasStorageError))
-    for (const [leader, requested] of Map.groupBy(left, ([partition]) => partitions[partition]?.leader ?? -1)) {
-      const wanted = requested.map(([index, offset]) => ({ index, offset }))
-      const request = { topics: [{ name: topic, partitions: wanted }], timeoutMs: cluster.timeoutMs }
-      const response = await inTime(cluster.requestSlow(deleteRecords, 2, request, leader))
-      for (const { index, errorCode, lowWatermark } of response.topics.flatMap(({ partitions }) => partitions)) {
-        hasStorageError = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
-        const message = errorCode === ErrorCode.POLICY_VIOLATION ? compactedOnly : hasStorageError ? noSpace : null
-        checkTopic(topic, errorCode, message, 'Delete')
-        starts.set(index, lowWatermark)
+  await retrying(
+    cluster.timeoutMs,
+    async inTime => {
+      const info = await inTime(cluster.topic(topic))
+      const { partitions } = info
+      const left = [...offsets].filter(([partition]) => !starts.has(partition))
+      await inTime(freeSpace(cluster, info, left, hasStorageError))
+      for (const [leader, requested] of Map.groupBy(left, ([partition]) => partitions[partition]?.leader ?? -1)) {
+        const wanted = requested.map(([index, offset]) => ({ index, offset }))
+        const request = { topics: [{ name: topic, partitions: wanted }], timeoutMs: cluster.timeoutMs }
+        const response = await inTime(cluster.requestSlow(deleteRecords, 2, request, leader))
+        for (const { index, errorCode, lowWatermark } of response.topics.flatMap(({ partitions }) => partitions)) {
+          hasStorageError = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+          const message = errorCode === ErrorCode.POLICY_VIOLATION ? compactedOnly : hasStorageError ? noSpace : null
+          checkTopic(topic, errorCode, message, 'Delete')
+          starts.set(index, lowWatermark)
+        }
       }
-    }
-  }, error => error instanceof BrokerError && error.canRetry)
+    },
+    error => error instanceof BrokerError ? error.canRetry : error instanceof ConnectionError && cluster.brokerCount > 1
+  )
   return starts
 }
 

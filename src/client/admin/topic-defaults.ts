@@ -12,8 +12,8 @@ import { Admission } from '../admission.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { TopicRouter } from '../cluster/topic-router.ts'
-import { retrying } from '../deadlines.ts'
-import { BrokerError, check, ignoreDenial, lacksController } from '../errors/broker-error.ts'
+import { outlastElection } from '../cluster/elections.ts'
+import { BrokerError, check, ignoreDenial } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import { MessageSchedules } from '../schedules/message-schedules.ts'
 
@@ -79,11 +79,11 @@ export async function alterTopicDefaults (
   const policy = configs.findLast(({ name }) => name === 'log.cleanup.policy')?.value
   if (policy?.includes('compact') === true) await checkSchedules(cluster)
   const resources = [{ resourceType: brokerResource, resourceName: allBrokers, configs }]
-  await retrying(cluster.timeoutMs, async () => {
+  await outlastElection(cluster, async () => {
     const response = await (await cluster.any()).request(incrementalAlterConfigs, 1, { resources, validateOnly: false })
     const { errorCode, errorMessage } = response.resources[0]!
     check(errorCode, errorMessage && explained(errorMessage), { cluster: 'AlterConfigs', user: cluster.username })
-  }, lacksController)
+  })
 }
 
 /**

@@ -10,11 +10,12 @@ import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-configs.ts'
 import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
-import { BrokerError, check, checkTopic, lacksController, topicError } from '../errors/broker-error.ts'
+import { BrokerError, check, checkTopic, topicError } from '../errors/broker-error.ts'
 import { Connection, defaultClientId, type ConnectionOptions, type SilenceWatch } from './connection.ts'
 import type { ResponseMemory } from './response-frames.ts'
 import { BrokerList, isSameAddress } from './broker-list.ts'
 import { Destinations } from './destinations.ts'
+import { outlastElection } from './elections.ts'
 import type { Metadata } from './leader-epochs.ts'
 import { Lookups, metadataRequest } from './lookups.ts'
 import { SharedLookups } from './shared-lookups.ts'
@@ -294,10 +295,14 @@ export class Cluster {
     request: RequestToWrite<A>,
     node?: number
   ): Promise<ResponseToRead<A>> {
+    let hasOthers = false
     const connection = await retrying(this.timeoutMs, async inTime => {
       if (node !== undefined) return await this.openTo(node, this.timeoutMs)
-      return await this.#openDedicated((await inTime(this.any())).address, undefined, this.timeoutMs)
-    }, error => error instanceof ConnectionError && error.code === 'TIMEOUT')
+      hasOthers = false
+      const { address } = await inTime(this.any())
+      hasOthers = this.brokerCount > 1 // a stopping broker refuses new connections before it closes the shared one
+      return await this.#openDedicated(address, undefined, this.timeoutMs)
+    }, error => error instanceof ConnectionError && (error.code === 'TIMEOUT' || hasOthers))
     try {
       return await connection.request(api, version, request)
     } finally {
@@ -437,18 +442,30 @@ export class Cluster {
     replicas: number,
     settings: ReadonlyArray<{ name: string, value: string }> = []
   ): Promise<CreatedTopic> {
-    const response = await this.requestSlow(createTopics, 7, {
-      topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }],
-      timeoutMs: this.timeoutMs
+    const topics = [{ name, numPartitions: partitions, replicationFactor: replicas, configs: settings }]
+    const outcome = await outlastElection(this, async doubt => {
+      const response = await this.requestSlow(createTopics, 7, { topics, timeoutMs: this.timeoutMs })
+      const { errorCode, errorMessage, topicId, numPartitions, replicationFactor } = response.topics[0]!
+      // Either the earlier attempt or another client has created the topic, so the outcome stays unknown.
+      if (doubt !== undefined && errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) return { doubt }
+      checkTopic(name, errorCode, errorMessage, 'Create', this.username)
+      return { created: { id: dashed(topicId), partitions: numPartitions, replicas: replicationFactor } }
     })
-    const { errorCode, errorMessage, topicId, numPartitions, replicationFactor } = response.topics[0]!
-    checkTopic(name, errorCode, errorMessage, 'Create', this.username)
-    return { id: dashed(topicId), partitions: numPartitions, replicas: replicationFactor }
+    if (outcome.created === undefined) throw outcome.doubt
+    return outcome.created
   }
 
   async deleteTopic (name: string): Promise<void> {
-    const response = await this.requestSlow(deleteTopics, 6, { topics: [{ name }], timeoutMs: this.timeoutMs })
-    for (const topic of response.topics) checkTopic(name, topic.errorCode, topic.errorMessage, 'Delete', this.username)
+    const [seen] = await this.#metadata([name])
+    await outlastElection(this, async doubt => {
+      // If an earlier attempt has deleted the topic, its name may belong to a new one by now.
+      const isById = doubt !== undefined && seen?.errorCode === ErrorCode.NONE
+      const topics = [isById ? { name: null, topicId: seen.topicId } : { name }]
+      const response = await this.requestSlow(deleteTopics, 6, { topics, timeoutMs: this.timeoutMs })
+      const { errorCode, errorMessage } = response.topics[0]!
+      if (isById && errorCode === ErrorCode.UNKNOWN_TOPIC_ID) return
+      checkTopic(name, errorCode, errorMessage, 'Delete', this.username)
+    })
   }
 
   /** Returns the settings that were set on this topic, without the defaults. */
@@ -496,7 +513,7 @@ export class Cluster {
   ): Promise<void> {
     const [set, remove] = [0, 1]
     const configs = changes.map(({ name, value }) => ({ name, configOperation: value === null ? remove : set, value }))
-    await retrying(this.timeoutMs, async () => {
+    await outlastElection(this, async () => {
       const request = {
         resources: [{ resourceType: topicResource, resourceName: topic, configs }],
         validateOnly: false
@@ -505,7 +522,7 @@ export class Cluster {
       for (const { errorCode, errorMessage } of response.resources) {
         checkTopic(topic, errorCode, errorMessage, 'AlterConfigs', this.username)
       }
-    }, lacksController)
+    })
   }
 
   /** Returns the size of the largest record batch that a topic accepts. */

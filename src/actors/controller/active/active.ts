@@ -7,6 +7,7 @@
 import { pacedMovesLevel } from '../../../base/versions.ts'
 import type { Trouble, WaitingMoves } from '../../../domain/placement/move-waits.ts'
 import type { UnfitCause } from '../../../domain/unfitness.ts'
+import { controllerRefusals } from '../../../domain/controller-refusals.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { Decided, StateMachineHost } from '../../../replica/state-machine.ts'
@@ -170,10 +171,7 @@ export class Active {
       return respond({ ...describeQuorum({ ...this.#parts, sessions, state, isFull, now }), ...reasons }, out)
     }
     if (!this.#parts.host.canRead) {
-      return respond(
-        rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller is not accepting requests at the moment'),
-        out
-      )
+      return respond(rejection(request, ErrorCode.NOT_CONTROLLER, controllerRefusals.noRequests), out)
     }
     if (request.kind === 'read-metadata') {
       return this.#confirm(
@@ -199,10 +197,7 @@ export class Active {
       if (records.length === 0) return this.#conclude([], request, reply, respond, out)
     }
     if (!this.#canDecide) {
-      return respond(
-        rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller is not accepting changes at the moment'),
-        out
-      )
+      return respond(rejection(request, ErrorCode.NOT_CONTROLLER, controllerRefusals.noChanges), out)
     }
     switch (request.kind) {
       case 'allocate-producer-id':
@@ -359,7 +354,7 @@ export class Active {
   #confirm (request: ActiveRequest, reply: PlainReply, respond: Respond, out: Outbox): void {
     const { host } = this.#parts
     const done: Decided = (known, out) =>
-      respond(known ? reply : rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller has moved'), out)
+      respond(known ? reply : rejection(request, ErrorCode.NOT_CONTROLLER, controllerRefusals.moved), out)
     if (host.canRead) host.read(done, out)
     else done(false, out)
   }
