@@ -39,11 +39,16 @@ export function invalidDuration (name: string, duration: unknown, range: string)
     : invalidArgument(name, duration, `${allowedDuration}, ${range}`)
 }
 
-/** Warns once of a bare number that is so small that it was probably meant in seconds. */
+/**
+ * Warns once of a bare number that is so small that it was probably meant in seconds. A fraction with more digits than
+ * 2.5 comes from a computation, such as jitter. A whole number may too, so `postpone` says what to write then.
+ */
 export function warnIfSeconds (name: string, ms: Duration | Date | undefined, usualMsMin = 1000): void {
-  if (typeof ms !== 'number' || ms < 1 || ms >= usualMsMin) return
+  if (typeof ms !== 'number' || ms < 1 || ms >= usualMsMin || !/^(\d+|\d\.\d)$/.test(String(ms))) return
+  // eslint-disable-next-line no-template-curly-in-string
+  const computed = name === 'postpone' ? '; give a computed wait its unit too, as in postpone(`${wait}ms`)' : ''
   warnOnce(
-    `${name}: ${ms} means milliseconds; write '${ms}s' for seconds, or '${ms}ms' if that is meant`,
+    `${name}: ${ms} means milliseconds; write '${ms}s' for seconds, or '${ms}ms' if that is meant${computed}`,
     `bare ${name}`
   )
 }
