@@ -19,12 +19,22 @@ export interface PendingCommits {
   replace(offsets: readonly NextOffset[]): Promise<void>
 }
 
+/** An automatic commit that the coordinator has not confirmed yet. */
+interface Unconfirmed {
+  /** What its next attempt sends. */
+  offsets: readonly NextOffset[]
+  attempt?: Promise<void>
+}
+
 export class AssignmentOffsets {
   /** Until this signal is aborted, commits are retried through an outage, so that finished work is not repeated. */
   readonly giveUp: AbortSignal
   readonly finished = new FinishedOffsets()
   /** The background commits of the latest pass, with which the program's own commits must stay in order. */
   background: PendingCommits | undefined
+  /** Tells the latest pass of the program's own commits, which replace the progress that it has gathered. */
+  onOwnCommit: ((offsets: readonly NextOffset[]) => void) | undefined
+  readonly #unconfirmed = new Set<Unconfirmed>()
   /** With manual commits, the offsets at which partitions resume after a `pause` or `seek`. */
   readonly #positions = new Map<string, NextOffset>()
   /**
@@ -96,17 +106,30 @@ export class AssignmentOffsets {
   /** Commits offsets at the program's request. */
   async commit (offsets: readonly NextOffset[]): Promise<void> {
     if (this.background?.overlaps(offsets) === true) return await this.background.replace(offsets)
+    if (this.#options.commits) { for (const attempt of this.#supersede(offsets)) await attempt.catch(() => {}) }
     const replaced = offsets.flatMap(next => this.#seeks.get(partitionName(next)) ?? [])
     await this.#member.commit(this.#generation, offsets)
     // Forget only the seeks from before this commit. A seek made during the request is newer, so it still applies.
     for (const [name, seek] of this.#seeks) if (replaced.includes(seek)) this.#seeks.delete(name)
   }
 
+  /** Puts these offsets into the automatic commits of earlier work, and returns the attempts that must end first. */
+  #supersede (offsets: readonly NextOffset[]): Array<Promise<void>> {
+    this.onOwnCommit?.(offsets)
+    const own = new Map(offsets.map(next => [partitionName(next), next]))
+    const earlier = [...this.#unconfirmed].filter(one => one.offsets.some(next => own.has(partitionName(next))))
+    for (const one of earlier) one.offsets = one.offsets.map(next => own.get(partitionName(next)) ?? next)
+    return earlier.map(({ attempt }) => attempt!)
+  }
+
   async #moveTo (offsets: readonly NextOffset[]): Promise<void> {
     const { commits, onError } = this.#options
     if (!commits) { for (const next of offsets) this.#positions.set(partitionName(next), next) }
     else if (offsets.length > 0) {
-      await outlastOutage(async () => await this.#member.commit(this.#generation, offsets), onError, this.giveUp)
+      const one: Unconfirmed = { offsets }
+      const attempt = (): Promise<void> => (one.attempt = this.#member.commit(this.#generation, one.offsets))
+      this.#unconfirmed.add(one)
+      await outlastOutage(attempt, onError, this.giveUp).finally(() => this.#unconfirmed.delete(one))
     }
   }
 

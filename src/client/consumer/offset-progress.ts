@@ -37,6 +37,8 @@ interface PartitionProgress {
   count: number
   /** The offset after the last message that was received from this partition. */
   end: number
+  /** The offset that the program has committed itself, unless a message has finished since. */
+  ownOffset: number | undefined
   isPaused: boolean
 }
 
@@ -58,6 +60,12 @@ export class OffsetProgress {
   constructor (reading: Reading, aheadMax: number) {
     this.#reading = reading
     this.#aheadMax = aheadMax
+    reading.offsets.onOwnCommit = offsets => {
+      for (const next of offsets) {
+        const partition = this.#partitions.get(partitionName(next))
+        if (partition !== undefined) partition.ownOffset = next.offset
+      }
+    }
   }
 
   /** Returns the first unfinished message of each partition that is paused for having read too far past it. */
@@ -106,6 +114,7 @@ export class OffsetProgress {
         last: undefined,
         count: 0,
         end: 0,
+        ownOffset: undefined,
         isPaused: false
       }
       this.#partitions.set(name, progress)
@@ -117,6 +126,7 @@ export class OffsetProgress {
     if (this.#isFinished) return // the handler was abandoned
     tracked.isDone = true
     const { partition } = tracked
+    partition.ownOffset = undefined
     if (partition.first !== tracked) return
     while (partition.first?.isDone === true) {
       const done: TrackedMessage = partition.first
@@ -191,6 +201,6 @@ export class OffsetProgress {
   }
 }
 
-function nextOffsetOf ({ topic, partition, first, end }: PartitionProgress): NextOffset {
-  return { topic, partition, offset: first?.message.offset ?? end }
+function nextOffsetOf ({ topic, partition, first, end, ownOffset }: PartitionProgress): NextOffset {
+  return { topic, partition, offset: ownOffset ?? first?.message.offset ?? end }
 }

@@ -77,6 +77,52 @@ t.test('no earlier batch overwrites the commit of a handler that then fails', as
   t.strictSame(seen, all)
 })
 
+t.test('no earlier message of forEach overwrites commitOffset', async t => {
+  const { consumer, name, commits } = await open(t)
+  const stop = new AbortController()
+  await consumer.forEach(async ({ offset }) => {
+    if (offset < 2) return
+    await consumer.commitOffset(name, 0, all.length)
+    stop.abort()
+    throw new Error('this message is not done')
+  }, { signal: stop.signal })
+  t.equal(commits().at(-1), all.length)
+})
+
+t.test('commitOffset stays when a loop is left, but not when its message is done', async t => {
+  const { consumer, name, commits } = await open(t)
+  for await (const { offset } of consumer) {
+    if (offset === 0) continue
+    await consumer.commitOffset(name, 0, offset + 1)
+    break
+  }
+  t.equal(commits().at(-1), 2)
+  for await (const { offset } of consumer) {
+    if (offset === 3) break
+    await consumer.commitOffset(name, 0, 0)
+  }
+  t.equal(commits().at(-1), 3)
+})
+
+t.test('the retry of an automatic commit does not overtake commitOffset', async t => {
+  const { consumer, name, commits } = await open(t)
+  const lost = Promise.withResolvers<void>()
+  override(t, tap, {
+    alter: api => {
+      if (api !== 'offsetCommit' || commits().length > 0) return undefined
+      lost.resolve()
+      return 'lose'
+    }
+  })
+  for await (const { offset } of consumer) {
+    if (offset === 0) continue
+    await lost.promise
+    await consumer.commitOffset(name, 0, all.length)
+    break
+  }
+  t.strictSame(commits(), [1, 1, all.length])
+})
+
 for (const groupProtocol of ['classic', 'consumer'] as const) {
   t.test(`a rebalance with the ${groupProtocol} protocol repeats nothing`, async t => {
     const { member, send } = await open(t, 2)
