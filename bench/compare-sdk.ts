@@ -5,8 +5,8 @@
  *
  * `--bytes N` sets the size of a value, which is 100 by default.
  *
- * Messages go to one broker of this checkout. In the rows `puts` (100 in flight) and `single-puts`, each program has a
- * broker of its own commit, whose CPU is measured too.
+ * Each program has a broker of its own commit, whose CPU is measured too. The row `puts` has 100 puts in flight, and
+ * `tasks` both puts its jobs and runs them.
  */
 import { RingMQ } from '../src/index.ts'
 import { checkOut } from '../test/support/earlier-commit.ts'
@@ -39,6 +39,9 @@ const rows: Record<Work, typeof written> = {
   run: read,
   forEach: read,
   loop: read,
+  share: { ...read, messages: 2000 },
+  retrying: { ...read, messages: 10_000 },
+  tasks: { topic: 'jobs', messages: 300, turns },
   puts: { topic: 'jobs', messages: 1500, turns },
   'single-puts': { topic: 'jobs', messages: 200, turns }
 }
@@ -50,10 +53,7 @@ const measures = {
   'CPU in the median turn': (costs: Cost[]) => median(costs.map(({ inTurn }) => inTurn)),
   // The median leaves out rare costs, and work that one commit does within its turns and the other between them.
   'CPU in all turns and pauses': (costs: Cost[]) => mean(costs.map(({ withPause }) => withPause)),
-  'elapsed time of the median turn': (costs: Cost[]) => median(costs.map(({ elapsed }) => elapsed))
-}
-const jobMeasures = {
-  ...measures,
+  'elapsed time of the median turn': (costs: Cost[]) => median(costs.map(({ elapsed }) => elapsed)),
   "the broker's CPU in all turns and pauses": (costs: Cost[]) => mean(costs.map(({ broker }) => broker)),
   'CPU of both in all turns and pauses': (costs: Cost[]) => mean(costs.map(cost => cost.withPause + cost.broker))
 }
@@ -85,15 +85,27 @@ async function runRound (brokers: readonly Subject[], work: Work, round: number)
   return costs
 }
 
-async function runRow (shared: Subject, work: Work): Promise<void> {
+async function prepareTopic ({ port }: Subject, { topic, messages }: typeof written): Promise<void> {
+  await using client = new RingMQ({ brokers: `127.0.0.1:${port}` })
+  if (topic === 'keyed') await client.admin().createTopic({ name: topic, partitions: 64 })
+  if (topic !== read.topic) return
+  const batch = Array(1000).fill({ topic, value: Buffer.alloc(valueBytes, 'ringmq ') })
+  for (let sent = 0; sent <= (warmupTurns + turns) * messages; sent += batch.length) {
+    await client.producer().sendBatch(batch)
+  }
+}
+
+async function runRow (work: Work): Promise<void> {
   const hasJobs = rows[work].topic === 'jobs'
-  const brokers = await Promise.all(
-    roots.map(async (root, i) => hasJobs ? await startBroker(root, `jobs-${i}`) : shared)
-  )
+  const brokers = await Promise.all(roots.map(async (root, i) => await startBroker(root, `${work}-${i}`)))
   const runs: Cost[][][] = []
-  for (let round = 0; round < options.rounds; round++) runs.push(await runRound(brokers, work, round))
-  if (hasJobs) await Promise.all(brokers.map(async broker => await broker.stop('SIGKILL')))
-  for (const [name, measure] of Object.entries(hasJobs ? jobMeasures : measures)) {
+  try {
+    await Promise.all(brokers.map(async broker => await prepareTopic(broker, rows[work])))
+    for (let round = 0; round < options.rounds; round++) runs.push(await runRound(brokers, work, round))
+  } finally {
+    await Promise.all(brokers.map(async broker => await broker.stop('SIGKILL')))
+  }
+  for (const [name, measure] of Object.entries(measures)) {
     const rounds = runs.map(processes => processes.map(measure))
     const ratios = (index: number): string => {
       const all = rounds.map(costs => costs[index]! / costs[0]!)
@@ -106,18 +118,5 @@ async function runRow (shared: Subject, work: Work): Promise<void> {
 }
 
 builtCommand(earlier)
-const shared = await startBroker(projectRoot, 'messages')
-try {
-  await using client = new RingMQ({ brokers: `127.0.0.1:${shared.port}` })
-  if (works.includes('keyed')) await client.admin().createTopic({ name: 'keyed', partitions: 64 })
-  const batch = Array(1000).fill({ topic: read.topic, value: Buffer.alloc(valueBytes, 'ringmq ') })
-  if (works.some(work => rows[work] === read)) {
-    for (let sent = 0; sent <= (warmupTurns + turns) * read.messages; sent += batch.length) {
-      await client.producer().sendBatch(batch)
-    }
-  }
-  for (const work of works) await runRow(shared, work)
-} finally {
-  await shared.stop()
-}
+for (const work of works) await runRow(work)
 process.exit(0)

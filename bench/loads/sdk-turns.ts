@@ -5,6 +5,7 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { RingMQ } from '../../src/index.ts'
+import type { Task } from '../../src/jobs/index.ts'
 
 export interface SdkTurns {
   readonly root: string
@@ -28,6 +29,7 @@ type Turn = () => Promise<unknown>
 
 const callMessages = 100
 const callers = 4
+const concurrency = 50
 
 function sending ({ messages, valueBytes }: SdkTurns, call: (values: readonly Buffer[]) => Promise<unknown>): Turn {
   const values = Array<Buffer>(callMessages).fill(Buffer.alloc(valueBytes, 'ringmq '))
@@ -66,8 +68,24 @@ function putting (client: RingMQ, { topic, messages, valueBytes }: SdkTurns, inF
     }))
 }
 
-const consumerOf = (client: RingMQ, { topic }: SdkTurns) =>
-  client.consumer({ group: `g${process.pid}`, topics: [topic] })
+/** A turn puts its jobs, and ends when a task has completed them. */
+async function working (client: RingMQ, { root, topic, messages, valueBytes }: SdkTurns): Promise<Turn> {
+  const jobs = await import(pathToFileURL(join(root, 'dist/jobs/index.js')).href) as { Task: typeof Task }
+  const task = new jobs.Task<string>(client.jobs(), { topic: `${topic}-${process.pid}`, concurrency, handler () {} })
+  const value = 'x'.repeat(valueBytes)
+  let [left, turn] = [0, Promise.withResolvers<void>()]
+  task.on('completed', () => {
+    if (--left === 0) turn.resolve()
+  })
+  task.start()
+  return async () => {
+    ;[left, turn] = [messages, Promise.withResolvers()]
+    await Promise.all([turn.promise, ...Array.from({ length: messages }, async () => await task.put(value))])
+  }
+}
+
+const groupOf = ({ topic }: SdkTurns) => ({ group: `g${process.pid}`, topics: [topic], start: 'earliest' as const })
+const consumerOf = (client: RingMQ, load: SdkTurns) => client.consumer(groupOf(load))
 
 const works = {
   send: (client: RingMQ, load: SdkTurns, producer = client.producer()) =>
@@ -86,6 +104,11 @@ const works = {
     reading(load, async took => await consumerOf(client, load).run(messages => took(messages.length))),
   forEach: (client: RingMQ, load: SdkTurns) =>
     reading(load, async took => await consumerOf(client, load).forEach(() => took(1))),
+  share: (client: RingMQ, load: SdkTurns) =>
+    reading(load, async took => await client.shareConsumer(groupOf(load)).forEach(() => took(1), { concurrency })),
+  retrying: (client: RingMQ, load: SdkTurns) =>
+    reading(load, async took => await client.retryingConsumer(groupOf(load)).forEach(() => took(1))),
+  tasks: working,
   loop: (client: RingMQ, load: SdkTurns) => reading(load, async took => {
     for await (const { value } of consumerOf(client, load)) {
       const pause = took(value === null ? 0 : 1)
@@ -97,7 +120,7 @@ const works = {
 if (import.meta.main) {
   const load = JSON.parse(process.argv[2]!) as SdkTurns
   const sdk = await import(pathToFileURL(join(load.root, 'dist/index.js')).href) as { RingMQ: typeof RingMQ }
-  const turn = works[load.work](new sdk.RingMQ({ brokers: load.broker }), load)
+  const turn = await works[load.work](new sdk.RingMQ({ brokers: load.broker }), load)
   const spent = ({ user, system } = process.cpuUsage()): number => (user + system) / load.messages
   let paused = spent()
   process.on('disconnect', () => process.exit(0)).on('message', async () => {

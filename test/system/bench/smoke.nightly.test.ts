@@ -142,10 +142,10 @@ t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compar
   const named = await runProgram(process.execPath, [join('bench', 'compare.ts'), ...flags], { withinMs: 300_000 })
   t.match(named.stdout, /^\| context switches each \| \d[^]*^\| rate ÷ one partition's \| \d/m)
   t.equal(named.stdout.match(/^\| rate ÷ spread \| \d[^|]+\| – \|$/gm)?.length, 2, 'both bursts have their ratio')
-  const args = [join('bench', 'compare-sdk.ts'), '--smoke', '--rows', 'send,run,puts']
+  const args = [join('bench', 'compare-sdk.ts'), '--smoke', '--rows', 'send,run,puts,share,retrying,tasks']
   const sdk = await runProgram(process.execPath, args, { withinMs: 300_000 })
   t.match(sdk.stdout, /^puts: [\d.,]+ µs a job with HEAD, the broker's CPU/m)
-  t.match(sdk.stdout, /^(send: .*\n {2}control +[\d.]+ .*\n {2}this checkout +[\d.]+ .*\n){3}run: /)
+  t.match(sdk.stdout, /^(send: .*\n {2}control +[\d.]+ .*\n {2}this checkout +[\d.]+ .*\n){5}run: /)
 })
 
 t.test('cluster', async t => {
