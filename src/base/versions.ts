@@ -229,6 +229,15 @@ export const fullnessLevel = 17
 /** From this level on, the job queue's leader reports the sizes of tubes. */
 export const tubeBytesLevel = 17
 
+/** From this level on, the fairness keys of jobs can have a rate, and be held. Older versions cannot replay either. */
+export const keyLimitsLevel = 17
+
+/** Returns why a cluster below {@link keyLimitsLevel} rejects an option, or undefined if its level suffices. */
+export function keyLimitsLevelProblem (option: 'keyRate' | 'holdKey', featureLevel: number): string | undefined {
+  if (featureLevel >= keyLimitsLevel) return undefined
+  return `${option} needs feature level ${keyLimitsLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
+}
+
 /** From this level on, a delay that begins while the date is in doubt is stored with its beginning. */
 export const doubtedDelaysLevel = 17
 
@@ -281,6 +290,7 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'brokers compare their stores, and one that cannot use the archive gives way; ' +
     'large backlogs are saved without a copy in memory; ' +
     'backups skip unchanged partitions; ' +
+    'a rate and a hold for each fairness key of jobs; ' +
     'fetches stay cheap after a restart; ' +
     'brokers reject the copy of a running broker; ' +
     'brokers that boot with an old date agree on the date of their last run; ' +

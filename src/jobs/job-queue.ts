@@ -33,6 +33,7 @@ import { cancelById, deleteById, findJob, kickById } from './queue/by-id.ts'
 import { type EmptyOptions, emptyTopic } from './queue/emptying.ts'
 import {
   checkedContent,
+  checkedHold,
   checkedProgress,
   chosenTopic,
   failureOf,
@@ -65,7 +66,7 @@ import { currentHandler, untilStopped } from './stopping.ts'
 import type { JobCounts, JobState, JobStorage, NewJob, Outcome, JobInfo } from './storage/storage.ts'
 import type { AddedJob, StoredSchedule } from './storage/storage-control.ts'
 import type { JobScheduleInfo } from './storage/storage-features.ts'
-import { withFeature } from './queue/support.ts'
+import { checkKeyLimits, withFeature } from './queue/support.ts'
 
 const cores = sharedByCopies('cores', new WeakMap<JobQueue, QueueCore>())
 export function coreOf (queue: JobQueue): QueueCore {
@@ -367,14 +368,15 @@ export class JobQueue {
    * @example await queue.release(job, { delay: '1m' })
    */
   async release (job: Job, options: ReleaseOptions = {}): Promise<void> {
-    checkOptions(options, ['priority', 'delay', 'postpone', 'error'])
+    checkOptions(options, ['priority', 'delay', 'postpone', 'holdKey', 'error'])
     checkJob(job)
     const { postpone = this.#core.cut.aborted || this.#core.held.of(job)?.hasHandler === true } = options
     if (typeof postpone !== 'boolean') throw invalidArgument('postpone', postpone, 'true or false')
     const delayMs = checkedDelay(options.delay)
     const priority = checkedPriority(options.priority)
+    const hold = checkedHold(options)
     if (postpone && options.postpone === undefined) this.#core.releases.add(job.id)
-    await this.#finish(job, { to: 'ready', priority, delayMs, postpone, ...failureOf(options.error) })
+    await this.#finish(job, { to: 'ready', priority, delayMs, postpone, ...hold, ...failureOf(options.error) })
   }
 
   /** Puts a reserved job aside until it is kicked. @throws RingMQError  NOT_RESERVED */
@@ -575,12 +577,13 @@ export class JobQueue {
   async setLimits (topic: string, limits: Limits): Promise<void> {
     checkedTopic(topic)
     const checked = storedLimits(limits)
+    if (checked.keyRate !== undefined) checkKeyLimits(this.#core.storage, 'keyRate')
     await this.#core.use('limits', storage => storage.setLimits(topic, checked), changes.setting(topic))
     this.#core.holdsJobsBack = true
     this.#core.workers.wake()
   }
 
-  /** Returns the limits of a topic, with `per` in milliseconds. @throws RingMQError  NOT_SUPPORTED */
+  /** Returns the limits of a topic, with `per` and `keyPer` in milliseconds. @throws RingMQError  NOT_SUPPORTED */
   async limits (topic: string): Promise<Limits> {
     checkedTopic(topic)
     return limitsOf(await this.#core.use('limits', storage => storage.limits(topic), reads.setting(topic)))

@@ -22,6 +22,12 @@ const numberTags = {
   perMs: 10,
   burst: 11,
   attemptsMax: 12,
+  /** The rate of each fairness key of a tube. These fields and `holdsKey` need feature level 17. */
+  keyRate: 48,
+  keyPerMs: 49,
+  keyBurst: 50,
+  /** 1 if no job with the same fairness key may start while this one is delayed. Each new delay sets or clears it. */
+  holdsKey: 51,
   /** How long a job's result is kept. */
   keepMs: 13,
   /** The id of the job that waits for this one. */

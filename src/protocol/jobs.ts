@@ -11,7 +11,7 @@ export const jobOutcomes = [undefined, 'completed', 'failed', 'cancelled'] as co
 export const childFailurePolicies = [undefined, 'fail', 'run'] as const
 export const finishActions = ['deleted', 'ready', 'buried', 'extended'] as const
 export const cancellations = ['unknown', 'cancelled', 'finished'] as const
-export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurrency'] as const
+export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurrency', 'keyRate', 'keyHold'] as const
 
 /** Explains why a cluster at this feature level rejects a request, or returns undefined if it does not. */
 export const jobLevelProblem = (featureLevel: number): string | undefined =>
@@ -91,4 +91,13 @@ export const tubeLimits = {
   attemptsMax: int32().or(0),
   /** Whether `rate` is a hard cap in every period, whatever `burst` is. It is ignored below feature level 14. */
   isStrict: bool().tagged(0)
+}
+
+/** The rate of each fairness key of a tube. It needs feature level 17. */
+export const keyRateLimits = {
+  /** The reservations of one key in `keyPerMs`, or 0 for no limit. -1 changes none of these three, or reports none. */
+  keyRate: int32().or(-1).tagged(3),
+  keyPerMs: int32().tagged(4),
+  /** How many jobs of an idle key may be reserved at once. 0 equals 1. */
+  keyBurst: int32().tagged(5)
 }

@@ -187,7 +187,7 @@ t.test('files that cannot be used are named', async t => {
     await t.rejects(new SQLiteStorage({ path }).open(), { code: 'STORAGE_FAILED', message: new RegExp(path) })
   }
   const path = join(folder, 'newer.db')
-  new DatabaseSync(path).exec("CREATE TABLE ringmq_schema (version, prefix); INSERT INTO ringmq_schema VALUES (3, '')")
+  new DatabaseSync(path).exec("CREATE TABLE ringmq_schema (version, prefix); INSERT INTO ringmq_schema VALUES (4, '')")
   await t.rejects(new SQLiteStorage({ path }).open(), { code: 'STORAGE_FAILED', message: /newer/ })
   t.throws(() => new SQLiteStorage({ path: '' }), { code: 'INVALID_ARGUMENT' })
   t.throws(() => new SQLiteStorage({ path, flush: 'never' as 'os' }), { code: 'INVALID_ARGUMENT' })

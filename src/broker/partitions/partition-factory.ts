@@ -443,6 +443,7 @@ export class PartitionFactory {
         hasThreadAddress: context.init.threadPorts.length > 0,
         Jobs,
         jobLimits,
+        hasManualClock: clock.isManual,
         tubeRights: this.#options.tubeRights,
         onDebouncedKick: (tube, count) => this.#logDebouncedKick(tube, count),
         featureLevel,

@@ -30,6 +30,9 @@ export interface JobsFlags extends ClientFlags {
   readonly keyConcurrency?: string
   readonly rate?: string
   readonly burst?: string
+  readonly keyRate?: string
+  readonly keyBurst?: string
+  readonly holdKey?: boolean
   readonly attempts?: string
   readonly clear?: boolean
 }

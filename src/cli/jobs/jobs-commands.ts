@@ -222,14 +222,15 @@ export async function finishJobs (
     )
   }
   const delayMs = flags.delay === undefined ? 0 : parseJobSpan('--delay', flags.delay)
+  const { holdKey } = flags
+  if (holdKey === true && flags.delay === undefined) throw new CliError('--hold-key needs --delay', exitCode.usage)
   const { to, past } = outcomes[command]
   const client = new JobClient(cluster)
   const debounced = command === 'kick' ? await debouncedAmong(client, ids) : []
   const responses: Array<{ readonly isDone: boolean }> = []
   for (let at = 0; at < ids.length; at += batchJobsMax) {
-    responses.push(
-      ...await client.finish(ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs, ...report })))
-    )
+    const jobs = ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs, holdKey, ...report }))
+    responses.push(...await client.finish(jobs))
   }
   const done = ids.filter((_id, i) => responses[i]!.isDone)
   const left = ids.filter((_id, i) => !responses[i]!.isDone)

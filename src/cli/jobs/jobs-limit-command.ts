@@ -1,4 +1,5 @@
 /** `jobs limit` shows or changes the limits of a tube. */
+import { keyIntervalMsMax } from '../../base/timing/key-rate.ts'
 import { jobBounds } from '../../domain/job-bounds.ts'
 import { JobClient, type TubeLimits } from '../../client/jobs/job-client.ts'
 import { holdAsText, limitsAsText } from '../../client/jobs/tube-limits.ts'
@@ -29,6 +30,7 @@ export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: s
     const named = { ...changes, ...changes.burst !== undefined && { isStrict: changes.burst === 0 } }
     const wanted = { ...unlimited, ...flags.clear !== true && tube?.limits, ...named }
     if (wanted.burst > 0 && wanted.rate === 0) throw new CliError('--burst needs --rate', exitCode.usage)
+    if (wanted.keyBurst && !wanted.keyRate) throw new CliError('--key-burst needs --key-rate', exitCode.usage)
     // The leader keeps the other limits, which somebody may just have changed. Older brokers take those that were read.
     await client.setLimits(name, { ...wanted, only: flags.clear === true ? [] : Object.keys(named) })
     tube = (await client.tubes(name))[0]
@@ -41,12 +43,16 @@ export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: s
   if (hold !== undefined) printLine(`its ready jobs wait because ${hold}`)
 }
 
-const changesOf = ({ concurrency, keyConcurrency, rate, burst, attempts }: JobsFlags): Partial<TubeLimits> => ({
+const changesOf = (
+  { concurrency, keyConcurrency, rate, burst, keyRate, keyBurst, attempts }: JobsFlags
+): Partial<TubeLimits> => ({
   ...concurrency !== undefined && { concurrency: parseLimit('--concurrency', concurrency) },
   ...keyConcurrency !== undefined && { keyConcurrency: parseLimit('--key-concurrency', keyConcurrency) },
   // A new rate resets the burst, because the old burst was chosen for the old rate.
-  ...rate !== undefined && { ...parseRate(rate), burst: 0 },
+  ...rate !== undefined && { ...parseRate('--rate', rate, '1/10m'), burst: 0 },
   ...burst !== undefined && { burst: parseLimit('--burst', burst) },
+  ...keyRate !== undefined && { ...parseKeyRate(keyRate), keyBurst: 0 },
+  ...keyBurst !== undefined && { keyBurst: parseLimit('--key-burst', keyBurst) },
   ...attempts !== undefined && { attemptsMax: parseLimit('--attempts', attempts, jobBounds.attemptsMax) }
 })
 
@@ -56,11 +62,18 @@ function parseLimit (flag: string, text: string, max: number = jobBounds.limitMa
     : reject(flag, text, `a whole number up to ${max}, or 0 for no limit`)
 }
 
-function parseRate (text: string): Pick<TubeLimits, 'rate' | 'perMs'> {
+function parseKeyRate (text: string): Pick<TubeLimits, 'keyRate' | 'keyPerMs'> {
+  const { rate, perMs } = parseRate('--key-rate', text, '60/1h')
+  return perMs <= rate * keyIntervalMsMax
+    ? { keyRate: rate, keyPerMs: perMs }
+    : reject('--key-rate', text, 'at least one job a minute, such as 100/1m or 60/1h; or 0 for no limit')
+}
+
+function parseRate (flag: string, text: string, example: string): Pick<TubeLimits, 'rate' | 'perMs'> {
   if (text === '0') return { rate: 0, perMs: 0 }
   const [, count, period] = /^([1-9]\d*)\/(.+)$/.exec(text) ?? []
-  const perMs = period === undefined ? 0 : parseSpan('--rate', /^[a-z]+$/.test(period) ? `1${period}` : period)
+  const perMs = period === undefined ? 0 : parseSpan(flag, /^[a-z]+$/.test(period) ? `1${period}` : period)
   return perMs >= 1 && perMs <= jobBounds.ratePeriodMsMax
-    ? { rate: parseLimit('--rate', count!), perMs }
-    : reject('--rate', text, 'jobs per period of up to a day, such as 100/1s or 1/10m; or 0 for no limit')
+    ? { rate: parseLimit(flag, count!), perMs }
+    : reject(flag, text, `jobs per period of up to a day, such as 100/1s or ${example}; or 0 for no limit`)
 }

@@ -190,6 +190,7 @@ export function addJobsCommands (program: Command): void {
     .option(...errorOption)
     .option(...stackOption)
     .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
+    .option('--hold-key', 'start no job with the same fairness key during the delay')
   byWorker(
     add(
       'touch <ids...>',
@@ -202,13 +203,20 @@ export function addJobsCommands (program: Command): void {
   add(
     'limit <tube>',
     'show or change the limits of a tube, for all workers together',
-    ['limit mail --key-concurrency 2 --rate 100/1s', 'limit mail', 'limit mail --clear'],
+    [
+      'limit mail --key-concurrency 2 --rate 100/1s',
+      'limit mail --key-rate 100/1m',
+      'limit mail',
+      'limit mail --clear'
+    ],
     async (session, flags, [tube]) => await (await import('./jobs-limit-command.ts')).limitTube(session, flags, tube!)
   )
     .option('--concurrency <n>', 'most jobs that are reserved at once')
     .option('--key-concurrency <n>', 'most jobs of one fairness key that are reserved at once')
     .option('--rate <n/period>', 'most reservations in any period of up to a day, such as 100/1s or 1/10m')
     .option('--burst <n>', 'make the rate an average, and let an idle tube save up this many reservations')
+    .option('--key-rate <n/period>', 'evenly spaced reservations of one fairness key, such as 100/1m; at least 1/1m')
+    .option('--key-burst <n>', 'let an idle fairness key save up this many reservations; 1 by default')
     .option('--attempts <n>', 'bury a job that loses its worker or exceeds its time to run after this many attempts')
     .option('--clear', 'remove the limits that are not given')
     .addHelpText('after', '\nThe limits that are not given stay as they are. 0 removes one.')

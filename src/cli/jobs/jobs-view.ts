@@ -29,7 +29,14 @@ function tableOf<Row> (rows: readonly Row[], columns: ReadonlyArray<Column<Row>>
   return table.toString()
 }
 
-const heldTexts = { concurrency: 'concurrency', keyConcurrency: 'key concurrency', rate: 'rate', pause: '' } as const
+const heldTexts = {
+  concurrency: 'concurrency',
+  keyConcurrency: 'key concurrency',
+  rate: 'rate',
+  keyRate: 'key rate',
+  keyHold: 'key hold',
+  pause: ''
+} as const
 
 export const tubesAsText = (tubes: readonly TubeCounts[], nowMs: number): string => tableOf(tubes, [
   { title: 'tube', cell: tube => tube.name },

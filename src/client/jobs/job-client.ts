@@ -10,6 +10,7 @@ import { Operation, ResourceType, tubeResource } from '../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../domain/error-code.ts'
 import { endlessPauseMs, jobBounds } from '../../domain/job-bounds.ts'
 import type { JobOptions } from '../../domain/job-options.ts'
+import type { KeyRateLimits } from '../../base/timing/key-rate.ts'
 import { securityLevel } from '../../base/versions.ts'
 import type { RequestOf, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
@@ -46,9 +47,12 @@ export interface SeenJob
   readonly onChildFailure: JobOptions['onChildFailure']
 }
 
-export type TubeLimits = Omit<RequestOf<typeof jobLimits>, 'tube' | 'retry' | 'only'>
+type WireLimits = Omit<RequestOf<typeof jobLimits>, 'tube' | 'retry' | 'only'>
+/** The fields of the key rate are absent if the tube has none. */
+export type TubeLimits = Omit<WireLimits, keyof KeyRateLimits> & Partial<Pick<WireLimits, keyof KeyRateLimits>>
 
-export interface TubeCounts extends Omit<ResponseToRead<typeof jobTubes>['tubes'][number], 'heldBy'> {
+export interface TubeCounts extends Omit<ResponseToRead<typeof jobTubes>['tubes'][number], 'heldBy' | 'limits'> {
+  readonly limits: TubeLimits | null
   /** Why the tube's ready jobs are not handed out. */
   readonly heldBy: typeof tubeHolds[number]
 }
@@ -68,6 +72,8 @@ export interface JobToFinish {
   readonly postpone?: boolean | undefined
   /** Set if no handler has got the released or buried job, so that it does not use the tube's rate. */
   readonly isUnstarted?: boolean | undefined
+  /** If true, no job with the same fairness key starts while the released job is delayed. */
+  readonly holdKey?: boolean | undefined
   /** Why the job is released or buried. */
   readonly error?: string | undefined
   readonly stack?: string | undefined
@@ -179,6 +185,7 @@ export class JobClient {
             priority,
             postpone,
             isUnstarted: jobs[index]!.isUnstarted,
+            holdKey: jobs[index]!.holdKey,
             error,
             stack,
             value,
@@ -192,6 +199,7 @@ export class JobClient {
     }, {
       bypass: overtakes ? this.#renewals : undefined,
       needsLevel: jobs.some(({ value, resultDropped }) => value !== undefined || resultDropped === true),
+      keyOption: jobs.some(({ holdKey }) => holdKey === true) ? 'holdKey' : undefined,
       take: ({ jobs }) => {
         for (const [i, { errorCode, isDone, isRepeated, isCancelled }] of jobs.entries()) {
           if (errorCode !== ErrorCode.NONE) continue
@@ -329,7 +337,11 @@ export class JobClient {
   /** Returns the job counts of up to 100,000 tubes, or only those of the given tube if it exists. */
   async tubes (tube = ''): Promise<TubeCounts[]> {
     const { tubes } = await this.#requests.send(jobTubes, () => ({ tube, limit: tubesMax }), { right: 'Describe' })
-    return tubes.map(tube => ({ ...tube, heldBy: tubeHolds[tube.heldBy] }))
+    return tubes.map(tube => ({
+      ...tube,
+      limits: tube.limits && limitsOf(tube.limits),
+      heldBy: tubeHolds[tube.heldBy]
+    }))
   }
 
   /** Resolves when the queue has a leader that responds. It needs no permission on any tube. */
@@ -365,13 +377,17 @@ export class JobClient {
     }
   }
 
-  /** Replaces the limits of a tube. Omitted or 0 means no limit. `isStrict` defaults to true if there is no `burst`. */
+  /**
+   * Replaces the limits of a tube. Omitted or 0 means no limit, and a `keyRate` of -1 keeps the present one. `isStrict`
+   * defaults to true if there is no `burst`.
+   */
   async setLimits (tube: string, limits: Omit<RequestToWrite<typeof jobLimits>, 'tube' | 'retry'>): Promise<void> {
-    const { perMs = 0, burst = 0, isStrict = burst === 0 } = limits
+    const { perMs = 0, burst = 0, isStrict = burst === 0, keyRate = 0, only = [] } = limits
     const tokens = this.#retryTokens()
-    await this.#requests.send(jobLimits, isRetry => ({ ...limits, isStrict, tube, retry: tokens(isRetry) }), {
+    await this.#requests.send(jobLimits, isRetry => ({ ...limits, isStrict, keyRate, tube, retry: tokens(isRetry) }), {
       right: 'Alter',
       needsLevel: true,
+      keyOption: keyRate > 0 || only.includes('keyBurst') ? 'keyRate' : undefined,
       needsControl: perMs > jobBounds.unrecordedPeriodMsMax
     })
   }
@@ -387,6 +403,9 @@ export class JobClient {
     return retryTokens(this.#cluster.timeoutMs)
   }
 }
+
+const limitsOf = ({ keyRate, keyPerMs, keyBurst, ...limits }: WireLimits): TubeLimits =>
+  keyRate > 0 ? { ...limits, keyRate, keyPerMs, keyBurst } : limits
 
 const seen = (job: ResponseToRead<typeof jobFind>['jobs'][number]): SeenJob => ({
   ...job,

@@ -1,7 +1,7 @@
 /** Sends requests to the leader of the job queue, and retries them after a leader change or a lost response. */
 import { tubeResource } from '../../domain/acl.ts'
 import { ErrorCode, errorName } from '../../domain/error-code.ts'
-import { jobControlLevel, schedulesLevel } from '../../base/versions.ts'
+import { jobControlLevel, keyLimitsLevel, schedulesLevel } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -29,14 +29,18 @@ const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 /** Whether the error shows that this attempt had no effect, and that another may succeed. */
 export const isRejection = (error: unknown): boolean => error instanceof RingMQError && rejectionCodes.has(error.code)
 
-export const levelOf = ({ needsLevel, needsControl }: StepOptions): number =>
-  needsControl === true ? jobControlLevel : needsLevel === true ? schedulesLevel : 0
+export function levelOf ({ needsLevel, needsControl, keyOption }: StepOptions): number {
+  if (keyOption !== undefined) return keyLimitsLevel
+  return needsControl === true ? jobControlLevel : needsLevel === true ? schedulesLevel : 0
+}
 
 export interface StepOptions {
   /** Whether the request uses results, flows or limits, and so needs the newest API version and an upgraded cluster. */
   readonly needsLevel?: boolean
   /** Whether the request needs the cluster feature level that added job control, such as cancel and search. */
   readonly needsControl?: boolean
+  /** The option of fairness keys that the request uses. Older brokers would ignore it silently. */
+  readonly keyOption?: 'keyRate' | 'holdKey' | undefined
   /** Whether the step needs to know what the broker supports, whatever its level. */
   readonly needsProbe?: boolean
   /** Whether to retry even if the request may have taken effect; true by default. It is read for each attempt. */
@@ -147,7 +151,7 @@ export class JobRequests {
           // in flight, so that they do not overtake them.
           const probe = level > 0 || needsProbe ? probes.start(connection, level) : probes.inFlight(connection)
           if (probe !== undefined) await inTime(leader.watch(node, probe))
-          if (level > 0) probes.check(connection, level)
+          if (level > 0) probes.check(connection, level, options.keyOption)
           isSent = true
           const inFlight = leader.watch(node, step(connection, isRetry, node))
           // Enforce the deadline only if the request is safe to repeat and is not a long poll. A retry after a

@@ -4,7 +4,7 @@
  * Every put asks once for each connection, because it may be repeated only if the broker heeds its retry token.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
-import { levelFeature, schedulesLevel } from '../../base/versions.ts'
+import { keyLimitsLevelProblem, levelFeature, schedulesLevel } from '../../base/versions.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { controlLevelProblem, jobLevelProblem } from '../../protocol/jobs.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -39,8 +39,11 @@ export class LevelProbes {
   }
 
   /** Throws UNSUPPORTED_VERSION if the feature level that this connection's broker reported is below `level`. */
-  check (connection: Connection, level: number): void {
-    const problem = (level > schedulesLevel ? controlLevelProblem : jobLevelProblem)(this.of(connection)?.level ?? 0)
+  check (connection: Connection, level: number, keyOption?: 'keyRate' | 'holdKey'): void {
+    const reported = this.of(connection)?.level ?? 0
+    const problem = keyOption === undefined
+      ? (level > schedulesLevel ? controlLevelProblem : jobLevelProblem)(reported)
+      : keyLimitsLevelProblem(keyOption, reported)
     if (problem !== undefined) throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, problem)
   }
 

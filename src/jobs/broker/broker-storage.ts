@@ -69,6 +69,8 @@ export class BrokerStorage implements JobStorage {
   readonly canWait = true
   /** @internal */
   readonly overtakesPuts = true
+  /** @internal */
+  readonly hasKeyLimits = true
   readonly #source: ClusterOptions | (() => Promise<Cluster>)
   /** The connections that this storage owns and must close. Undefined if it uses those of an existing client. */
   #cluster: Cluster | undefined
@@ -335,9 +337,9 @@ export class BrokerStorage implements JobStorage {
     try {
       finished = await (job.to === 'extended' ? this.#renewals : this.#finishes).add(job, job.value?.length)
     } catch (error) {
-      // Jobs are sent in batches, and old brokers reject a whole batch if any job in it reports progress. If this job
-      // was not the cause, retry it alone.
-      if (!isUnsupported(error) || job.value !== undefined) throw error
+      // Jobs are sent in batches, and old brokers reject a whole batch if any job in it reports progress or holds its
+      // key. This job may not have been the cause, so retry it alone.
+      if (!isUnsupported(error)) throw error
       finished = (await this.#request(async client => await client.finish([job])))[0]!
     }
     // If an earlier call had already ended the reservation, this call reports failure.

@@ -16,8 +16,10 @@ import {
   type Move,
   type NodeState
 } from '../storage/flow-rules.ts'
+import { KeyRates } from '../storage/key-rates.ts'
+import { MemoryKeyUsages } from './key-usages.ts'
 import { type Extras, MemoryTopic, type Row } from './topic.ts'
-import { type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
+import { holdsKey, type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
 import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage/storage-features.ts'
 
 export interface MemoryNode extends JobNode {
@@ -46,6 +48,7 @@ const noExtras: Readonly<Extras> = {
   stack: '',
   debounceId: '',
   wasDebounced: false,
+  holdsKey: false,
   trace: '',
   keepFailedMs: 0,
   expiry: undefined,
@@ -58,6 +61,11 @@ const noExtras: Readonly<Extras> = {
 export class MemoryJobs implements JobNodes<MemoryNode> {
   readonly topics = new Map<string, MemoryTopic>()
   readonly bytesMax: number
+  readonly #keyUsages = new MemoryKeyUsages((topic, key, added) => {
+    this.#bytes += added * bytesOfKey(key)
+    this.topics.get(topic)?.updateLane(key)
+  })
+  readonly keyRates = new KeyRates(this.#keyUsages)
   readonly #rows = new Map<number, Row>()
   /** The finished jobs whose results no parent needs. This heap orders them by expiry, and the next one by age. */
   readonly #expiring = new Heap<Row>()
@@ -92,6 +100,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
 
   hasCapacity (bytes: number): boolean {
     if (this.#failures.count > 0 || this.#bytes + bytes > this.bytesMax) this.removeExpired()
+    if (this.#bytes + bytes > this.bytesMax) this.keyRates.sweep(this.#clock.monotonicMs())
     return this.#bytes + bytes <= this.bytesMax
   }
 
@@ -107,7 +116,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     const { topic: name, body, priority, delayMs, ttrMs, uniqueId } = job
     const isBlocked = debounce(this, job) || (relatives !== undefined && relatives.unfinishedChildren > 0)
     let topic = this.topics.get(name)
-    if (topic === undefined) this.topics.set(name, topic = new MemoryTopic(name))
+    if (topic === undefined) this.topics.set(name, topic = new MemoryTopic(name, this.#keyUsages))
     const row: Row = {
       id: ++this.#lastId,
       topic,
@@ -172,6 +181,8 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     if (row.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true) row.attempts--
     this.#note(row, outcome.error, outcome.stack)
     row.topic.remove(row)
+    const holds = row.state === 'reserved' && holdsKey(outcome)
+    if (holds || row.extras !== undefined) this.#extrasOf(row).holdsKey = holds
     row.priority = outcome.priority ?? row.priority
     this.#enter(row, delayMs > 0 ? 'delayed' : outcome.to, delayMs)
   }

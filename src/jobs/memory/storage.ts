@@ -3,6 +3,7 @@ import type { Clock } from '../../base/clock.ts'
 import { isBefore } from '../../base/collections/heap.ts'
 import { recogniseCopies } from '../../base/host/copies.ts'
 import { programClock } from '../../base/host/program-time.ts'
+import { keyRateOf } from '../../base/timing/key-rate.ts'
 import { jobBounds } from '../../domain/job-bounds.ts'
 import type { Size } from '../../client/arguments.ts'
 import { RingMQError } from '../../client/errors/error.ts'
@@ -70,6 +71,8 @@ const due: Move = { to: 'ready', delayMs: 0 }
  */
 export class MemoryStorage implements JobStorage {
   readonly isShared = false
+  /** @internal */
+  readonly hasKeyLimits = true
   readonly #clock: Clock
   readonly #jobs: MemoryJobs
   readonly #limited = new Map<string, Limited>()
@@ -110,7 +113,7 @@ export class MemoryStorage implements JobStorage {
     while (claimed.length < count) {
       let best: Row | undefined
       for (const name of names) {
-        const first = topics.get(name)?.heaps.ready.first
+        const first = topics.get(name)?.head('')
         if (first !== undefined && (best === undefined || isBefore(first, best))) best = first
       }
       if (best === undefined) break
@@ -127,7 +130,7 @@ export class MemoryStorage implements JobStorage {
   ): Promise<boolean> {
     const row = this.#jobs.row(id)
     if (row === undefined || !this.#isHeldBy(row, token) || (outcome.from ?? row.state) !== row.state) return false
-    if (isUnstarted(token, outcome)) this.#refund(row.topic.name, token)
+    if (isUnstarted(token, outcome)) this.#refund(row, token)
     return this.#settle(row, outcome, onCancelled)
   }
 
@@ -143,7 +146,8 @@ export class MemoryStorage implements JobStorage {
     let waitMs = this.#jobs.removeExpired() ? 0 : Infinity
     if (this.#schedules !== undefined) waitMs = Math.min(waitMs, this.#schedules.tick())
     const now = this.#clock.monotonicMs()
-    const { topics } = this.#jobs
+    const { topics, keyRates } = this.#jobs
+    waitMs = Math.min(waitMs, keyRates.sweep(now))
     let left = sweepJobsMax
     for (const name of names) {
       const topic = topics.get(name)
@@ -228,6 +232,8 @@ export class MemoryStorage implements JobStorage {
   }
 
   async setLimits (topic: string, limits: StoredLimits): Promise<void> {
+    const before = keyRateOf(this.#limitedOf(topic).limits)
+    this.#jobs.keyRates.change(topic, before, keyRateOf(limits), this.#clock.monotonicMs())
     if (!hasLimits(limits)) {
       this.#limited.delete(topic)
       return
@@ -289,6 +295,10 @@ export class MemoryStorage implements JobStorage {
       reserve: (id, key) => {
         claimed.push(this.#reserve(this.#jobs.row(id)!, token))
         topic.serve(key)
+        const rate = keyRateOf(this.#limitedOf(topic.name).limits)
+        if (rate === undefined) return
+        this.#jobs.keyRates.charge(topic.name, key, rate, nowMs)
+        this.#charges.note(topic.name, token, nowMs)
       }
     }))
     for (const [index, taken] of claimFairly(views, count).entries()) {
@@ -300,8 +310,11 @@ export class MemoryStorage implements JobStorage {
     return claimed
   }
 
-  #refund (topic: string, token: string): void {
-    const limited = this.#charges.refund(this.#limitedOf(topic), topic, token, this.#clock.monotonicMs())
+  #refund ({ topic: { name: topic }, extras }: Row, token: string): void {
+    const [before, nowMs] = [this.#limitedOf(topic), this.#clock.monotonicMs()]
+    const chargedMs = this.#charges.timeOf(topic, token)
+    this.#jobs.keyRates.refund(topic, extras?.key ?? '', keyRateOf(before.limits), chargedMs, nowMs)
+    const limited = this.#charges.refund(before, topic, token, nowMs)
     if (limited !== undefined) this.#limited.set(topic, limited)
   }
 
@@ -325,10 +338,10 @@ export class MemoryStorage implements JobStorage {
   }
 
   #waitMs (topic: MemoryTopic, now: number): number {
-    const { delayed, reserved, ready } = topic.heaps
+    const { delayed, reserved } = topic.heaps
     const waitMs = Math.min(delayed.first?.rank ?? Infinity, reserved.first?.rank ?? Infinity) - now
     const limited = this.#limited.get(topic.name)
-    const mayThrottle = limited !== undefined && (ready.count > 0 || topic.hasLanes)
+    const mayThrottle = limited !== undefined && (topic.head('') !== undefined || topic.hasLanes)
     return mayThrottle ? Math.min(waitMs, nextTokenMs(limited, now)) : waitMs
   }
 

@@ -2,6 +2,7 @@
 import { Heap, type HeapItem, isBefore } from '../../base/collections/heap.ts'
 import type { Lane } from '../storage/fair-claim.ts'
 import type { JobNode, NodeState } from '../storage/flow-rules.ts'
+import type { KeyUsages } from '../storage/key-rates.ts'
 import type { JobCounts, JobState } from '../storage/storage.ts'
 
 /** The fields that only some jobs have. In them, 0 and the empty text mean none. */
@@ -14,6 +15,8 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   stack: string
   debounceId: string
   wasDebounced: boolean
+  /** Whether the job holds its fairness key while it is delayed. */
+  holdsKey: boolean
   trace: string
   readonly keepFailedMs: number
   /** Set while a job with `keepFailedMs` is buried. This heap item's `rank` is the time to cancel the job. */
@@ -53,12 +56,16 @@ interface KeyLane extends HeapItem {
   id: number
   readonly key: string
   readonly jobs: Heap<Row>
+  /** The heap that has the lane: `order` or `waiting`. */
+  heap: Heap<KeyLane> | undefined
 }
 
 /** The round-robin state of a topic's fairness keys. It is created for the first job that has such a key. */
 interface Keys {
   readonly lanes: Map<string, KeyLane>
   readonly order: Heap<KeyLane>
+  /** The lanes of the keys that are held or throttled. */
+  readonly waiting: Heap<KeyLane>
   readonly reserved: Map<string, number>
   readyCount: number
   turn: number
@@ -83,13 +90,18 @@ export class MemoryTopic {
   rowCount = 0
   #blocked = 0
   #keys: Keys | undefined
+  /** The number of delayed jobs that hold each fairness key. */
+  #holds: Map<string, number> | undefined
+  readonly #usages: KeyUsages
 
-  constructor (name: string) {
+  constructor (name: string, usages: KeyUsages) {
     this.name = name
+    this.#usages = usages
   }
 
+  /** Whether a fairness key that is neither held nor throttled has ready jobs. */
   get hasLanes (): boolean {
-    return this.#keys !== undefined && this.#keys.readyCount > 0
+    return this.#keys !== undefined && this.#keys.order.count > 0
   }
 
   get counts (): JobCounts {
@@ -116,7 +128,8 @@ export class MemoryTopic {
   }
 
   first (state: JobState, count: number): Row[] {
-    const lanes = state === 'ready' ? this.#keys?.order.inOrder().take(count).map(({ jobs }) => jobs) ?? [] : []
+    const orders = state === 'ready' && this.#keys !== undefined ? [this.#keys.order, this.#keys.waiting] : []
+    const lanes = orders.flatMap(order => order.inOrder().take(count).map(({ jobs }) => jobs).toArray())
     const rows = [this.heaps[state], ...lanes].flatMap(heap => heap.inOrder().take(count).toArray())
     return rows.sort((a, b) => isBefore(a, b) ? -1 : 1).slice(0, count)
   }
@@ -127,14 +140,16 @@ export class MemoryTopic {
   }
 
   *lanes (): Generator<Lane> {
-    const { first } = this.heaps.ready
+    const first = this.head('')
     if (first !== undefined) yield { key: '', priority: first.rank, served: this.#keys?.keylessTurn ?? 0 }
     for (const { key, rank, id } of this.#keys?.order.inOrder() ?? []) {
       yield { key, priority: rank, served: id }
     }
   }
 
+  /** Returns the next ready job of a fairness key, unless the key is held or throttled. */
   head (key: string): Row | undefined {
+    if (this.#waits(key)) return undefined
     return key === '' ? this.heaps.ready.first : this.#keys?.lanes.get(key)?.jobs.first
   }
 
@@ -145,12 +160,22 @@ export class MemoryTopic {
     if (key === '') keys.keylessTurn = ++keys.turn
     const lane = keys.lanes.get(key)
     if (lane === undefined) return
-    keys.order.remove(lane)
+    lane.heap!.remove(lane)
     lane.id = ++keys.turn
-    keys.order.add(lane)
+    lane.heap!.add(lane)
   }
 
-  #place (row: Row, { key, buriedDescendants, debounceId }: Extras, change: 1 | -1): void {
+  /** Call it when a fairness key has begun or ceased to be held or throttled. */
+  updateLane (key: string): void {
+    const lane = this.#keys?.lanes.get(key)
+    if (lane !== undefined) this.#sort(lane, this.#keys!)
+  }
+
+  #waits (key: string): boolean {
+    return this.#holds?.has(key) === true || this.#usages.get(this.name, key)?.isThrottled === true
+  }
+
+  #place (row: Row, { key, buriedDescendants, debounceId, holdsKey }: Extras, change: 1 | -1): void {
     if (debounceId !== '') this.#placeDebounced(row, debounceId, change)
     switch (row.state) {
       case 'done':
@@ -165,9 +190,13 @@ export class MemoryTopic {
         if (key !== '') return this.#placeInLane(row, key, change)
         break
       case 'reserved':
-        if (key !== '') this.#countReserved(key, change)
+        if (key !== '') addTo(this.#keys!.reserved, key, change)
         break
       case 'delayed':
+        if (!holdsKey) break
+        addTo(this.#holds ??= new Map(), key, change)
+        this.updateLane(key)
+        break
       case 'buried':
     }
     if (change === 1) this.heaps[row.state].add(row)
@@ -185,29 +214,36 @@ export class MemoryTopic {
     const keys = this.#keys ??= {
       lanes: new Map(),
       order: new Heap(),
+      waiting: new Heap(),
       reserved: new Map(),
       readyCount: 0,
       turn: 0,
       keylessTurn: 0
     }
     let lane: KeyLane | undefined = keys.lanes.get(key)
-    if (lane === undefined) keys.lanes.set(key, lane = { id: ++keys.turn, key, rank: 0, place: 0, jobs: new Heap() })
-    else keys.order.remove(lane)
+    if (lane === undefined) {
+      keys.lanes.set(key, lane = { id: ++keys.turn, key, rank: 0, place: 0, jobs: new Heap(), heap: undefined })
+    }
     if (change === 1) lane.jobs.add(row)
     else lane.jobs.remove(row)
     keys.readyCount += change
-    if (lane.jobs.first === undefined) {
-      keys.lanes.delete(key)
-    } else {
-      lane.rank = lane.jobs.first.rank
-      keys.order.add(lane)
-    }
+    this.#sort(lane, keys)
   }
 
-  #countReserved (key: string, change: 1 | -1): void {
-    const { reserved } = this.#keys!
-    const count = (reserved.get(key) ?? 0) + change
-    if (count === 0) reserved.delete(key)
-    else reserved.set(key, count)
+  #sort (lane: KeyLane, keys: Keys): void {
+    lane.heap?.remove(lane)
+    if (lane.jobs.first === undefined) {
+      keys.lanes.delete(lane.key)
+    } else {
+      lane.rank = lane.jobs.first.rank
+      lane.heap = this.#waits(lane.key) ? keys.waiting : keys.order
+      lane.heap.add(lane)
+    }
   }
+}
+
+function addTo (counts: Map<string, number>, key: string, change: 1 | -1): void {
+  const count = (counts.get(key) ?? 0) + change
+  if (count === 0) counts.delete(key)
+  else counts.set(key, count)
 }

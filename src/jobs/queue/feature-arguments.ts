@@ -1,6 +1,7 @@
 /** The arguments of results, flows, limits and schedules, and their validation. */
 import { isDate } from '../../base/host/realms.ts'
 import { jobBounds } from '../../domain/job-bounds.ts'
+import { keyRateProblem } from '../../base/timing/key-rate.ts'
 import { scheduleNameProblem, timingProblem } from '../../base/timing/timing.ts'
 import { type Duration, durationMs, requireObject } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
@@ -18,7 +19,7 @@ import {
   rejection,
   warnIfSeconds
 } from './arguments.ts'
-import type { ScheduleChoice } from './queue-options.ts'
+import type { ReleaseOptions, ScheduleChoice } from './queue-options.ts'
 import type { JobStorage } from '../storage/storage.ts'
 import type { ChildFailurePolicy, NewFlowJob, NewSchedule, StoredLimits } from '../storage/storage-features.ts'
 import { withFeature } from './support.ts'
@@ -53,6 +54,12 @@ export interface Limits {
   readonly per?: Duration | undefined
   /** Makes `rate` an average: jobs start at even intervals, and after an idle time this many may start at once. */
   readonly burst?: number | undefined
+  /** How many jobs of one fairness `key` may start in each `keyPer`, at even intervals of at most a minute. */
+  readonly keyRate?: number | undefined
+  /** The period of `keyRate`, at most a day; `'1s'` by default. */
+  readonly keyPer?: Duration | undefined
+  /** How many jobs of a key may start at once after it was idle; 1 by default. */
+  readonly keyBurst?: number | undefined
   /** When a job's worker is lost or its TTR expires, the job is buried if it has had this many attempts. */
   readonly attemptsMax?: number | undefined
 }
@@ -60,7 +67,7 @@ export interface Limits {
 const childNames = ['topic', 'body', ...putOptionNames.filter(name => name !== 'debounceId'), 'children']
 const rootNames = [...childNames, 'onChildFailure']
 const scheduledNames = rootNames.filter(name => !['delay', 'idempotencyKey', 'uniqueId'].includes(name))
-const limitNames = ['concurrency', 'keyConcurrency', 'rate', 'burst', 'attemptsMax'] as const
+const limitNames = ['concurrency', 'keyConcurrency', 'rate', 'burst', 'keyRate', 'keyBurst', 'attemptsMax'] as const
 
 /** Validates a flow and flattens its tree into a list, in which children come before their parents. */
 export function newFlow (flow: Flow): { jobs: NewFlowJob[], onChildFailure: ChildFailurePolicy } {
@@ -118,27 +125,37 @@ function checkedScheduleName (name: unknown): string {
 
 export function storedLimits (limits: Limits): StoredLimits {
   requireObject('limits', limits, "{ keyConcurrency: 2, rate: 100, per: '1s' }, or {} for none")
-  checkOptions(limits, [...limitNames, 'per'])
+  checkOptions(limits, [...limitNames, 'per', 'keyPer'])
   const given = limitNames.filter(name => limits[name] !== undefined)
   const counts = Object.fromEntries(
     given.map(name => [name, checkedCount(name, limits[name], jobBounds[name === 'attemptsMax' ? name : 'limitMax'])])
   )
-  const { rate, per, burst = rate } = limits
+  const { rate, per, burst = rate, keyRate, keyPer } = limits
+  if ((keyRate ?? keyPer) !== undefined) counts['keyPerMs'] = checkedPeriod('keyPer', keyPer)
+  const problem = keyRateProblem(counts)
+  if (problem !== undefined) throw rejection(problem)
   if (rate === undefined) {
     if (per !== undefined || burst !== undefined) throw rejection('per and burst need a rate')
     return counts
   }
+  return { ...counts, perMs: checkedPeriod('per', per), burst, ...limits.burst === undefined && { isStrict: true } }
+}
+
+function checkedPeriod (name: string, per: Duration | undefined): number {
   const perMs = durationMs(per ?? 1000)
   if (perMs === undefined || perMs < 1 || perMs > jobBounds.ratePeriodMsMax) {
-    throw invalidArgument('per', per, "a duration from 1 ms to '1d'")
+    throw invalidArgument(name, per, "a duration from 1 ms to '1d'")
   }
-  warnIfSeconds('per', per)
-  return { ...counts, perMs, burst, ...limits.burst === undefined && { isStrict: true } }
+  warnIfSeconds(name, per)
+  return perMs
 }
 
 /** Returns the limits in the form that `setLimits` takes. */
-export const limitsOf = ({ perMs, burst, isStrict, ...limits }: StoredLimits): Limits =>
-  perMs === undefined ? limits : { ...limits, per: perMs, ...isStrict !== true && { burst } }
+export const limitsOf = ({ perMs, burst, isStrict, keyPerMs, ...limits }: StoredLimits): Limits => ({
+  ...limits,
+  ...perMs !== undefined && { per: perMs, ...isStrict !== true && { burst } },
+  ...keyPerMs !== undefined && { keyPer: keyPerMs }
+})
 
 /** @throws RingMQError  INVALID_ARGUMENT; MESSAGE_TOO_LARGE */
 export function checkedContent (name: 'result' | 'progress', content: string | Uint8Array): Buffer {
@@ -156,6 +173,14 @@ export function checkedContent (name: 'result' | 'progress', content: string | U
 export function checkedProgress (storage: JobStorage, progress: string | Uint8Array): Buffer {
   withFeature(storage, 'results')
   return checkedContent('progress', progress)
+}
+
+/** Returns what the option `holdKey` adds to the outcome of a release. */
+export function checkedHold ({ holdKey = false, delay }: ReleaseOptions): { holdKey?: true } {
+  if (typeof holdKey !== 'boolean') throw invalidArgument('holdKey', holdKey, 'true or false')
+  if (!holdKey) return {}
+  if (delay === undefined) throw rejection('holdKey needs a delay, for which the key is held')
+  return { holdKey }
 }
 
 /** Returns the message and stack trace of an error, cut to the sizes that a storage keeps. */

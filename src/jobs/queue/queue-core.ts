@@ -24,7 +24,7 @@ import { StatusWaiters } from './status-waiters.ts'
 import { currentHandler, giveBackMsMax, givenBack, interrupted, reactMsMax, within } from '../stopping.ts'
 import type { JobStorage, NewJob, Outcome } from '../storage/storage.ts'
 import { StorageCalls } from './storage-calls.ts'
-import { checkSupport, type Features, withFeature } from './support.ts'
+import { checkKeyLimits, checkSupport, type Features, withFeature } from './support.ts'
 import { BusySweeps } from './sweeps.ts'
 import { renewUntil } from './waiting-outcomes.ts'
 import { WaitingWorkers, type WaitOptions } from './waiting-workers.ts'
@@ -287,7 +287,17 @@ export class QueueCore {
     const hold = this.held.of(job)
     if (hold !== undefined) hold.outcome = outcome
     const onCancelled = hold !== undefined && outcome.to === 'ready' ? () => (hold.isSuperseded = true) : undefined
-    const isDone = await this.storage.finish(job, job.token, outcome, onCancelled)
+    const holdsKey = outcome.to === 'ready' && outcome.holdKey === true
+    let isDone: boolean
+    try {
+      if (holdsKey) checkKeyLimits(this.storage, 'holdKey')
+      isDone = await this.storage.finish(job, job.token, outcome, onCancelled)
+    } catch (error) {
+      // A task repeats the outcome. If that were refused again, the reservation would expire and count as a crash.
+      const isRefused = (error as RingMQError).code === 'NOT_SUPPORTED'
+      if (holdsKey && isRefused && hold !== undefined) hold.outcome = { ...outcome, holdKey: false }
+      throw error
+    }
     if (isDone && hold !== undefined) hold.stored = outcome
     this.held.drop(job)
     // Wake the workers if a job may be available now: this one, its parent in a flow, or one that had to wait for it.

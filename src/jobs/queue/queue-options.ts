@@ -27,6 +27,8 @@ export interface ReleaseOptions {
    * to true when a task's handler releases its job, and after the timeout of `close` has expired.
    */
   readonly postpone?: boolean | undefined
+  /** If true, no job with the same fairness `key` starts for as long as this one is delayed. It needs `delay`. */
+  readonly holdKey?: boolean | undefined
   /** Why the attempt has failed: a text or an Error. The job keeps it as its `lastError` and `stack`. */
   readonly error?: unknown
 }

@@ -26,11 +26,19 @@ const features = {
 export function withFeature<Name extends keyof Features> (storage: JobStorage, feature: Name): Features[Name] {
   const { method, name } = features[feature]
   if (storage[method] !== undefined) return storage as unknown as Features[Name]
-  throw new RingMQError(
+  throw unsupported(name)
+}
+
+/** @throws RingMQError  NOT_SUPPORTED */
+export function checkKeyLimits (storage: JobStorage, option: 'keyRate' | 'holdKey'): void {
+  if (storage.hasKeyLimits !== true) throw unsupported(option)
+}
+
+const unsupported = (name: string): RingMQError =>
+  new RingMQError(
     'NOT_SUPPORTED',
     `the queue's storage does not support ${name}; BrokerStorage, SQLiteStorage and MemoryStorage do`
   )
-}
 
 /** @throws RingMQError  NOT_SUPPORTED */
 export function checkSupport (storage: JobStorage, { key, keepMs, keepFailedMs, debounceId }: Partial<NewJob>): void {

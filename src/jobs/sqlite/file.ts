@@ -11,7 +11,15 @@ import { isError, isUint8Array } from '../../base/host/realms.ts'
 import { programImmediate } from '../../base/host/program-time.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { sleep } from '../../client/timers.ts'
-import { addFeatures, featuresVersion, prepareTables, type Schema, schemaOf } from './schema.ts'
+import {
+  addFeatures,
+  addKeyLimits,
+  featuresVersion,
+  keyLimitsVersion,
+  prepareTables,
+  type Schema,
+  schemaOf
+} from './schema.ts'
 
 /** The back-off while another process writes. SQLite's own busy timeout would block the event loop. */
 const busyBackOff: BackOff = { firstMs: 1, msMax: 20 }
@@ -77,13 +85,26 @@ export class SQLiteFile {
 
   /** Whether the file's schema was upgraded to support results, flows, fairness keys, limits and schedules. */
   get hasFeatures (): boolean {
-    return this.#schema!.version === featuresVersion
+    return this.#schema!.version >= featuresVersion
   }
 
   /** Upgrades the schema. Older RingMQ versions then cannot use the file, so validate the user's request first. */
   requireFeatures (): void {
     if (this.hasFeatures) return
     addFeatures(this.#database!, this.#schema!)
+    this.#followSchema(this.#schema!)
+  }
+
+  /** Whether the file's schema also supports the rates and holds of fairness keys. */
+  get hasKeyLimits (): boolean {
+    return this.#schema!.version >= keyLimitsVersion
+  }
+
+  /** Upgrades the schema further than {@link requireFeatures}. */
+  requireKeyLimits (): void {
+    if (this.hasKeyLimits) return
+    this.requireFeatures()
+    addKeyLimits(this.#database!)
     this.#followSchema(this.#schema!)
   }
 

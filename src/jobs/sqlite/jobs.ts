@@ -100,6 +100,7 @@ export class SQLiteJobs {
         file.updateIfAny('{jobs}', 'rank = ? + wait_ms', `${rows} AND rank > ? + wait_ms`, now)
       }
       if (file.hasFeatures) file.updateIfAny('ringmq_limits', 'at_ms = ?', 'at_ms > ?', now)
+      if (file.hasKeyLimits) file.updateIfAny('ringmq_key_usages', 'at_ms = ?', 'at_ms > ?', now)
     }
     file.latestMs = now
   }

@@ -1,5 +1,9 @@
-/** Fairness keys and topic limits in a SQLite file. `ringmq_lanes` has a row for each key that has ready jobs. */
+/**
+ * Fairness keys and topic limits in a SQLite file. `ringmq_lanes` has a row for each key that has ready jobs, and is
+ * neither held nor throttled.
+ */
 import type { RecentStarts } from '../../base/rate-window.ts'
+import { keyRateOf } from '../../base/timing/key-rate.ts'
 import { limitedTopicsMax } from '../storage/bounds.ts'
 import {
   claimFairly,
@@ -14,6 +18,8 @@ import {
   unlimited,
   withLimits
 } from '../storage/fair-claim.ts'
+import { KeyRates } from '../storage/key-rates.ts'
+import { SQLiteKeyUsages } from './key-usages.ts'
 import type { SQLiteFile } from './file.ts'
 import type { Head, SQLiteJobs } from './jobs.ts'
 import type { StoredJob } from '../storage/storage.ts'
@@ -23,10 +29,15 @@ export class SQLiteLimits {
   readonly #file: SQLiteFile
   readonly #jobs: SQLiteJobs
   readonly #charges = new RateCharges()
+  readonly #keyRates: KeyRates
 
   constructor (file: SQLiteFile, jobs: SQLiteJobs) {
     this.#file = file
     this.#jobs = jobs
+    const usages = new SQLiteKeyUsages(file, jobs, (topic, key) => {
+      if (key !== '') this.updateLane(topic, key)
+    })
+    this.#keyRates = new KeyRates(usages)
   }
 
   of (topic: string): Limited {
@@ -47,6 +58,7 @@ export class SQLiteLimits {
 
   set (topic: string, limits: StoredLimits): void {
     const before = this.of(topic)
+    this.#keyRates.change(topic, keyRateOf(before.limits), keyRateOf(limits), this.#jobs.nowMs)
     if (limits.isStrict !== true) this.#file.run('DELETE FROM ringmq_windows WHERE topic = ?', topic)
     if (!hasLimits(limits)) {
       if (before !== unlimited) this.#file.run('DELETE FROM ringmq_limits WHERE topic = ?', topic)
@@ -55,12 +67,13 @@ export class SQLiteLimits {
     this.#file.requireFeatures()
     const { count } = this.#file.get<{ count: number }>('SELECT count(*) AS count FROM ringmq_limits')!
     if (before === unlimited && count >= limitedTopicsMax) throw tooManyLimits()
+    if (limits.keyRate !== undefined) this.#file.requireKeyLimits()
     this.#store(topic, withLimits(before, limits, this.#jobs.nowMs))
   }
 
   /** Whether reserving jobs from this topic must take fairness keys or limits into account. */
   applyTo (topic: string): boolean {
-    return this.#hasLanes(topic) || this.of(topic) !== unlimited
+    return this.#hasLanes(topic) || this.of(topic) !== unlimited || this.#waits(topic, '')
   }
 
   claim (topics: readonly string[], count: number, token: string): StoredJob[] {
@@ -68,6 +81,7 @@ export class SQLiteLimits {
     const claimed: StoredJob[] = []
     const views = topics.map((topic): FairTopic & { readonly limited: Limited } => {
       const limited = this.of(topic)
+      const keyRate = keyRateOf(limited.limits)
       return {
         limited,
         limits: limited.limits,
@@ -78,6 +92,9 @@ export class SQLiteLimits {
         reserve: (id, key) => {
           claimed.push(this.#jobs.reserve(id, token))
           this.#serve(topic, key)
+          if (keyRate === undefined) return
+          this.#keyRates.charge(topic, key, keyRate, nowMs)
+          this.#charges.note(topic, token, nowMs)
         }
       }
     })
@@ -90,9 +107,16 @@ export class SQLiteLimits {
   }
 
   /** Refunds the rate of one job that was claimed with this token, and that no handler has got. */
-  refund (topic: string, token: string): void {
-    const limited = this.#charges.refund(this.of(topic), topic, token, this.#jobs.nowMs)
+  refund (topic: string, key: string, token: string): void {
+    const [before, { nowMs }] = [this.of(topic), this.#jobs]
+    this.#keyRates.refund(topic, key, keyRateOf(before.limits), this.#charges.timeOf(topic, token), nowMs)
+    const limited = this.#charges.refund(before, topic, token, nowMs)
     if (limited !== undefined) this.#store(topic, limited)
+  }
+
+  /** Opens the keys whose rates allow another job, and returns the time until the next one does. */
+  sweepKeys (): number {
+    return this.#file.hasKeyLimits ? this.#keyRates.sweep(this.#jobs.nowMs) : Infinity
   }
 
   nextTokenMs (topics: readonly string[]): number {
@@ -139,7 +163,17 @@ export class SQLiteLimits {
     yield* this.#file.statement(sql).iterate(topic) as Iterable<unknown> as Iterable<Lane>
   }
 
+  /** Whether a fairness key is throttled or held. */
+  #waits (topic: string, key: string): boolean {
+    const sql = `
+      SELECT 1 FROM ringmq_key_usages WHERE topic = ? AND key = ? AND is_throttled = 1 UNION ALL
+      SELECT 1 FROM {jobs} INDEXED BY ringmq_jobs_holding
+      WHERE topic = ? AND key IS ? AND state = 'delayed' AND holds_key = 1 LIMIT 1`
+    return this.#file.hasKeyLimits && this.#file.get(sql, topic, key, topic, key || null) !== undefined
+  }
+
   #head (topic: string, key: string): Head | undefined {
+    if (this.#waits(topic, key)) return undefined
     if (key === '') return this.#jobs.heads(topic, 1)[0]
     const sql = `
       SELECT id, rank FROM {jobs} INDEXED BY ringmq_jobs_by_key

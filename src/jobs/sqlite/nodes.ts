@@ -15,7 +15,7 @@ import {
 import { limit, type SQLiteFile } from './file.ts'
 import type { Head, SQLiteJobs } from './jobs.ts'
 import type { SQLiteLimits } from './limits.ts'
-import { isUnstarted, type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
+import { holdsKey, isUnstarted, type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
 import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage/storage-features.ts'
 
 export interface SQLiteNode extends JobNode {
@@ -123,7 +123,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     const job = this.node(id)
     if (job === undefined || (outcome.from ?? job.state) !== job.state) return false
     const isHeld = job.state === 'reserved' ? job.token === token && job.rank > this.#jobs.nowMs : token === undefined
-    if (isHeld && isUnstarted(token, outcome)) this.#limits.refund(job.topic, token)
+    if (isHeld && isUnstarted(token, outcome)) this.#limits.refund(job.topic, job.key, token)
     return isHeld && settle(this, job, outcome, onCancelled)
   }
 
@@ -163,6 +163,10 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
 
   move (job: SQLiteNode, outcome: Move): void {
     this.#jobs.apply(job.id, outcome, job.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true)
+    if (this.#file.hasKeyLimits && outcome.to === 'ready' && outcome.delayMs > 0) {
+      const holds = job.state === 'reserved' && holdsKey(outcome)
+      this.#file.run('UPDATE {jobs} SET holds_key = ? WHERE id = ?', Number(holds), job.id)
+    }
     if (job.key === '') return
     this.#file.run("UPDATE {jobs} SET state = 'keyed' WHERE id = ? AND state = 'ready'", job.id)
     this.#limits.updateLane(job.topic, job.key)
@@ -229,6 +233,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   #leaveLane ({ state, topic, key }: SQLiteNode): void {
-    if (state === 'ready' && key !== '') this.#limits.updateLane(topic, key)
+    // A delayed job may have held its key.
+    if ((state === 'ready' || state === 'delayed') && key !== '') this.#limits.updateLane(topic, key)
   }
 }

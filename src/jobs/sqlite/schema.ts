@@ -4,7 +4,8 @@
  * The table `ringmq_schema` records their version. Versions up to 0.1 of this library used `PRAGMA user_version` for
  * that, which belongs to the program. It stays as it is, so that those versions can still share a file that they made.
  *
- * A file stays at version 1 until it first needs results, flows, keys, limits or schedules.
+ * A file stays at version 1 until it first needs results, flows, keys, limits or schedules, and at version 2 until it
+ * first needs the rate or the hold of a key.
  */
 import { RingMQError } from '../../client/errors/error.ts'
 
@@ -27,6 +28,7 @@ interface Database {
 /** Raise the schema version only for changes that break older RingMQ versions. Adding a column breaks nothing. */
 const plainVersion = 1
 export const featuresVersion = 2
+export const keyLimitsVersion = 3
 const featuresJobs = 'ringmq_jobs_2'
 const plainNames = ['jobs', 'bodies', 'jobs_in_order', 'jobs_by_deadline', 'jobs_by_unique_id']
 
@@ -58,10 +60,10 @@ export function prepareTables (database: Database, path: string): Schema {
 
 /** @throws RingMQError  STORAGE_FAILED: a newer version has written the tables */
 export function schemaOf (version: number, prefix: string, path: string): Schema {
-  if (version > featuresVersion) {
+  if (version > keyLimitsVersion) {
     throw new RingMQError('STORAGE_FAILED', `${path} was written by a newer version of this library`)
   }
-  return { version, prefix, ...tablesOf(prefix), ...version === featuresVersion && { jobs: featuresJobs } }
+  return { version, prefix, ...tablesOf(prefix), ...version >= featuresVersion && { jobs: featuresJobs } }
 }
 
 const tablesOf = (prefix: string): Tables => ({ jobs: `${prefix}jobs`, bodies: `${prefix}bodies` })
@@ -173,5 +175,24 @@ export function addFeatures (database: Database, { jobs }: Tables): void {
     CREATE INDEX ringmq_schedules_by_since ON ringmq_schedules (since_ms);
 
     UPDATE ringmq_schema SET version = ${featuresVersion};
+  `)
+}
+
+/** Upgrades from schema version 2 to 3, which older RingMQ versions refuse. They would ignore rates and holds. */
+export function addKeyLimits (database: Database): void {
+  database.exec(`
+    ALTER TABLE ${featuresJobs} ADD COLUMN holds_key INTEGER;
+    CREATE INDEX ringmq_jobs_holding ON ${featuresJobs} (topic, key) WHERE state = 'delayed' AND holds_key = 1;
+    CREATE TABLE ringmq_key_usages (
+      topic TEXT NOT NULL,
+      key TEXT NOT NULL,
+      at_ms REAL NOT NULL, -- the next two count from this time, so that they can follow a clock that is set back
+      whole_ms REAL NOT NULL,
+      due_ms REAL NOT NULL,
+      is_throttled INTEGER NOT NULL,
+      PRIMARY KEY (topic, key)
+    ) STRICT, WITHOUT ROWID;
+    CREATE INDEX ringmq_key_usages_by_due ON ringmq_key_usages (at_ms + due_ms);
+    UPDATE ringmq_schema SET version = ${keyLimitsVersion};
   `)
 }

@@ -19,6 +19,7 @@ import { SQLiteNodes } from './nodes.ts'
 import { LocalSchedules } from '../schedules/local-schedules.ts'
 import { SQLiteSchedules } from './schedules.ts'
 import {
+  holdsKey,
   type JobCounts,
   type JobKey,
   type JobState,
@@ -66,9 +67,12 @@ const defaultBytesMax = 16 * 1024 ** 3
 /**
  * Stores jobs in a SQLite file, for any number of processes on one machine. Once `keep`, keys, limits, flows or
  * schedules have been used, older versions of this library that lack these features can no longer change the file.
+ * The same goes for `keyRate` and `holdKey`.
  */
 export class SQLiteStorage implements JobStorage {
   readonly isShared = true
+  /** @internal */
+  readonly hasKeyLimits = true
   readonly #bytesMax: number
   readonly #file: SQLiteFile
   readonly #jobs: SQLiteJobs
@@ -139,6 +143,7 @@ export class SQLiteStorage implements JobStorage {
       // A transaction may be rolled back and repeated, so only its result counts.
       const { isDone, isCancelled } = await this.#transact(() => {
         let isCancelled = false
+        if (holdsKey(outcome)) this.#file.requireKeyLimits()
         const isDone = this.#file.hasFeatures
           ? this.#nodes.settle(job.id, token, outcome, () => (isCancelled = true))
           : this.#jobs.finish(job.id, token, outcome)
@@ -172,6 +177,7 @@ export class SQLiteStorage implements JobStorage {
         this.#control.expireBuried(),
         this.#nodes.removeExpired() ? 0 : Infinity,
         this.#schedules.tick(),
+        this.#limits.sweepKeys(),
         this.#limits.nextTokenMs(topics),
         this.#jobs.nextDeadlineMs()
       )

@@ -1,6 +1,7 @@
 /**
  * Picks jobs by their fairness keys and within their topics' limits, for storages that read jobs synchronously. The
- * ready jobs of one key form a "lane". Jobs without a key share the lane of the empty key.
+ * ready jobs of one key form a "lane". Jobs without a key share the lane of the empty key. A storage hides the lane of
+ * a key that is held or has used up its rate.
  */
 import { BoundedMap } from '../../base/collections/bounded.ts'
 import { Heap, type HeapItem, isBefore } from '../../base/collections/heap.ts'
@@ -13,6 +14,7 @@ import {
   recordStarts,
   windowOf
 } from '../../base/rate-window.ts'
+import { keyRateOf } from '../../base/timing/key-rate.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { limitedTopicsMax } from './bounds.ts'
 import { expiredText, type Outcome } from './storage.ts'
@@ -141,14 +143,23 @@ export class RateCharges {
     const { limits, starts } = before
     const tokens = tokensAt(before, nowMs) - count
     if (starts !== undefined) recordStarts(starts, windowOf(limits as Rate), nowMs, count)
-    this.#times.set(`${token} ${topic}`, nowMs)
+    this.note(topic, token, nowMs)
     return { limits, tokens, atMs: nowMs, starts }
+  }
+
+  /** Remembers when a claim has charged the rate of a topic, or those of its keys. */
+  note (topic: string, token: string, nowMs: number): void {
+    this.#times.set(`${token} ${topic}`, nowMs)
+  }
+
+  timeOf (topic: string, token: string): number | undefined {
+    return this.#times.get(`${token} ${topic}`)
   }
 
   /** Returns the new state after one of the claim's jobs has come back unstarted, or undefined if nothing is owed. */
   refund (before: Limited, topic: string, token: string, nowMs: number): Limited | undefined {
     const { limits: { rate, perMs, burst }, starts } = before
-    const chargedMs = this.#times.get(`${token} ${topic}`)
+    const chargedMs = this.timeOf(topic, token)
     if (chargedMs === undefined || rate === undefined) return undefined
     if (starts !== undefined) forgetStart(starts, windowOf(before.limits as Rate), chargedMs)
     // A bucket that has had time to refill gets nothing back.
@@ -171,10 +182,15 @@ export const hasLimits = (limits: StoredLimits): boolean => Object.values(limits
 const unusedTokensMsMin = 10
 
 /**
- * Returns the time until a topic's rate limit allows one more job. It is finite even if the token bucket is full,
- * because workers may empty the bucket right after this call.
+ * Returns the time until the rate of a topic or of an open key allows one more job. It is finite even if they allow one
+ * now, because workers may use them up right after this call.
  */
 export function nextTokenMs (limited: Limited, nowMs: number): number {
+  const keyMs = Math.max(unusedTokensMsMin, keyRateOf(limited.limits)?.intervalMs ?? Infinity)
+  return Math.min(keyMs, nextTopicTokenMs(limited, nowMs))
+}
+
+function nextTopicTokenMs (limited: Limited, nowMs: number): number {
   const { rate, perMs } = limited.limits
   if (rate === undefined) return Infinity
   const tokens = tokensAt(limited, nowMs)

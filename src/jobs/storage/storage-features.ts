@@ -122,6 +122,12 @@ export interface StoredLimits {
   readonly burst?: number | undefined
   /** Whether `rate` is a hard limit for each period, not an average. Storages that support this ignore `burst`. */
   readonly isStrict?: boolean | undefined
+  /** The reservations of one fairness key in each `keyPerMs`. Only the library's own storages receive it. */
+  readonly keyRate?: number | undefined
+  /** The period of `keyRate`. */
+  readonly keyPerMs?: number | undefined
+  /** How many jobs of an idle key may start at once; 1 by default. */
+  readonly keyBurst?: number | undefined
   /** When a reservation expires and the job has had this many attempts, the storage buries it. */
   readonly attemptsMax?: number | undefined
 }

@@ -43,6 +43,9 @@ export type { JobKey, JobState, NewJob, JobInfo, StoredJob }
  * `postpone` refunds the attempt of the reservation. It has no effect on a job that is not reserved. `isUnstarted` says
  * that no handler has got the reserved job, and refunds its place in the topic's rate limit.
  *
+ * With `holdKey`, a reserved job that becomes delayed holds its fairness key: no job of that key is claimed until it
+ * stops being delayed. Only the library's own storages with keys receive it.
+ *
  * `error` (1 to 256 bytes) becomes the job's last error. Without it the job keeps the one it has, also when it is
  * kicked or postponed. `stack` (at most 4 KiB) belongs to `error`, so each new error replaces or removes it. Stack
  * traces have their own budget of 64 MiB, and at most a sixteenth of the storage. Beyond it, only the error is stored.
@@ -74,6 +77,7 @@ export type Outcome =
     readonly to: 'ready'
     readonly from?: 'ready' | 'delayed' | 'blocked' | 'buried' | undefined
     readonly delayMs: number
+    readonly holdKey?: boolean | undefined
     readonly priority?: number | undefined
     readonly postpone?: boolean | undefined
     readonly isUnstarted?: boolean | undefined
@@ -103,6 +107,8 @@ export interface JobStorage
    * `sweep` does nothing.
    */
   readonly canWait?: boolean | undefined
+  /** Whether the storage obeys `keyRate` and `holdKey`. @internal */
+  readonly hasKeyLimits?: boolean
   /** Whether `finish` may overtake any earlier put, and so need not wait for the queue's backlog. @internal */
   readonly overtakesPuts?: boolean
   /** Whether a put takes several requests or servers, so that `finish` must wait until it has settled. @internal */
@@ -191,6 +197,10 @@ export const seenState = (state: JobState | 'blocked'): Pick<JobInfo, 'state' | 
 /** Whether a call of `finish` releases a reserved job without counting the attempt. */
 export const isPostponed = (token: string | undefined, outcome: Outcome): boolean =>
   token !== undefined && outcome.to === 'ready' && outcome.postpone === true
+
+/** Whether an outcome makes a reserved job hold its fairness key. */
+export const holdsKey = (outcome: Outcome): boolean =>
+  outcome.to === 'ready' && outcome.holdKey === true && outcome.delayMs > 0
 
 /** Whether a call of `finish` ends the reservation of a job that no handler has got. */
 export const isUnstarted = (token: string | undefined, outcome: Outcome): token is string =>

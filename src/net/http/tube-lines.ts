@@ -33,7 +33,7 @@ const tubeMetrics: readonly TubeMetric[] = [
   {
     name: 'limited',
     help: 'Whether a limit holds back all ready jobs, so that more workers would not help',
-    value: ({ limits, heldBy }) => limits && Number(heldBy !== undefined)
+    value: ({ limits, heldBy }) => heldBy === 'keyHold' ? 1 : limits && Number(heldBy !== undefined)
   },
   {
     name: 'at_concurrency_limit',
@@ -48,8 +48,8 @@ const tubeMetrics: readonly TubeMetric[] = [
   { name: 'keys', help: 'Keys with unfinished jobs', value: ({ keys }) => keys },
   {
     name: 'keys_at_limit',
-    help: 'Keys whose ready jobs wait because the key has as many reservations as it may',
-    value: ({ limits, heldBy, keysAtLimit }) => limits && (keysAtLimit ?? Number(heldBy === 'keyConcurrency'))
+    help: 'Keys whose ready jobs wait because the key is held, or at its concurrency or rate',
+    value: ({ limits, heldBy, keysAtLimit }) => keysAtLimit || (limits && Number(heldBy === 'keyConcurrency'))
   },
   { name: 'put_total', help: 'Jobs put', type: 'counter', value: ({ put }) => put },
   { name: 'deleted_total', help: 'Jobs deleted', type: 'counter', value: ({ deleted }) => deleted },

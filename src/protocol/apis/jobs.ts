@@ -3,7 +3,7 @@
  * file exports is registered in `apis`.
  */
 import { defineApi } from '../api.ts'
-import { jobStatus, jobsError, reservedJob, retryToken, tubeLimits } from '../jobs.ts'
+import { jobStatus, jobsError, keyRateLimits, reservedJob, retryToken, tubeLimits } from '../jobs.ts'
 import { array, bool, byteString, int16, int32, int64, int8, string, struct } from '../schema.ts'
 
 /**
@@ -140,7 +140,9 @@ export const jobFinish = defineApi({
       /** No handler has got the released or buried job, so it does not use the tube's rate. Older brokers ignore it. */
       isUnstarted: bool().tagged(6),
       /** The state that the job must have, as in `jobFind`, or -1. 4 includes 5. Older brokers ignore it. */
-      from: int8().or(-1).tagged(7)
+      from: int8().or(-1).tagged(7),
+      /** Whether the released job holds its fairness key for as long as it is delayed. It needs feature level 17. */
+      holdKey: bool().tagged(9)
     })
   },
   response: {
@@ -294,10 +296,13 @@ export const jobTubes = defineApi({
       blocked: int64().tagged(0),
       failed: int64().tagged(1),
       done: int64().tagged(2),
-      limits: struct(tubeLimits).nullable().tagged(3),
-      /** What blocks the ready jobs. 0: nothing, 1: a pause, 2: `concurrency`, 3: `rate`, 4: `keyConcurrency`. */
+      limits: struct({ ...tubeLimits, ...keyRateLimits }).nullable().tagged(3),
+      /**
+       * What blocks the ready jobs. 0: nothing, 1: a pause, 2: `concurrency`, 3: `rate`, 4: `keyConcurrency`,
+       * 5: `keyRate`, 6: the hold of a key.
+       */
       heldBy: int8().tagged(4),
-      /** How many fairness keys have jobs in the tube. `keysAtLimit` counts the keys that reached `keyConcurrency`. */
+      /** How many fairness keys have jobs in the tube. `keysAtLimit` counts those that wait for a limit or hold. */
       keys: int32().tagged(5),
       keysAtLimit: int32().tagged(6),
       /** The tube's busiest fairness keys, at most 10. They are sent only if the request names the tube. */
@@ -353,7 +358,8 @@ export const jobLimits = defineApi({
     ...tubeLimits,
     retry: retryToken.tagged(1),
     /** If not empty, only the limits with these names change. It is ignored below feature level 16. */
-    only: array(string()).or([]).tagged(2)
+    only: array(string()).or([]).tagged(2),
+    ...keyRateLimits
   },
   response: jobsError
 })

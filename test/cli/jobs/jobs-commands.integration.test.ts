@@ -343,6 +343,22 @@ t.test('limits are changed one by one, and stats names the one that holds jobs b
   t.match(await counts('mail'), { limits: null, heldBy: null })
 })
 
+t.test('a key gets a rate and a hold', async t => {
+  const limit = async (...flags: string[]) => await run('limit', 'keyed', ...flags)
+  t.match(await limit('--key-burst', '2'), { stderr: /--key-burst needs --key-rate/ })
+  t.match(await limit('--key-rate', '1/2m'), { stderr: /at least one job a minute/ })
+  await limit('--key-rate', '1/1m')
+  await limit('--key-burst', '2')
+  t.match(await limit('--attempts', '3'), { stdout: /limited to: key rate 1\/1m, key burst 2, attempts 3\n/ })
+  t.match(await limit('--key-rate', '0'), { stdout: /limited to: attempts 3\n/ })
+  for (const body of ['a', 'b']) await put('keyed', body, '--key', 'anna')
+  const { id, token } = JSON.parse((await run('reserve', 'keyed', '--then', 'keep', '--json')).stdout)
+  const release = ['release', String(id), '--token', String(token), '--hold-key']
+  t.match(await run(...release), { stderr: /--hold-key needs --delay/ })
+  await run(...release, '--delay', '1h')
+  t.match(await run('stats', 'keyed'), { stdout: /│ key hold / })
+})
+
 t.test('a change of one limit keeps what another operator has changed since the command read the limits', async t => {
   const { setLimits } = JobClient.prototype
   const other = { concurrency: 7, rate: 10, perMs: 1000 }

@@ -369,6 +369,19 @@ t.test('a job tells what went wrong, and survives a worker that leaves', async t
   t.match((await ok('GET /tubes/left/jobs')).items, [{ state: 'ready', attempts: 0, body: { text: 'kept' } }])
 })
 
+t.test('a key gets a hold, and a rate that outlasts a script that sets other limits', async t => {
+  t.equal((await api('PUT /tubes/keyed/limits', { keyBurst: 2 })).status, 400)
+  await ok('PUT /tubes/keyed/limits', { keyRate: 1, keyPer: '1m' })
+  await ok('PUT /tubes/keyed/limits', { concurrency: 5 })
+  t.has(await ok('GET /tubes/keyed'), { limits: { concurrency: 5, keyRate: 1, keyPerMs: 60_000 } })
+  await ok('PUT /tubes/keyed/limits', {})
+  for (const body of ['a', 'b']) await ok('POST /tubes/keyed/jobs?key=anna', body)
+  const [{ id, token }] = (await ok('POST /tubes/keyed/reserve?wait=30s')).items
+  t.equal((await api(`POST /jobs/${id}/release?token=${token}&holdKey=true`)).status, 400)
+  await ok(`POST /jobs/${id}/release?token=${token}&holdKey=true&delay=1h`)
+  t.has(await ok('GET /tubes/keyed'), { limits: null, heldBy: 'keyHold' })
+})
+
 t.test('a flow runs within limits, and its results are read', async t => {
   await ok('PUT /tubes/resize/limits', { keyConcurrency: 1 })
   const children = ['cat', 'dog'].map(body => ({ tube: 'resize', body, key: 'anna' }))

@@ -4,6 +4,7 @@ import { JobQueue } from '../../../src/jobs/job-queue.ts'
 import { control } from './control.ts'
 import { flows } from './flows.ts'
 import { type Check, type FeatureSubject, type FullStorage, opened } from './kit.ts'
+import { keyLimits } from './key-limits.ts'
 import { limits } from './limits.ts'
 import { results } from './results.ts'
 import { schedules } from './schedules.ts'
@@ -53,9 +54,18 @@ export function featureConformance (
     })
   }
   for (const feature of features) suites[feature](check)
+  if (features.includes('limits')) keyLimits(check)
 
   const missing = allFeatures.filter(feature => !features.includes(feature))
   if (missing.length === 0) return
+  check('the storage refuses the rate and the hold of a key by name', async (t, storage) => {
+    await using queue = await new JobQueue({ storage: opened(storage) }).start()
+    await t.rejects(queue.setLimits('a', { keyRate: 1 }), { code: 'NOT_SUPPORTED', message: /keyRate/ })
+    await queue.put('a', '')
+    const held = (await queue.reserve('a'))!
+    await t.rejects(queue.release(held, { delay: '1m', holdKey: true }), { code: 'NOT_SUPPORTED', message: /holdKey/ })
+    await queue.delete(held)
+  })
   check(`the storage rejects ${missing.join(', ')}, and stores nothing`, async (t, storage) => {
     await using queue = await new JobQueue({ storage: opened(storage) }).start()
     for (const feature of missing) {

@@ -200,9 +200,9 @@ const tasks: Record<string, Task> = {
     await tab.control('resize').click()
     await tab.control('Limits and keys').click()
     await tab.control('Edit limits').click()
-    await tab.fill({ 'Key concurrency': '1', Rate: '500', Period: '1m' })
+    await tab.fill({ 'Key concurrency': '1', Rate: '500', Period: '1m', 'Key rate': '90', 'Key period': '2s' })
     await tab.submit('Save')
-    t.has(await queue.limits('resize'), { keyConcurrency: 1, rate: 500, per: 60_000 })
+    t.has(await queue.limits('resize'), { keyConcurrency: 1, rate: 500, per: 60_000, keyRate: 90, keyPer: 2000 })
     await checkText(t, tab.page.getByRole('main'), 'Limited by key concurrency', shown('key'))
   },
 

@@ -106,6 +106,7 @@ export const jobCodecs = [
     from: optional(oneOf('ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done')),
     postpone: flag,
     isUnstarted: flag,
+    holdKey: flag,
     error: optional(text),
     stack: optional(text),
     result: optional(bytes),

@@ -11,7 +11,7 @@ export interface JobLimits {
   readonly reservationsMax: number
   /** The maximum number of tubes that have a concurrency, rate or attempt limit configured. */
   readonly limitedTubesMax: number
-  /** The maximum number of fairness keys with unfinished jobs, summed over all tubes. Each takes about 650 bytes. */
+  /** The maximum number of fairness keys with unfinished jobs, summed over all tubes. Each takes about 750 bytes. */
   readonly keysMax: number
   /** The leader keeps per-job statistics, such as counts of timeouts and releases, for at least this many jobs. */
   readonly historiesMax: number

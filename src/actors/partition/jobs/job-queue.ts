@@ -84,6 +84,8 @@ export interface JobSettings {
   /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
   readonly featureLevel?: () => number
   readonly jobLimits?: JobLimits
+  /** Set if only a test moves the date. The rates of fairness keys then go by the date. */
+  readonly hasManualClock?: boolean | undefined
   /** Checks the ACLs on tubes. Undefined if security is off. */
   readonly tubeRights?: TubeRights | undefined
   readonly onDebouncedKick?: ((tube: string, count: number) => void) | undefined
@@ -130,6 +132,7 @@ export class JobQueue {
   readonly #tables = {} as JobTables
   /** The host updates it before each event, and before the store applies entries: a TTR starts at the commit. */
   readonly #time: QueueTime
+  readonly #hasManualClock: boolean
   /** The monotonic time at which the {@link JobsTime} timer fires. */
   #timeAt = Infinity
   #timer: TimerId | undefined
@@ -147,6 +150,7 @@ export class JobQueue {
     this.#busy = busy
     const tables = this.#tables
     this.#time = time
+    this.#hasManualClock = options.hasManualClock === true
     const deadlineOf = (row: number) => time.now + tables.rows.jobs!.ttrMs(row)
     const reservations = this.#reservations
     const access = this.#access = new JobAccess(options.tubeRights)
@@ -316,7 +320,11 @@ export class JobQueue {
   #forgetRows (): void {
     const flows = this.#tables.flows = new Flows(this.#tables.rows, row => this.placement.refresh(row))
     const debounces = this.#tables.debounces = new Debounces(this.#tables.rows, row => this.placement.refresh(row))
-    this.#tables.tubes = new Tubes(this.#tables.rows, { heldAs: row => flows.heldAs(row) ?? debounces.heldAs(row) })
+    this.#tables.tubes = new Tubes(this.#tables.rows, {
+      heldAs: row => flows.heldAs(row) ?? debounces.heldAs(row),
+      now: () => this.#hasManualClock ? this.#time.wallMs : this.#time.now,
+      keyOpened: tube => this.#claims.slotFreed(tube)
+    })
   }
 
   #placeRows (out: Outbox): void {
@@ -447,6 +455,7 @@ export class JobQueue {
       this.#claims.markReady(tube, out)
       this.#pauses.endIfDue(tube)
     }
+    this.#tables.tubes.openKeys()
     let left = overduePerTurn
     for (
       let next = this.#reservations.next;
@@ -472,6 +481,7 @@ export class JobQueue {
       ? 0
       : Math.min(
         this.#tables.tubes.nextDue - this.#time.dateMs,
+        this.#tables.tubes.keysWaitMs,
         this.#results.waitMs,
         this.#flowCancels.waitMs,
         this.#receipts.waitMs

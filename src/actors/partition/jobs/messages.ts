@@ -215,7 +215,11 @@ const isTubeLimits = shapeOf({
   burst: isCount,
   attemptsMax: isCount,
   /** Set if no sliding window of `perMs` may have more than `rate` reservations, whatever `burst` is. */
-  isStrict: optional(isBoolean)
+  isStrict: optional(isBoolean),
+  /** The rate of each fairness key; absent if there is none. A request without `keyRate` leaves all three alone. */
+  keyRate: optional(isCount),
+  keyPerMs: optional(isCount),
+  keyBurst: optional(isCount)
 })
 
 export type KeyCounts = Guarded<typeof isKeyCounts>
@@ -239,8 +243,8 @@ const isTubeCounts = shapeOf({
   /** Absent if the tube has no limits. */
   limits: optional(isTubeLimits),
   /** What keeps the tube's ready jobs from being given to workers. Absent if a job can be reserved now. */
-  heldBy: optional(oneOf('pause', 'concurrency', 'rate', 'keyConcurrency')),
-  /** The number of fairness keys that have jobs in the tube, and of those that have reached `keyConcurrency`. */
+  heldBy: optional(oneOf('pause', 'concurrency', 'rate', 'keyConcurrency', 'keyRate', 'keyHold')),
+  /** The number of fairness keys that have jobs in the tube, and of those that a limit or a hold keeps waiting. */
   keys: optional(isCount),
   keysAtLimit: optional(isCount),
   /** The 10 busiest fairness keys. They are sent only if the request names the tube. */
@@ -360,6 +364,8 @@ export const jobRequests = {
     postpone: optional(isBoolean),
     /** Set if no handler has got the job, which refunds the tube's rate. Requests from other brokers never set it. */
     isUnstarted: optional(isBoolean),
+    /** Set if no job with the same fairness key may start while the released job is delayed. */
+    holdKey: optional(isBoolean),
     /** Why the worker releases or buries the job, in at most 256 bytes. Earlier versions ignore it. */
     error: optional(isText),
     /** The stack trace of `error`, in at most 4 KiB. */

@@ -1,5 +1,6 @@
 /** The routes for tubes and jobs. */
 import { systemClock } from '../../../base/clock.ts'
+import { keyRateProblem } from '../../../base/timing/key-rate.ts'
 import { jobsTopic } from '../../../domain/internal-topics.ts'
 import { debouncedKickText } from '../../../domain/debounced-kicks.ts'
 import { endlessPauseMs, jobBounds } from '../../../domain/job-bounds.ts'
@@ -119,8 +120,13 @@ export const jobRoutes = [
     if (!await jobs.pause(tube, 0)) throw unknownTube(tube)
   }),
 
-  route(schemas.setLimits, async ({ jobs }, { params: { tube }, body: { per, ...limits } }) => {
-    await jobs.setLimits(tube, { ...limits, perMs: limits.rate === 0 ? 0 : per })
+  route(schemas.setLimits, async ({ jobs }, { params: { tube }, body: { per, keyPer, ...limits } }) => {
+    const periods = { perMs: limits.rate === 0 ? 0 : per, keyPerMs: limits.keyRate ? keyPer : 0 }
+    const problem = keyRateProblem({ ...limits, ...periods })
+    if (problem !== undefined) throw invalid(problem)
+    // A script that does not know key rates must not remove one when it sets other limits.
+    const { keyRate = Object.values(limits).some(Boolean) ? -1 : 0 } = limits
+    await jobs.setLimits(tube, { ...limits, ...periods, keyRate })
   }),
 
   route(schemas.getJob, async (context, { params, query }) => {
@@ -138,12 +144,13 @@ export const jobRoutes = [
 
   route(schemas.changeJob, async (context, { params: { id, action }, query, body }) => {
     if (action === 'cancel') return await cancelJob(context, id)
-    const { token = 0, delay, priority, error } = query
+    const { token = 0, delay, holdKey, priority, error } = query
     const { to, needsToken } = actions[action]
     if (needsToken && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
+    if (holdKey && (action !== 'release' || delay === 0)) throw invalid('holdKey needs release, and a ?delay=')
     // With `stream: true`, the decoder drops a last character that the size limit has cut in half.
     const stack = error && new TextDecoder().decode(body.subarray(0, jobBounds.stackBytesMax), { stream: true })
-    await changeJob(context, { id, token, to, delayMs: delay, priority, error, stack })
+    await changeJob(context, { id, token, to, delayMs: delay, holdKey, priority, error, stack })
   }),
 
   ...ownIdRoutes,

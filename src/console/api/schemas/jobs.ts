@@ -9,6 +9,7 @@ import {
   dryRun,
   duration,
   finding,
+  flag,
   incomplete,
   int32,
   page,
@@ -61,6 +62,8 @@ const limitTexts = {
   keyConcurrency: 'The most jobs of one key that are reserved at once.',
   rate: 'The most reservations in any period.',
   burst: 'Makes `rate` an average, and lets an idle tube save up this many reservations.',
+  keyRate: 'The reservations of one key in each period, at even intervals of at most a minute.',
+  keyBurst: 'Lets an idle key save up this many reservations. 0 equals 1.',
   attemptsMax: 'A job that loses its worker or exceeds its time to run is buried once it has had this many attempts.'
 }
 const limits = v.object({
@@ -70,6 +73,9 @@ const limits = v.object({
   perMs: doc(v.number(), 'The period of `rate`.'),
   burst: doc(v.number(), limitTexts.burst),
   isStrict: doc(v.boolean(), 'Whether `rate` holds in any period. If not, a `burst` of 0 equals `rate`.'),
+  keyRate: v.optional(doc(v.number(), `${limitTexts.keyRate} Absent, like the next two, if there is no key rate.`)),
+  keyPerMs: v.optional(doc(v.number(), 'The period of `keyRate`.')),
+  keyBurst: v.optional(doc(v.number(), limitTexts.keyBurst)),
   attemptsMax: doc(v.number(), limitTexts.attemptsMax)
 })
 export type TubeLimits = Shape<typeof limits>
@@ -86,11 +92,11 @@ export const tube = v.object({
   bytes: doc(v.nullable(v.number()), 'The size of the bodies and results, before compression.'),
   limits: doc(v.nullable(limits), 'A limit of 0 does not apply.'),
   heldBy: doc(
-    v.nullable(v.picklist(['pause', 'concurrency', 'rate', 'keyConcurrency'])),
+    v.nullable(v.picklist(['pause', 'concurrency', 'rate', 'keyConcurrency', 'keyRate', 'keyHold'])),
     'Why the ready jobs are not handed out.'
   ),
   keys: doc(v.number(), 'The number of keys that have jobs in the tube.'),
-  keysAtLimit: doc(v.number(), 'The number of keys that have reached `keyConcurrency`.'),
+  keysAtLimit: doc(v.number(), 'The number of keys whose ready jobs wait for `keyConcurrency`, `keyRate` or a hold.'),
   busiestKeys: doc(
     v.array(v.object({ key: v.string(), ready: v.number(), reserved: v.number() })),
     'Up to 10 keys. Empty in the list of tubes.'
@@ -323,7 +329,8 @@ export const setLimits = endpoint({
   method: 'PUT',
   path: '/tubes/:tube/limits',
   summary: 'Replace the limits of a tube',
-  description: 'A limit that is left out or 0 does not apply, so `{}` removes all. The tube need not exist.',
+  description: 'A limit that is left out or 0 does not apply, so `{}` removes all. The tube need not exist. ' +
+    'However, a request that sets other limits and leaves out `keyRate` keeps the present key rate.',
   right: 'Alter on the tube',
   params: ofTube,
   body: v.strictObject({
@@ -332,6 +339,9 @@ export const setLimits = endpoint({
     rate: v.optional(doc(int32(), limitTexts.rate), 0),
     per: v.optional(duration('1d', '1d; the period of `rate`'), '1s'),
     burst: v.optional(doc(int32(), limitTexts.burst), 0),
+    keyRate: v.optional(doc(int32(), limitTexts.keyRate)),
+    keyPer: v.optional(duration('1d', '1d; the period of `keyRate`'), '1s'),
+    keyBurst: v.optional(doc(int32(), limitTexts.keyBurst), 0),
     attemptsMax: v.optional(doc(whole(0, jobBounds.attemptsMax), limitTexts.attemptsMax), 0)
   })
 })
@@ -422,6 +432,7 @@ export const changeJob = endpoint({
   query: {
     token: v.optional(whole(1)),
     delay: v.optional(duration(), 0),
+    holdKey: flag('With `release` and a `delay`: no job with the same key starts while this one is delayed.'),
     priority: v.optional(priority),
     error: v.optional(doc(text(), 'Why the job is released or buried. The broker keeps 256 bytes of it.'))
   },

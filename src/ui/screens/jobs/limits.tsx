@@ -13,6 +13,8 @@ const titles = {
   keyConcurrency: 'Key concurrency',
   rate: 'Rate',
   burst: 'Burst',
+  keyRate: 'Key rate',
+  keyBurst: 'Key burst',
   attemptsMax: 'Attempts'
 }
 
@@ -22,6 +24,7 @@ export function Hold ({ tube, isShort }: { tube: Tube, isShort?: boolean }): VNo
   if (isPauseEndless) return <Badge tone='warning'>Paused</Badge>
   if (pauseLeftMs > 0) return <Badge tone='warning'>Paused for {duration(pauseLeftMs)}</Badge>
   if (heldBy === null || heldBy === 'pause') return null
+  if (heldBy === 'keyHold') return <Badge tone='info'>Key held{!isShort && ' by a postponed job'}</Badge>
   return <Badge tone='info'>Limited{!isShort && ` by ${titles[heldBy].toLowerCase()}`}</Badge>
 }
 
@@ -37,8 +40,8 @@ const withBurst = (limits: TubeLimits): TubeLimits => ({
 /** @param tube  undefined while the tube has no jobs, workers or limits */
 export function Limits ({ name, tube }: { name: string, tube: Tube | undefined }): VNode {
   const limits = tube?.limits ? withBurst(tube.limits) : undefined
-  const fact = (limit: keyof typeof titles, text = count(limits![limit])) => ({
-    [titles[limit]]: limits![limit] === 0
+  const fact = (limit: keyof typeof titles, text = count(limits![limit] ?? 0)) => ({
+    [titles[limit]]: !limits![limit]
       ? <span class='muted'>No limit</span>
       : <>{text} {tube!.heldBy === limit && <Badge tone='info'>holds jobs back</Badge>}</>
   })
@@ -58,6 +61,8 @@ export function Limits ({ name, tube }: { name: string, tube: Tube | undefined }
               ...fact('keyConcurrency'),
               ...fact('rate', `${count(limits.rate)} in ${duration(limits.perMs)}`),
               [titles.burst]: limits.burst > 0 && count(limits.burst),
+              ...fact('keyRate', `${count(limits.keyRate ?? 0)} in ${duration(limits.keyPerMs ?? 0)}`),
+              [titles.keyBurst]: Boolean(limits.keyBurst) && count(limits.keyBurst!),
               ...fact('attemptsMax')
             }} />
         </div>}
@@ -110,13 +115,18 @@ function EditLimits ({ tube, limits }: { tube: string, limits: TubeLimits | unde
     title={`Edit the limits of ${tube}`}
     submit='Save'
     needs={onTube('Alter', tube)}
-    call={({ per, ...numbers }) =>
+    call={({ per, keyPer, keyRate, ...numbers }) =>
       api('PUT /tubes/:tube/limits', {
         tube,
-        body: { ...Object.fromEntries(Object.entries(numbers).map(([name, text]) => [name, numberOf(text)])), per }
+        body: {
+          ...Object.fromEntries(Object.entries(numbers).map(([name, text]) => [name, numberOf(text)])),
+          per,
+          keyRate: numberOf(keyRate) ?? 0,
+          keyPer
+        }
       })}
     done={() => 'Saved the limits.'}>
-    {({ rate }) =>
+    {({ rate, keyRate }) =>
       <>
         <Row>
           {field('concurrency', 'The most jobs that are reserved at once.')}
@@ -132,6 +142,18 @@ function EditLimits ({ tube, limits }: { tube: string, limits: TubeLimits | unde
               placeholder='1s'
               hint='Up to 1d.' />
             {field('burst', 'What an idle tube saves up. The rate is then an average.', 'None')}
+          </>}
+        </Row>
+        <Row>
+          {field('keyRate', 'The reservations of each key in a period, evenly spaced.')}
+          {Number(keyRate) > 0 && <>
+            <Input
+              name='keyPer'
+              label='Key period'
+              initial={typedDuration(limits?.keyPerMs)}
+              placeholder='1s'
+              hint='Up to 1m for each job.' />
+            {field('keyBurst', 'What an idle key saves up.', '1')}
           </>}
         </Row>
         {field('attemptsMax', 'A job that loses its worker or times out fails after this many attempts.')}

@@ -5,17 +5,36 @@
  * 2. the fewest running jobs, then
  * 3. the longest time since it was served.
  *
- * Plain round-robin would give nearly all worker time to the key with the slowest jobs. Keys at their concurrency limit
- * wait in a separate heap, so every operation takes logarithmic time however many of them there are.
+ * Plain round-robin would give nearly all worker time to the key with the slowest jobs. A key is *at a limit* while
+ * its concurrency, its rate or a hold keeps it from starting a job. Such keys wait in a separate heap, so every
+ * operation takes logarithmic time however many of them there are.
  */
 import { assert } from '../../../../base/assert.ts'
 import { resized } from '../../../../base/collections/columns.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import type { IndexHeap } from '../../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../../base/collections/numbered.ts'
+import { charged, converted, isSameRate, type KeyRate, opensAt, refunded } from '../../../../base/timing/key-rate.ts'
 import type { KeyCounts } from '../messages.ts'
 
-/** One fairness key (tenant) of one tube. It exists while it has unfinished jobs, and takes about 650 bytes. */
+export type KeyLimit = 'keyConcurrency' | 'keyRate' | 'keyHold'
+
+/**
+ * A start counts from the moment at which its job was picked, so that ordinary commits do not lower a key's rate. It
+ * counts from at most this long before its commit, so that a slow commit does not bring it close to the next start.
+ */
+export const commitSlackMs = 10
+
+/** At the time `rank`, the key stops being throttled, or is removed because it has no jobs. */
+export interface KeyTimer extends HeapItem {
+  readonly keys: Keys
+  readonly key: Key
+}
+
+/**
+ * One fairness key (tenant) of one tube, which takes about 750 bytes. It exists while it has unfinished jobs, and then
+ * until its allowance is whole. Otherwise a program that awaits each job would escape the key's rate.
+ */
 class Key implements HeapItem {
   readonly name: string
   readonly number: number
@@ -23,6 +42,15 @@ class Key implements HeapItem {
   /** The number of unfinished jobs with this fairness key, in any state. */
   jobs = 0
   running = 0
+  /** The running jobs whose reservations are not committed yet, and when the last of them was picked. */
+  starting = 0
+  pickedAt = 0
+  /** The number of delayed jobs that hold this key. */
+  holds = 0
+  /** When the allowance of the key's rate is whole again, not counting the jobs that are starting. */
+  wholeAt = -Infinity
+  isThrottled = false
+  timer: KeyTimer | undefined = undefined
   /** The fairness key's position in the round-robin order. It moves to the end when one of its jobs starts. */
   turn = 0
   /** The heap that holds this fairness key while it has ready jobs. The next three fields are its sort values. */
@@ -89,6 +117,12 @@ export interface KeysOptions {
   readonly priorityOf: (row: number) => number
   /** Returns an empty heap that orders jobs by priority. */
   readonly newHeap: () => IndexHeap
+  /** Returns the time by which the rates of keys go. */
+  readonly now: () => number
+  /** The timers of all tubes. Their owner calls {@link Keys.timeOver}. */
+  readonly timers: Heap<KeyTimer>
+  /** Called when a hold or a wait for the rate has ended, so that a job may start. */
+  readonly opened: () => void
 }
 
 /** A tube's ready jobs, grouped by fairness key. It replaces the tube's plain heap, and has the same methods. */
@@ -97,35 +131,39 @@ export class Keys {
   readonly #byName = new Map<string, Key>()
   /** The placeholder key that is shared by all jobs without a fairness key. */
   readonly #keyless: Key
-  /** The fairness keys with ready jobs. A key is in `#full` while at its concurrency limit, otherwise in `#open`. */
+  /** The fairness keys with ready jobs. A key is in `#full` while it is at a limit, otherwise in `#open`. */
   readonly #open = new Heap<Key>()
   readonly #full = new Heap<Key>()
   #runningMax = Infinity
+  #rate: KeyRate | undefined
+  /** The `wholeAt` of a new key. An earlier leader may have started jobs of keys that this one has never seen. */
+  #unknownWholeAt = -Infinity
   #count: number
   #turns = 0
   #lastServed: Key
 
   /** Created when a tube gets its first fairness key. The existing ready and running jobs count as having no key. */
-  constructor (options: KeysOptions, ready: IndexHeap, running: number) {
+  constructor (options: KeysOptions, ready: IndexHeap, running: number, starting: number) {
     this.#options = options
     this.#count = ready.count
     const keyless = this.#lastServed = this.#keyless = new Key('', -1, ready)
     keyless.running = running
+    keyless.starting = starting
     this.#sort(keyless)
   }
 
-  /** The number of ready jobs, including those whose fairness key is at its concurrency limit. */
+  /** The number of ready jobs, including those whose fairness key is at a limit. */
   get count (): number {
     return this.#count
   }
-  /** The job to run next, or -1 if there is none. Fairness keys at their concurrency limit are skipped. */
+  /** The job to run next, or -1 if there is none. Fairness keys at a limit are skipped. */
   get first (): number {
     return this.#open.first?.ready.first ?? -1
   }
   get keyCount (): number {
     return this.#byName.size
   }
-  /** The number of fairness keys whose ready jobs must wait because the key is at its concurrency limit. */
+  /** The number of fairness keys whose ready jobs must wait because the key is at a limit. */
   get fullCount (): number {
     return this.#full.count
   }
@@ -134,9 +172,9 @@ export class Keys {
     return this.#byName.has(name)
   }
 
-  /** Returns how many running jobs share the given job's fairness key. */
-  runningLike (row: number): number {
-    return this.#of(row).running
+  /** Returns the limit that a job's fairness key is at, if any. -1 stands for the first job that waits for one. */
+  limitOn (row: number): KeyLimit | undefined {
+    return this.#limitOf(row === -1 ? this.#full.first! : this.#of(row))
   }
 
   /** Sets the maximum number of running jobs per fairness key. 0 means unlimited. */
@@ -149,10 +187,24 @@ export class Keys {
     }
   }
 
+  /** Sets the rate of each key. No allowance is refilled, so setting it again gains no extra burst. */
+  setRate (rate: KeyRate | undefined): void {
+    const [before, now] = [this.#rate, this.#options.now()]
+    if (isSameRate(before, rate)) return
+    this.#rate = rate
+    this.#changeAllowances(wholeAt => converted(wholeAt, before, rate, now))
+  }
+
+  /** Treats every key's rate as used up, because a new leader does not know which jobs were just started. */
+  drain (): void {
+    const rate = this.#rate
+    if (rate !== undefined) this.#changeAllowances(() => this.#options.now() + rate.burst * rate.intervalMs)
+  }
+
   /** Records that a job with the fairness key `name` has entered the tube. */
   enter (row: number, name: string): void {
     const key = this.#byName.get(name) ?? this.#create(name)
-    key.jobs++
+    if (++key.jobs === 1) this.#time(key)
     this.#options.rowKeys.set(row, key)
   }
 
@@ -162,9 +214,7 @@ export class Keys {
     const key = rowKeys.of(row)
     if (key === undefined) return
     rowKeys.set(row, undefined)
-    if (--key.jobs > 0) return
-    rowKeys.delete(key)
-    this.#byName.delete(key.name)
+    if (--key.jobs === 0) this.#time(key)
   }
 
   add (row: number): void {
@@ -192,6 +242,50 @@ export class Keys {
     this.#sort(key)
   }
 
+  countHolds (row: number, change: 1 | -1): void {
+    const key = this.#of(row)
+    key.holds += change
+    this.#sort(key)
+    if (key.holds === 0) this.#options.opened()
+  }
+
+  /** Sets a start aside from the key's allowance, while the job's reservation is being committed. */
+  beginStart (row: number): void {
+    const key = this.#of(row)
+    key.starting++
+    if (this.#rate === undefined) return
+    key.pickedAt = this.#options.now()
+    this.#time(key)
+  }
+
+  /** @param isReserved  whether the reservation was committed, which charges the key's rate */
+  endStart (row: number, isReserved: boolean): void {
+    const key = this.#of(row)
+    key.starting--
+    if (this.#rate === undefined) return
+    if (isReserved) key.wholeAt = charged(key.wholeAt, this.#rate, this.#startOf(key))
+    this.#time(key)
+  }
+
+  /** Returns a function that undoes the charge of a job that was reserved just now, even after the job has ended. */
+  refundOf (row: number): (() => void) | undefined {
+    const rate = this.#rate
+    if (rate === undefined) return undefined
+    const key = this.#of(row)
+    const chargedAt = this.#startOf(key)
+    return () => {
+      const now = this.#options.now()
+      // A key whose allowance is whole may have been removed.
+      if (this.#rate !== rate || key.wholeAt <= now) return
+      key.wholeAt = refunded(key.wholeAt, rate, now - chargedAt)
+      this.#time(key)
+    }
+  }
+
+  timeOver ({ key }: KeyTimer): void {
+    this.#time(key)
+  }
+
   /** Moves the job's fairness key to the end of the round-robin order, because the job was given to a worker. */
   served (row: number): void {
     this.#toEnd(this.#lastServed = this.#of(row))
@@ -205,7 +299,7 @@ export class Keys {
 
   /**
    * Yields the ready jobs in the order in which they would start if none finished and no further fairness key reached
-   * its concurrency limit. Jobs of keys already at the limit come last. Nothing may change during the iteration.
+   * a limit. Jobs of keys already at a limit come last. Nothing may change during the iteration.
    */
   *inOrder (): Generator<number> {
     yield* this.#inTurns(this.#open)
@@ -233,6 +327,7 @@ export class Keys {
    */
   #create (name: string): Key {
     const key = this.#options.rowKeys.create(name, this.#options.newHeap())
+    key.wholeAt = this.#unknownWholeAt
     this.#byName.set(name, key)
     this.#toEnd(key)
     this.#toEnd(this.#lastServed)
@@ -244,9 +339,58 @@ export class Keys {
     this.#sort(key)
   }
 
-  #heapFor ({ ready, running }: Key): Heap<Key> | undefined {
-    if (ready.count === 0) return undefined
-    return running < this.#runningMax ? this.#open : this.#full
+  #startOf ({ pickedAt }: Key): number {
+    return Math.max(pickedAt, this.#options.now() - commitSlackMs)
+  }
+
+  #changeAllowances (change: (wholeAt: number) => number): void {
+    this.#unknownWholeAt = change(this.#unknownWholeAt)
+    for (const key of [this.#keyless, ...this.#byName.values()]) {
+      key.wholeAt = change(key.wholeAt)
+      this.#time(key)
+    }
+  }
+
+  /** Returns when the rate lets a key start another job, or Infinity if it must first wait for a commit. */
+  #opensAt ({ wholeAt, starting }: Key): number {
+    const rate = this.#rate
+    if (rate === undefined) return -Infinity
+    return starting >= rate.burst ? Infinity : opensAt(wholeAt + starting * rate.intervalMs, rate)
+  }
+
+  #isUnused (key: Key): boolean {
+    return key.jobs === 0 && key !== this.#keyless
+  }
+
+  #dueOf (key: Key): number {
+    return this.#isUnused(key) ? key.wholeAt : this.#opensAt(key)
+  }
+
+  /** Throttles, opens or removes a key, as its allowance now demands, and sets its timer. */
+  #time (key: Key): void {
+    const { timers, rowKeys, now, opened } = this.#options
+    const dueAt = this.#dueOf(key)
+    const waits = dueAt > now()
+    if (key.timer !== undefined) timers.remove(key.timer)
+    key.timer = waits && dueAt < Infinity ? { keys: this, key, id: 0, rank: dueAt, place: 0 } : undefined
+    if (key.timer !== undefined) timers.add(key.timer)
+    if (!waits && this.#isUnused(key)) {
+      rowKeys.delete(key)
+      this.#byName.delete(key.name)
+    } else if (waits !== key.isThrottled) {
+      key.isThrottled = waits
+      this.#sort(key)
+      if (!waits) opened()
+    }
+  }
+
+  #limitOf ({ holds, running, isThrottled }: Key): KeyLimit | undefined {
+    return holds > 0 ? 'keyHold' : running >= this.#runningMax ? 'keyConcurrency' : isThrottled ? 'keyRate' : undefined
+  }
+
+  #heapFor (key: Key): Heap<Key> | undefined {
+    if (key.ready.count === 0) return undefined
+    return this.#limitOf(key) === undefined ? this.#open : this.#full
   }
 
   #sort (key: Key): void {
@@ -294,7 +438,10 @@ export class Keys {
     const keys = [this.#keyless, ...this.#byName.values()]
     for (const key of keys) {
       key.ready.checkInvariants(row => belongs(row) && this.#of(row) === key)
-      assert(key.heap === this.#heapFor(key), 'a key with ready jobs is open or full, as its running jobs say')
+      assert(key.heap === this.#heapFor(key), 'a key with ready jobs is open or full, as its limits say')
+      const dueAt = this.#dueOf(key)
+      const isTimed = key.isThrottled ? (key.timer?.rank ?? Infinity) === dueAt : dueAt <= this.#options.now()
+      assert(isTimed, 'a key that its rate holds back waits for a timer or a commit')
       if (key.heap === undefined) continue
       const isCurrent = key.rank === this.#options.priorityOf(key.ready.first) && key.subrank === key.running
       assert(isCurrent && key.id === key.turn, 'a key is sorted by its present values')
@@ -307,13 +454,20 @@ export class Keys {
   }
 
   /** @param jobs  the tube's unfinished jobs */
-  checkKeyInvariants (jobs: readonly number[], isRunning: (row: number) => boolean, keyConcurrency = 0): void {
+  checkKeyInvariants (
+    jobs: readonly number[],
+    tests: Record<'running' | 'starting' | 'holds', (row: number) => boolean>,
+    keyConcurrency = 0
+  ): void {
     assert(this.#runningMax === (keyConcurrency || Infinity), 'the keys have the limit of their tube')
     const byKey = Map.groupBy(jobs, row => this.#of(row))
     for (const key of [this.#keyless, ...this.#byName.values()]) {
       const own = byKey.get(key) ?? []
-      assert(key === this.#keyless || (key.jobs === own.length && key.jobs > 0), 'a key exists while it has jobs')
-      assert(key.running === own.filter(isRunning).length, 'a key counts its running jobs')
+      assert(key === this.#keyless || key.jobs === own.length, 'a key counts its jobs')
+      assert(!this.#isUnused(key) || key.timer !== undefined, 'a key without jobs lasts only until its timer')
+      assert(key.running === own.filter(tests.running).length, 'a key counts its running jobs')
+      assert(key.starting === own.filter(tests.starting).length, 'a key counts its uncommitted reservations')
+      assert(key.holds === own.filter(tests.holds).length, 'a key counts the jobs that hold it')
     }
   }
 }

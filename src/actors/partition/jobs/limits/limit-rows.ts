@@ -6,7 +6,8 @@
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { jobBounds } from '../../../../domain/job-bounds.ts'
-import { jobControlLevel, schedulesLevelProblem } from '../../../../base/versions.ts'
+import { keyRateProblem } from '../../../../base/timing/key-rate.ts'
+import { jobControlLevel, keyLimitsLevelProblem, schedulesLevelProblem } from '../../../../base/versions.ts'
 import type { OptionalColumns } from '../../../../pending/optional-columns.ts'
 import { RowState } from '../../../../pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
@@ -21,7 +22,10 @@ import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
 
 /** Tube limits are stored alongside jobs and pauses, so they need their own range of ids. That range starts here. */
 const firstId = 2 ** 52 + 2 ** 50
-const names = ['concurrency', 'keyConcurrency', 'rate', 'perMs', 'burst', 'attemptsMax'] as const
+const tubeNames = ['concurrency', 'keyConcurrency', 'rate', 'perMs', 'burst', 'attemptsMax'] as const
+const keyRateNames = ['keyRate', 'keyPerMs', 'keyBurst'] as const
+const names = [...tubeNames, ...keyRateNames]
+const noKeyRate = { keyRate: 0, keyPerMs: 0, keyBurst: 0 }
 const noLimits: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
 
 type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'featureLevel' | 'responses' | 'entries'>
@@ -47,7 +51,9 @@ export class LimitRows {
   handle (request: SetLimits, out: Outbox): void {
     const { replica, busy, tables, entries, receipts, responses, featureLevel } = this.#options
     const { tube: name } = request
-    const levelProblem = schedulesLevelProblem('limits', featureLevel())
+    const levelProblem = request.limits.keyRate
+      ? keyLimitsLevelProblem('keyRate', featureLevel())
+      : schedulesLevelProblem('limits', featureLevel())
     if (levelProblem !== undefined) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, levelProblem)
     const waiting = this.#waiting.get(name)
     if (waiting !== undefined) {
@@ -128,6 +134,7 @@ export class LimitRows {
     if (isInherited && usage !== '') limiter.restore(usage, time.dateMs)
     else if (isInherited) limiter.drain()
     tube.limit(limiter)
+    if (isInherited) tube.keys?.drain()
     claims.limitsChanged(tube, out)
   }
 
@@ -148,7 +155,7 @@ export class LimitRows {
 
   #columnsOf (limits: TubeLimits, limiter: Limiter | undefined): OptionalColumns {
     const { time, featureLevel } = this.#options
-    const numbers = limitsOf(column => limits[column])
+    const numbers = { ...limiter?.limits.keyRate !== undefined && noKeyRate, ...limitsOf(column => limits[column]) }
     if (featureLevel() < jobControlLevel) return numbers
     const usage = isSlow(limits) ? limiter?.usage(time.wallMs) ?? noUsage : ''
     return { ...numbers, isStrict: isStrict(limits) ? 1 : 0, usage }
@@ -176,7 +183,8 @@ export class LimitRows {
       assert(rows.state(row) === RowState.limits && tubes.find(rows.jobs!.tube(row)) === tube, 'limits keep their tube')
       assert(tube.limiter?.id === id && id < this.#nextId, 'a tube has one record of limits, with an id of its own')
       const { limits } = tube.limiter
-      assert(names.every(name => limits[name] === rows.optional.number(row, name)), 'the stored limits are in effect')
+      const areStored = names.every(name => (limits[name] ?? 0) === rows.optional.number(row, name))
+      assert(areStored, 'the stored limits are in effect')
     }
     assert(this.#limited.size === rows.countIn(RowState.limits), 'every record of limits is known')
     const limited = [...tubes.all].filter(({ limiter }) => limiter !== undefined)
@@ -186,27 +194,32 @@ export class LimitRows {
 
 const isStrict = (limits: TubeLimits): boolean => limits.isStrict === true && limits.rate > 0
 const isSame = (a: TubeLimits, b: TubeLimits): boolean =>
-  names.every(name => a[name] === b[name]) && isStrict(a) === isStrict(b)
+  names.every(name => (a[name] ?? 0) === (b[name] ?? 0)) && isStrict(a) === isStrict(b)
 
 function changed (before: TubeLimits, { limits, only }: SetLimits): TubeLimits {
-  const from = (name: keyof TubeLimits): TubeLimits => only?.includes(name) === false ? before : limits
+  // A client that does not know key rates must not remove one.
+  const isUnknown = (name: string): boolean => name in noKeyRate && limits.keyRate === undefined
+  const from = (name: keyof TubeLimits): TubeLimits =>
+    only?.includes(name) === false || isUnknown(name) ? before : limits
   return { ...limitsOf(name => from(name)[name]), isStrict: from('isStrict').isStrict === true }
 }
 
-function limitsOf (valueOf: (name: typeof names[number]) => number): Omit<TubeLimits, 'isStrict'> {
+function limitsOf (valueOf: (name: typeof names[number]) => number | undefined): Omit<TubeLimits, 'isStrict'> {
   const limits = { ...noLimits }
-  for (const name of names) limits[name] = valueOf(name)
+  // Older brokers cannot read the columns of a key rate, even if they are 0.
+  for (const name of keyRateNames.some(name => valueOf(name)) ? names : tubeNames) limits[name] = valueOf(name) ?? 0
   return limits
 }
 
 function limitsProblem (limits: TubeLimits): string | undefined {
   for (const name of names) {
-    const value = limits[name]
-    const max = name === 'perMs' ? jobBounds.ratePeriodMsMax : jobBounds[name === 'attemptsMax' ? name : 'limitMax']
+    const value = limits[name] ?? 0
+    const isPeriod = name === 'perMs' || name === 'keyPerMs'
+    const max = isPeriod ? jobBounds.ratePeriodMsMax : jobBounds[name === 'attemptsMax' ? name : 'limitMax']
     if (!Number.isInteger(value) || value < 0 || value > max) {
       return `${name} must be a whole number up to ${max}, not ${value}`
     }
   }
   if ((limits.rate === 0) !== (limits.perMs === 0)) return 'a rate needs both a number of jobs and a period'
-  return limits.rate === 0 && limits.burst > 0 ? 'a burst needs a rate' : undefined
+  return limits.rate === 0 && limits.burst > 0 ? 'a burst needs a rate' : keyRateProblem(limits)
 }

@@ -221,7 +221,7 @@ export class Claims {
     out.turnEnd()
   }
 
-  /** Call it when a job stops running in a tube with limits. The next {@link advance} then serves waiting workers. */
+  /** Call it when a limit of the tube may allow another job. The next {@link advance} then serves waiting workers. */
   slotFreed (tube: Tube): void {
     if (tube.waiting.size > 0) this.#fresh.add(tube)
   }
@@ -503,6 +503,7 @@ export class Claims {
         limiter.started(claim.pickedAt)
         reservations.of(row)!.chargedAt = time.now
       }
+      if (limiter?.limits.keyRate !== undefined) reservations.of(row)!.refundKey = tables.tubes.keyRefundOf(row)
       claim.jobs.push({ ...describe(row, tables.store), body })
       this.#resume(claim, out)
     })

@@ -8,7 +8,7 @@
  * | taken back: TTR over, worker lost   | kept     | + 1     |
  * | kicked while buried                 | 0        | 0       |
  *
- * If no handler has got the job, the end of its reservation also refunds the tube's rate.
+ * If no handler has got the job, the end of its reservation also refunds the rates of its tube and its key.
  *
  * Postponing jobs and counting crashes need the feature level {@link jobCrashesLevel}. A job's last error is kept only
  * in the leader's memory below {@link schedulesLevel}, or if the space for storing errors is used up.
@@ -78,6 +78,8 @@ export class JobChanges {
       ? { state: RowState.job, ...time.after(delayMs) }
       : { state: RowState.job, due: atOnce }
     if (priority !== -1) change.priority = priority
+    const holdsKey = Number(request.holdKey === true && token !== 0 && to === 'ready' && delayMs > 0)
+    if (holdsKey !== tables.rows.optional.number(row, 'holdsKey')) change.optional = { ...change.optional, holdsKey }
     const count = to === 'buried' ? 'buries' : tables.rows.state(row) === RowState.reserved ? 'releases' : 'kicks'
     const isPostponed = count === 'releases' && postpone === true
     const uncounted = count === 'kicks' ? this.#reset(row, change) : isPostponed ? this.#postpone(row, change) : 0
@@ -145,9 +147,13 @@ export class JobChanges {
   /** Returns the function that refunds a reservation's rate at the commit, by which time the job may be gone. */
   #refundOf (row: number): (() => void) | undefined {
     const { tables, reservations, refund } = this.#options
-    const chargedAt = reservations.of(row)?.chargedAt
+    const { chargedAt, refundKey } = reservations.of(row) ?? {}
     const tube = tables.tubes.get(tables.rows.jobs!.tube(row))
-    return chargedAt === undefined ? undefined : () => refund(tube, chargedAt)
+    if (chargedAt === undefined) return refundKey
+    return () => {
+      refund(tube, chargedAt)
+      refundKey?.()
+    }
   }
 
   /**

@@ -2,7 +2,7 @@
  * Serves the requests that name a job by its id, or a reservation by its token. If an earlier change to the job is
  * still being committed, the request waits for that change and is then handled from the start.
  */
-import { cancelledReleasesLevel } from '../../../../base/versions.ts'
+import { cancelledReleasesLevel, keyLimitsLevelProblem } from '../../../../base/versions.ts'
 import { Operation } from '../../../../domain/acl.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import { jobBounds } from '../../../../domain/job-bounds.ts'
@@ -83,6 +83,8 @@ export class JobCommands {
     const { replica, busy, tables, entries, changes, receipts, responses, time } = this.#options
     const { id, token, to, result } = request
     if (this.#isTooLarge(request, 'result', result, jobBounds.resultBytesMax, out)) return
+    const problem = request.holdKey === true && keyLimitsLevelProblem('holdKey', this.#options.featureLevel())
+    if (problem) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, problem)
     const { rows, outcomes } = tables.store
     const row = this.#rowOf(request, 'jobFinish', finishOperation(request))
     // This may be the retry of a delete whose response was lost.

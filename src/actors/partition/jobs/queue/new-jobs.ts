@@ -213,7 +213,8 @@ export class NewJobs {
   #excessOf (jobs: readonly NewJob[], newKeys: number): string | undefined {
     const { tables, jobLimits: { keysMax, debounceIdsMax } } = this.#options
     if (newKeys > 0 && tables.tubes.keyCount + this.#keys + newKeys > keysMax) {
-      return `at most ${keysMax} keys may have unfinished jobs: let workers catch up, or use fewer keys`
+      return `at most ${keysMax} keys may have unfinished jobs: let workers catch up, or use fewer keys; ` +
+        'under a keyRate, a key also counts until it may start a full burst again'
     }
     const isFull = tables.debounces.count >= debounceIdsMax &&
       jobs.some(({ tube, debounceId }) => debounceId !== undefined && !tables.debounces.has(tube, debounceId))

@@ -19,6 +19,8 @@ export interface Reservation extends HeapItem {
   abandoned: Abandonment | undefined
   /** When this leader counted the job against its tube's rate limit, if it did. */
   chargedAt?: number
+  /** Undoes what this leader has charged to the rate of the job's fairness key. */
+  refundKey?: (() => void) | undefined
 }
 
 const none: readonly Reservation[] = []

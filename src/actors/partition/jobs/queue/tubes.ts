@@ -18,13 +18,14 @@ import { resized } from '../../../../base/collections/columns.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import { IndexHeap, type IndexOrder, Places } from '../../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../../base/collections/numbered.ts'
+import { keyRateOf } from '../../../../base/timing/key-rate.ts'
 import { bodyHeadBytes } from '../../../../pending/body.ts'
 import type { JobTable } from '../../../../pending/job-table.ts'
 import { type Rows, RowState } from '../../../../pending/rows.ts'
 import type { TimerId } from '../../../../runtime/actor.ts'
 import type { BusyRows } from '../../pending/busy-rows.ts'
 import { isJob } from '../job-rows.ts'
-import { Keys, type KeysOptions, RowKeys } from '../limits/keys.ts'
+import { Keys, type KeysOptions, type KeyTimer, RowKeys } from '../limits/keys.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, JobState, TubeCounts } from '../messages.ts'
 import type { DueMs } from '../../../../base/timing/dates.ts'
@@ -51,7 +52,7 @@ export interface Claim {
 
 /** Jobs with a smaller priority count as urgent, as in beanstalkd. */
 const urgentBelow = 1024
-/** The maximum number of delayed jobs that become ready per event loop turn. */
+/** The maximum number of delayed jobs that become ready, and of keys whose waits end, per event loop turn. */
 const duePerTurn = 8192
 const sizeMin = 64
 
@@ -104,7 +105,7 @@ export class Tube implements HeapItem {
   readonly done: IndexHeap
   /** The tube's job counts by {@link StatusInTube}, including jobs with an uncommitted change. */
   readonly #counts = noCounts()
-  /** The ready jobs by fairness key. Undefined until a job has such a key, then the same object as {@link ready}. */
+  /** The ready jobs by fairness key. Undefined until keys matter in the tube, then the same object as {@link ready}. */
   keys: Keys | undefined = undefined
   /** Enforces the tube's rate and concurrency limits. Undefined if the tube has no limits. */
   limiter: Limiter | undefined = undefined
@@ -123,8 +124,15 @@ export class Tube implements HeapItem {
   readonly waiting = new Set<Claim>()
   /** The totals since this replica became the leader. */
   readonly totals = { put: 0, deleted: 0, timeouts: 0, pauses: 0, exhausted: 0 }
+  readonly #keysOptions: (tube: Tube) => KeysOptions
 
-  constructor (id: number, name: string, heap: (order: 'priority' | 'due') => IndexHeap) {
+  constructor (
+    id: number,
+    name: string,
+    heap: (order: 'priority' | 'due') => IndexHeap,
+    keysOptions: (tube: Tube) => KeysOptions
+  ) {
+    this.#keysOptions = keysOptions
     this.id = id
     this.name = name
     this.ready = heap('priority')
@@ -162,29 +170,31 @@ export class Tube implements HeapItem {
 
   /**
    * Returns the limit that keeps a job from starting now, if any.
-   * @param row the job, or -1 if all fairness keys with ready jobs are at their concurrency limit
+   * @param row the job, or -1 if all fairness keys with ready jobs are at a limit
    */
   limitOn (row: number): TubeCounts['heldBy'] {
     const { limiter, keys, running } = this
-    if (limiter === undefined) return undefined
+    if (limiter === undefined) return keys?.limitOn(row)
     const { concurrency, keyConcurrency } = limiter.limits
     if (concurrency > 0 && running >= concurrency) return 'concurrency'
-    if (row === -1 || (keyConcurrency > 0 && (keys?.runningLike(row) ?? running) >= keyConcurrency)) {
-      return 'keyConcurrency'
-    }
-    return limiter.waitMs > 0 ? 'rate' : undefined
+    if (keys === undefined && keyConcurrency > 0 && running >= keyConcurrency) return 'keyConcurrency'
+    return keys?.limitOn(row) ?? (limiter.waitMs > 0 ? 'rate' : undefined)
   }
 
   limit (limiter: Limiter | undefined): void {
     this.limiter = limiter
-    this.keys?.limit(limiter?.limits.keyConcurrency)
+    const rate = keyRateOf(limiter?.limits)
+    const keys = rate === undefined ? this.keys : this.withKeys()
+    keys?.limit(limiter?.limits.keyConcurrency)
+    keys?.setRate(rate)
   }
 
   /** Returns the ready jobs grouped by fairness key (tenant). The first call converts the plain `ready` heap. */
-  withKeys (options: KeysOptions): Keys {
+  withKeys (): Keys {
     if (this.ready instanceof Keys) return this.ready
-    const keys = this.ready = this.keys = new Keys(options, this.ready, this.running)
-    this.limit(this.limiter)
+    const starting = this.running - this.counts.reserved
+    const keys = this.ready = this.keys = new Keys(this.#keysOptions(this), this.ready, this.running, starting)
+    keys.limit(this.limiter?.limits.keyConcurrency)
     return keys
   }
 
@@ -206,7 +216,7 @@ export class Tube implements HeapItem {
    * @param rows  the tube's jobs and its pause
    * @param statuses  the status of each row
    */
-  checkInvariants (rows: readonly number[], statuses: Uint8Array): void {
+  checkInvariants (rows: readonly number[], statuses: Uint8Array, holders: ReadonlySet<number>): void {
     const counts = noCounts()
     const isRunning = (row: number): boolean =>
       statuses[row]! >= taken || statuses[row]! % picked === StatusInTube.reserved
@@ -223,13 +233,21 @@ export class Tube implements HeapItem {
       this[state].checkInvariants(row => members.has(row) && belongs(row))
     }
     const unfinished = rows.filter(row => row !== this.pause && statuses[row]! % picked !== StatusInTube.done)
-    this.keys?.checkKeyInvariants(unfinished, isRunning, this.limiter?.limits.keyConcurrency)
+    this.keys?.checkKeyInvariants(
+      unfinished,
+      { running: isRunning, starting: row => statuses[row]! >= taken, holds: row => holders.has(row) },
+      this.limiter?.limits.keyConcurrency
+    )
   }
 }
 
 export interface TubesOptions {
   /** Returns a job's status if other jobs keep it from running. When the result changes, call `Tubes.put` again. */
   readonly heldAs?: (row: number) => 'blocked' | 'failed' | 'replaced' | undefined
+  /** Returns the time by which the rates of fairness keys go. */
+  readonly now?: () => number
+  /** Called when a fairness key of the tube is no longer held or throttled. */
+  readonly keyOpened?: (tube: Tube) => void
 }
 
 export class Tubes {
@@ -245,7 +263,11 @@ export class Tubes {
   /** What each row adds to its tube's `bytes`. The store has already forgotten it when a job ends. */
   #sizes = new Uint32Array(0)
   readonly #rowKeys = new RowKeys()
-  readonly #keysOptions: KeysOptions
+  readonly #keysOptions: (tube: Tube) => KeysOptions
+  readonly #keyTimers = new Heap<KeyTimer>()
+  /** The delayed jobs that hold their fairness keys. The store has already forgotten that when such a job ends. */
+  readonly #holders = new Set<number>()
+  readonly #now: () => number
   readonly #byName = new Map<string, Tube>()
   readonly #byNumber = new Numbered<Tube>()
   readonly #counts = noCounts()
@@ -254,7 +276,8 @@ export class Tubes {
   readonly #byPriority: IndexOrder
   readonly #byDue: IndexOrder
 
-  constructor (rows: Rows, { heldAs }: TubesOptions = {}) {
+  constructor (rows: Rows, { heldAs, now = () => 0, keyOpened }: TubesOptions = {}) {
+    this.#now = now
     this.#heldAs = heldAs
     this.#rows = rows
     const jobs = this.#jobs = rows.jobs!
@@ -263,11 +286,14 @@ export class Tubes {
       return first !== second ? first < second : rows.id(a) < rows.id(b)
     }
     this.#byDue = (a, b) => rows.due(a) !== rows.due(b) ? rows.due(a) < rows.due(b) : rows.id(a) < rows.id(b)
-    this.#keysOptions = {
+    this.#keysOptions = tube => ({
+      now,
+      timers: this.#keyTimers,
+      opened: () => keyOpened?.(tube),
       rowKeys: this.#rowKeys,
       priorityOf: row => jobs.priority(row),
       newHeap: () => new IndexHeap(this.#byPriority, this.#places)
-    }
+    })
   }
 
   /** The job counts of all tubes together. */
@@ -277,7 +303,7 @@ export class Tubes {
   get count (): number {
     return this.#byName.size
   }
-  /** The number of fairness keys with unfinished jobs. A key counts once for each tube that it has jobs in. */
+  /** The number of fairness keys with unfinished jobs or a used allowance. A key counts once in each tube. */
   get keyCount (): number {
     return this.#rowKeys.count
   }
@@ -287,6 +313,10 @@ export class Tubes {
   /** The next due time in milliseconds since 1970, or Infinity if there is none. */
   get nextDue (): number {
     return this.#timed.first?.rank ?? Infinity
+  }
+  /** The time until {@link openKeys} has work, or Infinity. */
+  get keysWaitMs (): number {
+    return Math.ceil((this.#keyTimers.first?.rank ?? Infinity) - this.#now())
   }
 
   find (name: string): Tube | undefined {
@@ -299,7 +329,7 @@ export class Tubes {
     if (found !== undefined) return found
     const heap = (order: string): IndexHeap =>
       new IndexHeap(order === 'due' ? this.#byDue : this.#byPriority, this.#places)
-    const tube = this.#byNumber.add(number => new Tube(number, name, heap))
+    const tube = this.#byNumber.add(number => new Tube(number, name, heap, this.#keysOptions))
     this.#byName.set(name, tube)
     return tube
   }
@@ -336,6 +366,10 @@ export class Tubes {
     return this.#tube(row).limiter
   }
 
+  keyRefundOf (row: number): (() => void) | undefined {
+    return this.#tube(row).keys?.refundOf(row)
+  }
+
   /** Sets a job aside for a worker that is reserving it. It counts against the tube's limits from now on. */
   take (row: number): void {
     const tube = this.pick(row)!
@@ -345,6 +379,7 @@ export class Tubes {
     // count it a second time.
     if (this.#statuses[row]! >= taken) return
     this.#statuses[row]! += taken
+    tube.keys?.beginStart(row)
     tube.countRunning(row, 1)
   }
 
@@ -363,13 +398,17 @@ export class Tubes {
   put (row: number, dateMs: DueMs): Tube {
     const wasReady = isReady(this.#statuses[row]!)
     const status = this.#statusOf(row, dateMs)
-    const tube = this.#uncount(row) ?? this.#enter(row)
+    const tube = this.#uncount(row, status === StatusInTube.reserved) ?? this.#enter(row)
     this.#statuses[row] = status
     if (isReady(status) && !wasReady) this.#readySince[row] = dateMs / 1000
     this.#count(tube, status, 1)
     tube.bytes += this.#sizes[row] = this.#sizeOf(row)
     this.#heapOf(tube, status)?.add(row)
     if (status === StatusInTube.reserved) tube.countRunning(row, 1)
+    if (this.#holdsKey(row, status)) {
+      this.#holders.add(row)
+      tube.withKeys().countHolds(row, 1)
+    }
     if (status === StatusInTube.done) tube.keys?.leave(row)
     if (status === StatusInTube.pause) tube.pause = row
     if (status === StatusInTube.pause || status === StatusInTube.delayed) this.time(tube)
@@ -405,13 +444,15 @@ export class Tubes {
     return tube
   }
 
-  #uncount (row: number): Tube | undefined {
+  #uncount (row: number, isReserved = false): Tube | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
     const status = this.#statuses[row]!
     this.#count(tube, status % picked, -1)
     tube.bytes -= this.#sizes[row]!
     if (status >= taken || status % picked === StatusInTube.reserved) tube.countRunning(row, -1)
+    if (status >= taken) tube.keys?.endStart(row, isReserved)
+    if (status % picked === StatusInTube.delayed && this.#holders.delete(row)) tube.keys!.countHolds(row, -1)
     this.#statuses[row] = 0
     return tube
   }
@@ -427,6 +468,7 @@ export class Tubes {
     if (this.isNew(from)) return
     this.#heapOf(this.#tube(from), this.#statuses[from]!)!.replace(from, to)
     this.#rowKeys.move(from, to)
+    if (this.#holders.delete(from)) this.#holders.add(to)
     this.#sizes[to] = this.#sizes[from]!
     for (const column of [this.#statuses, this.#tubeOf, this.#readySince]) column[to] = column[from]!
     this.#statuses[from] = 0
@@ -477,6 +519,18 @@ export class Tubes {
       }
     }
     return tubes
+  }
+
+  /** Ends the waits of the fairness keys whose rates allow another job, and removes those that are no longer needed. */
+  openKeys (): void {
+    for (let left = duePerTurn; left > 0 && this.keysWaitMs <= 0; left--) {
+      const timer = this.#keyTimers.first!
+      timer.keys.timeOver(timer)
+    }
+  }
+
+  #holdsKey (row: number, status: number): boolean {
+    return status === StatusInTube.delayed && this.#rows.optional.number(row, 'holdsKey') === 1
   }
 
   #dueOf ({ delayed: { first }, pause }: Tube): number {
@@ -533,7 +587,7 @@ export class Tubes {
     const tube = this.get(this.#jobs.tube(row))
     this.#tubeOf[row] = tube.id
     const key = this.#rows.optional.text(row, 'key')
-    if (key !== '') tube.withKeys(this.#keysOptions).enter(row, key)
+    if (key !== '') tube.withKeys().enter(row, key)
     return tube
   }
 
@@ -570,6 +624,7 @@ export class Tubes {
       assert(mayLag || status % picked === expected, 'the status of a job follows from its stored state')
       // A job whose body could not be read stays taken until its timer returns it.
       assert(status < picked || status >= taken || busy.has(row), 'a job is picked only while it is locked')
+      assert(this.#holders.has(row) === this.#holdsKey(row, status % picked), 'a job holds its key as it is stored')
       counts[status % picked]!++
       members.get(tube)!.push(row)
     }
@@ -579,7 +634,7 @@ export class Tubes {
     assert(counts.every((count, status) => count === this.#counts[status]), 'the totals count the jobs of all tubes')
     let [timed, keyCount] = [0, 0]
     for (const [tube, own] of members) {
-      tube.checkInvariants(own, this.#statuses)
+      tube.checkInvariants(own, this.#statuses, this.#holders)
       const isPauseEnding = tube.rank === Infinity && busy.has(tube.pause)
       assert(isPauseEnding || tube.rank === this.#dueOf(tube), 'a tube is due with its first delayed job or its pause')
       if (tube.rank !== Infinity) timed++
@@ -588,5 +643,6 @@ export class Tubes {
     assert(timed === this.#timed.count, 'exactly the tubes with a due time are timed')
     assert(keyCount === this.keyCount, 'the count of keys covers all tubes')
     this.#timed.checkInvariants()
+    this.#keyTimers.checkInvariants()
   }
 }

@@ -186,6 +186,7 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
               priority,
               postpone,
               isUnstarted: job.isUnstarted,
+              holdKey: job.holdKey,
               error: cut(error, jobBounds.errorBytesMax),
               stack: cut(stack, jobBounds.stackBytesMax),
               result: value ?? undefined,
@@ -286,7 +287,8 @@ export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, contex
   }))
 }
 
-export const handleJobLimits: JobHandler<'jobLimits'> = (exchange, { tube, retry, only, ...limits }, context) => {
+export const handleJobLimits: JobHandler<'jobLimits'> = (exchange, { tube, retry, only, ...given }, context) => {
+  const limits = { ...given, keyRate: given.keyRate === -1 ? undefined : given.keyRate }
   const names = Object.keys(limits).filter(name => only.includes(name))
   if (!isTubeName(tube) || !isValidRetry(retry) || names.length < only.length) {
     return reject(exchange, ErrorCode.INVALID_REQUEST)
@@ -315,7 +317,7 @@ export const jobRoutes = {
 } satisfies { [Name in JobApi]: JobRoute<Name> }
 
 function limitsAsText ({ tube, retry, only, isStrict, ...limits }: RequestOf<typeof jobLimits>): string {
-  const given = Object.entries(limits).filter(([name, value]) => value !== 0 || only.includes(name))
+  const given = Object.entries(limits).filter(([name, value]) => value > 0 || only.includes(name))
   return given.length === 0
     ? 'remove the limits'
     : `limit ${given.map(([name, value]) => `${name}=${value}`).join(' ')}${isStrict ? ' strictly' : ''}`

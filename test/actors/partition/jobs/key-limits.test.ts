@@ -1,0 +1,106 @@
+/** The rates and holds of fairness keys, through slow commits, failovers and requests of older clients. */
+import t from 'tap'
+import { commitSlackMs } from '../../../../src/actors/partition/jobs/limits/keys.ts'
+import { keyLimitsLevel } from '../../../../src/base/versions.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
+
+const intervalMs = 5000
+const rate = { keyRate: 1, keyPerMs: intervalMs }
+const hold = { delayMs: 3_600_000, postpone: true, holdKey: true }
+const three = { initial: [1, 2, 3] }
+
+const put = async (jobs: Jobs, keys: string): Promise<any> =>
+  await jobs.call({ kind: 'put-jobs', jobs: Array.from(keys, key => jobOf(key, { key })) })
+const started = async (jobs: Jobs): Promise<string> =>
+  (await jobs.claim({ limit: 100 })).map(({ text }) => text).sort().join('')
+const waitForJob = (jobs: Jobs): () => any => jobs.send(jobs.claimRequest({ waitMs: 60_000 }))
+
+t.test('the leader fails after a key has used its burst and finished its last job', async t => {
+  const jobs = await open(t, {}, three)
+  await jobs.call(limitsRequest({ ...rate, keyBurst: 2 }))
+  await put(jobs, 'aabbbb')
+  for (const { id, token } of await jobs.claim({ limit: 100 })) await jobs.finish(id, token, 'deleted')
+  await jobs.failOver()
+  await put(jobs, 'aa')
+  t.equal(await started(jobs), '')
+  t.match(await jobs.tubes('default'), [{ heldBy: 'keyRate', keysAtLimit: 2 }])
+  await jobs.cluster.run(intervalMs)
+  t.equal(await started(jobs), 'ab')
+})
+
+t.test('a commit takes several intervals while workers wait', async t => {
+  const keyPerMs = 100
+  const jobs = await open(t, {}, three)
+  await jobs.call(limitsRequest({ keyRate: 1, keyPerMs }))
+  await put(jobs, 'aa')
+  await jobs.holdCommits()
+  const [first, second] = [waitForJob(jobs), waitForJob(jobs)]
+  await jobs.cluster.run(3 * keyPerMs)
+  jobs.cluster.links.lose = () => false
+  await jobs.cluster.until(() => first() !== undefined, 'the first job')
+  await jobs.cluster.run(keyPerMs / 2 - commitSlackMs)
+  t.equal(second(), undefined)
+  await jobs.cluster.run(keyPerMs)
+  t.equal(second()?.jobs.length, 1)
+})
+
+t.test('a claim and the return of its unstarted job both arrive twice', async t => {
+  const jobs = await open(t)
+  await jobs.call(limitsRequest({ ...rate, keyBurst: 2 }))
+  const { ids } = await put(jobs, 'aaaa')
+  const claim = jobs.claimRequest({ limit: 2 })
+  for (let i = 0; i < 2; i++) await jobs.call(claim)
+  for (let i = 0; i < 2; i++) await jobs.finish(ids[0], claim.token, 'ready', { postpone: true, isUnstarted: true })
+  await jobs.cluster.run(10)
+  t.equal(await started(jobs), 'a')
+  t.same((await jobs.call({ kind: 'claim-job', id: ids[3], token: 1000 })).jobs, [], 'an id does not evade the rate')
+})
+
+t.test('a key without jobs takes a place until its allowance is whole, or its rate is removed', async t => {
+  const jobs = await open(t, { keysMax: 1 })
+  await jobs.call(limitsRequest(rate))
+  await put(jobs, 'a')
+  const endings = { b: () => jobs.cluster.run(intervalMs), c: () => jobs.call(limitsRequest({ keyRate: 0 })) }
+  for (const [key, ending] of Object.entries(endings)) {
+    const [{ id, token }] = await jobs.claim()
+    await jobs.finish(id, token, 'deleted')
+    t.equal((await put(jobs, key)).errorCode, ErrorCode.POLICY_VIOLATION)
+    await ending()
+    t.equal((await put(jobs, key)).errorCode, ErrorCode.NONE)
+  }
+})
+
+t.test('a hold outlasts a failover and a restart, and deleting its job wakes a waiting worker', async t => {
+  const jobs = await open(t, {}, three)
+  await put(jobs, 'aab')
+  const [{ id, token }] = await jobs.claim()
+  await jobs.finish(id, token, 'ready', hold)
+  await jobs.failOver()
+  t.equal(await started(jobs), 'b')
+  await jobs.restart()
+  const waiting = waitForJob(jobs)
+  t.match(await jobs.tubes('default'), [{ heldBy: 'keyHold', keysAtLimit: 1 }])
+  await jobs.finish(id, 0, 'deleted')
+  await jobs.cluster.run(50)
+  t.equal(waiting()?.jobs.length, 1)
+})
+
+t.test('a late copy of a hold arrives after its job was kicked', async t => {
+  const jobs = await open(t)
+  await put(jobs, 'aa')
+  const [{ id, token }] = await jobs.claim()
+  await jobs.finish(id, token, 'ready', hold)
+  await jobs.finish(id, 0, 'ready')
+  await jobs.finish(id, token, 'ready', hold)
+  t.equal(await started(jobs), 'aa')
+})
+
+t.test('both options arrive before the last broker is upgraded', async t => {
+  const jobs = await open(t, {}, { jobs: { featureLevel: () => keyLimitsLevel - 1 } })
+  const errorCode = ErrorCode.UNSUPPORTED_VERSION
+  t.match(await jobs.call(limitsRequest(rate)), { errorCode, errorMessage: /^keyRate needs feature level/ })
+  await put(jobs, 'a')
+  const [job] = await jobs.claim()
+  t.match(await jobs.call(finishRequest(job, 'ready', hold)), { errorCode, errorMessage: /^holdKey needs/ })
+})
