@@ -55,9 +55,9 @@ t.test('an older broker gets a key rate, and a hold in one batch with a result',
     onError: error => errors.push(error),
     handler: (text, { postpone }) => text === 'held' ? void postpone('1h', { holdKey: true }) : 'sent'
   })
-  const [held, other] = [await task.put('held', { key: 'anna' }), await task.put('other', { key: 'ben' })]
+  const [held, other] = [await task.put('held', { key: 'anna' }), await task.put('other', { keep: '1h' })]
   task.start()
-  t.equal(await task.waitFor(other), 'sent')
+  t.has(await task.waitFor(other), { state: 'done', result: 'sent' })
   await until(async () => (await queue.peek(held))?.state === 'delayed', 'the job is postponed without its hold')
   t.match(errors, [refusal('holdKey')])
 })
