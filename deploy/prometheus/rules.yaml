@@ -289,6 +289,15 @@ groups:
         annotations:
           summary: The lag of a consumer group that was active within 24 h keeps rising, and exceeds 60 s
           description: The consumers are gone, stuck or too slow. Check them, or add more. Delete a group that is not needed.
+      - alert: RingMQRetriesWaiting
+        expr: max by (job, consumergroup) (ringmq_consumergroup_waiting_retries) > 100
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: More than 100 messages of a consumer group wait for another attempt
+          description: Its handler fails or postpones them, and the consumer's log has the errors. Fix the cause before the
+            messages become dead letters.
       - alert: RingMQKeyBlocked
         expr: max by (job, consumergroup, topic, partition) (ringmq_consumergroup_blocked_offset)
         labels:

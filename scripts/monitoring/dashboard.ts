@@ -54,6 +54,7 @@ const rows: Readonly<Record<string, readonly Plot[]>> = {
   'Consumer groups': [
     ['Lag in offsets', 'short', topTen('max', 'consumergroup', of('consumergroup_lag_sum'))],
     ['Lag in time', 's', topTen('max', 'consumergroup', of('consumergroup_lag_seconds'))],
+    ['Waiting retries', 'short', topTen('max', 'consumergroup', of('consumergroup_waiting_retries'))],
     ['Members', 'short', topTen('max', 'consumergroup', of('consumergroup_members'))]
   ],
   'Share groups': [

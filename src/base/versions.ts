@@ -202,6 +202,9 @@ export const rowsInPartsLevel = 17
 /** From this level on, a log's checkpoint lists offsets that hold no hidden batch. Earlier versions ignore the list. */
 export const savedSpansLevel = 17
 
+/** From this level on, a group's coordinator asks other brokers how many messages wait in its retry topics. */
+export const pendingCountLevel = 17
+
 /** From this level on, brokers tell each other the dates by which they delete, and those that they estimate. */
 export const sharedExpiryLevel = 17
 

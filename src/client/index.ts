@@ -148,6 +148,7 @@ export type {
 export type { RingMQErrorCode } from './errors/error.ts'
 export type { ErrorName } from '../domain/error-code.ts'
 export type { BrokerInfo } from './cluster/cluster.ts'
+export type { RetryInfo } from './admin/group-retries.ts'
 export type { BlockedKey } from './admin/blocked-keys.ts'
 export type { MessagePosition, SkipMessageOptions, SkippedMessage } from './admin/skip-message.ts'
 export type { GroupMember, GroupOffset, GroupSummary } from './admin/group-admin.ts'

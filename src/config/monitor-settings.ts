@@ -123,6 +123,12 @@ export const monitorSettings = {
     duration(1),
     "Time without members and commits after which a consumer group's lag is ignored"
   ),
+  alertsWaitingRetries: setting(
+    'alerts.waiting_retries',
+    100,
+    integer(0, countMax),
+    "How many messages of a retrying consumer's group may wait for another attempt"
+  ),
   alertsKeyBlockedMs: setting(
     'alerts.key_blocked',
     '5m',

@@ -34,6 +34,7 @@ export const ruleNames = [
   'ScheduleTicksMissed',
   'SchedulesSuspended',
   'GroupLagRising',
+  'RetriesWaiting',
   'KeyBlocked',
   'UnfinishedMessagesDeleted',
   'JobsWaiting',

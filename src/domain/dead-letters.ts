@@ -11,6 +11,7 @@ export const claimSetting = 'ringmq.retry.of'
 export const retrySuffix = '.retry'
 /** Begins the metadata of a committed offset while a message of the partition waits in its consumer for a retry. */
 export const retryingMark = 'retrying'
+export const hasRetryingMark = (metadata: string | null): boolean => metadata?.split(' ', 1)[0] === retryingMark
 export const nameCharsMax = 249
 
 /** Whether a topic holds dead letters. Retry topics have `ringmq.retry.of` too, but also have delays enabled. */

@@ -23,6 +23,12 @@ const own: readonly Exported[] = [
     'consumergroup',
     'Unfinished offsets of a share group that were deleted; 0 after 15 minutes without a loss'
   ],
+  [
+    'retries.group',
+    'consumergroup_waiting_retries',
+    'consumergroup',
+    'Failed and postponed messages of a retrying consumer whose next attempt is not due yet'
+  ],
   ['group.messagesOut', 'consumergroup_committed_rate', 'consumergroup', 'Offsets per second that a group commits']
 ]
 

@@ -45,6 +45,8 @@ export interface Offsets {
   readonly groups: ReadonlyMap<string, GroupReading> | undefined
   /** The share groups that a key blocks; undefined if `groups` is. */
   readonly blockages?: ReadonlyMap<string, Blockage> | undefined
+  /** The waiting retries of each group that has a retry topic, or NaN; undefined if `groups` is. */
+  readonly retries?: ReadonlyMap<string, number> | undefined
   /** The end offsets of the partitions of ordered topics; NaN where the leader did not respond. */
   readonly orderedEnds: ReadonlyMap<string, readonly number[]>
 }
@@ -126,6 +128,7 @@ export function sampleOffsets (sample: Sample, before: Offsets | undefined, afte
   const seconds = (after.monotonicMs - (before?.monotonicMs ?? NaN)) / 1000
   if (after.groups !== undefined) sampleGroups(sample, before?.groups, after.groups, seconds)
   sample.blockages = after.blockages
+  if (after.retries !== undefined) sample.signals.set('retries.group', new Map(after.retries))
   sample.measured('busiestRate.topic')
   for (const [topic, ends] of after.orderedEnds) {
     const earlier = before?.orderedEnds.get(topic)

@@ -439,6 +439,18 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
         ),
       summary: (group, lag) => `Group ${group} is ${counted(lag, 'offset')} behind, and its lag keeps rising`
     },
+    RetriesWaiting: {
+      severity: 'warning',
+      resource: 'group',
+      reporter: 'leader',
+      condition: `More than ${config.alertsWaitingRetries} messages of a consumer group wait for another attempt`,
+      remedy: "Its handler fails or postpones them, and the consumer's log has the errors. Fix the cause before " +
+        'the messages become dead letters.',
+      forMs,
+      promql: `${ofGroup('waiting_retries')} > ${config.alertsWaitingRetries}`,
+      check: above('retries.group', config.alertsWaitingRetries),
+      summary: (group, count) => `Group ${group} has ${counted(count, 'message')} waiting for another attempt`
+    },
     KeyBlocked: {
       severity: 'warning',
       resource: 'group',

@@ -22,6 +22,7 @@ type RuleInput =
   'lagGrowth.group' |
   'idleSeconds.group' |
   'lost.group' |
+  'retries.group' |
   'isHeld.tube' |
   'hasNoController' |
   'offline' |

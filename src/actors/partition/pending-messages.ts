@@ -84,6 +84,17 @@ export interface PendingListed extends Reply, PendingTotals {
   readonly messages: readonly PendingMessage[]
 }
 
+/** Counts the delayed messages without a scan of the store. The reply is {@link PendingCounted}. */
+export interface CountPending extends Request {
+  readonly kind: 'count-pending'
+}
+
+export interface PendingCounted extends Reply {
+  readonly kind: 'pending-counted'
+  readonly errorCode: number
+  readonly pending: number
+}
+
 /** Asks whether any delayed message has or names an idempotency key. The reply is {@link PendingKeysFound}. */
 export interface FindPendingKeys extends Request {
   readonly kind: 'find-pending-keys'
@@ -139,4 +150,4 @@ export interface HalfPollEnd extends Message {
   readonly correlation: number
 }
 
-export type PendingRequest = PendingCommand | PendingList | FindPendingKeys | HalfList
+export type PendingRequest = PendingCommand | PendingList | CountPending | FindPendingKeys | HalfList

@@ -3,10 +3,12 @@ import { type Guard, integerOf, isBoolean, optional } from '../../base/encoding/
 import type { RemoteKinds } from '../../replica/link-messages.ts'
 import { isErrorCode, remoteKind } from '../../replica/remote-kind.ts'
 import {
+  type CountPending,
   type FindPendingKeys,
   type ListedOffset,
   type ListOffset,
   offsetQuery,
+  type PendingCounted,
   type PendingKeysFound
 } from './messages.ts'
 
@@ -34,6 +36,8 @@ export const remotePartitionKinds: RemoteKinds = new Map([
       plan: isNull
     })
   ],
+  ['count-pending', remoteKind<CountPending>({}, 'pending-counted')],
+  ['pending-counted', remoteKind<PendingCounted>({ errorCode: isErrorCode, pending: integerOf(0) })],
   ['find-pending-keys', remoteKind<FindPendingKeys>({}, 'pending-keys-found')],
   ['pending-keys-found', remoteKind<PendingKeysFound>({ errorCode: isErrorCode, hasKeys: isBoolean })]
 ])

@@ -27,6 +27,7 @@ import { partitionRanges } from '../../net/gateway/partition-ranges.ts'
 import { readTubes } from '../../net/http/tube-counts.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import { readKeys } from './key-readings.ts'
+import { readRetries } from './retry-readings.ts'
 
 /** Offsets take two requests for each partition, so they are read only for every third sample. */
 const intervalsPerOffsets = 3
@@ -37,8 +38,8 @@ const freshMsMin = 1000
 const freshMsPerPartition = 2
 /** The longest wait for the disk or for actors. A value that takes longer is missing from the sample. */
 const waitMsMax = 4000
-/** How long the sampler goes on asking leaders for blocked keys. */
-const keysMsMax = 1000
+/** How long the sampler goes on asking leaders for blocked keys and waiting retries. */
+const askingMsMax = 1000
 /** How long the sampler may run before it yields to the event loop, so that the thread can serve its clients. */
 const sliceMs = 2
 
@@ -199,8 +200,13 @@ export class Sampler {
       .reduce((sum, { partitions }) => sum + partitions.length, wanted.length)
     const groups = lags && await this.#groups.read(lags.groups, monotonicMs, () => this.#pause())
     const active = lags?.groups.filter(({ members, idleMs }) => members > 0 || idleMs < config.alertsAbandonedAfterMs)
-    const keys = active && await readKeys(gateway, active, () => this.#ageMs({ monotonicMs }) < keysMsMax)
-    return { monotonicMs, groups, orderedEnds, blockages: keys && this.#keys.observe(keys, clock.monotonicMs()) }
+    const hasTime = (): boolean => this.#ageMs({ monotonicMs }) < askingMsMax
+    const [keys, retries] = await Promise.all([
+      active && readKeys(gateway, active, hasTime),
+      active && readRetries(gateway, active, hasTime)
+    ])
+    const blockages = keys && this.#keys.observe(keys, clock.monotonicMs())
+    return { monotonicMs, groups, orderedEnds, blockages, retries }
   }
 
   #pause (): Promise<void> | undefined {

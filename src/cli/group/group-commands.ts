@@ -5,6 +5,7 @@ import { BrokerError } from '../../client/errors/broker-error.ts'
 import { retrying } from '../../client/deadlines.ts'
 import { byPartition, type Group, GroupAdmin, type GroupOffset, memberErrors } from '../../client/admin/group-admin.ts'
 import { positionsOf, readLag } from '../../client/admin/group-lag.ts'
+import { readRetries } from '../../client/admin/group-retries.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { changesAsText, groupAsJson, groupAsText, groupsAsJson, groupsAsText } from './group-view.ts'
@@ -60,18 +61,18 @@ export async function describeGroups (
   const shown = []
   for (const name of new Set(names)) {
     const group = await findGroup(session, admin, name)
-    const positions = positionsOf(group, await admin.offsets(name, group.type))
-    const lag = await readLag(session.cluster, positions, systemClock.wallMs(), exactAges)
+    const offsets = await admin.offsets(name, group.type)
+    const lag = await readLag(session.cluster, positionsOf(group, offsets), systemClock.wallMs(), exactAges)
     if (lag.hidden.length > 0) {
       printNote(`note: the lag of ${name} leaves out ${lag.hidden.join(', ')}, which the client may not describe`)
     }
     if (lag.partitions.some(({ isAgeEstimated }) => isAgeEstimated)) {
       printNote(`note: ${name} has archived messages to read, which may be older than shown; see --exact-ages`)
     }
-    shown.push({ group, lag })
+    shown.push({ group, lag, retries: await readRetries(session.cluster, group, offsets) })
   }
-  if (json === true) return printJson(shown.map(({ group, lag }) => groupAsJson(group, lag)))
-  console.log(shown.map(({ group, lag }) => groupAsText(group, lag)).join('\n\n'))
+  if (json === true) return printJson(shown.map(({ group, lag, retries }) => groupAsJson(group, lag, retries)))
+  console.log(shown.map(({ group, lag, retries }) => groupAsText(group, lag, retries)).join('\n\n'))
   for (const { group: { id, type, members = [] }, lag } of shown) {
     if (type !== 'share' || members.length === 0 || !lag.partitions.some(({ lag }) => (lag ?? 0) > 0)) continue
     printNote(`see which keys hold up messages: ${commandLine(`group keys ${shellWord(id)}`, session.config)}`)

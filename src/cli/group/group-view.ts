@@ -5,6 +5,7 @@ import type { AssignedTopic } from '../../client/consumer/assignment.ts'
 import type { BrokerInfo } from '../../client/cluster/cluster.ts'
 import type { Group, GroupMember, GroupSummary } from '../../client/admin/group-admin.ts'
 import type { GroupLag, PartitionLag } from '../../client/admin/group-lag.ts'
+import type { RetryInfo } from '../../client/admin/group-retries.ts'
 import type { Change } from '../../client/admin/offset-reset.ts'
 import { plural, Table } from '../terminal/table.ts'
 
@@ -31,7 +32,8 @@ export const groupsAsJson = (groups: readonly GroupSummary[]): object =>
 
 export function groupAsText (
   { id, state, type, assignor, coordinator, members }: Group,
-  { partitions, gone, omitted }: GroupLag
+  { partitions, gone, omitted }: GroupLag,
+  retries?: RetryInfo
 ): string {
   const owners = ownersOf(type, members)
   const count = members === undefined ? 'members unknown' : plural(members.length, 'member')
@@ -79,6 +81,7 @@ export function groupAsText (
     lines.push(table.toString())
   }
   lines.push(sumAsText(partitions, omitted))
+  if (retries !== undefined) lines.push(retriesAsText(retries))
   if (gone.length > 0) lines.push(printable(`left out, because they were deleted: ${gone.join(', ')}`))
   return lines.join('\n')
 }
@@ -97,6 +100,12 @@ function sumAsText (partitions: readonly PartitionLag[], omitted: number): strin
   }`
 }
 
+function retriesAsText ({ waiting, nextDue, isPartial }: RetryInfo): string {
+  if (waiting === 0) return isPartial ? 'retries: unknown' : 'retries: none'
+  const count = `${isPartial ? 'at least ' : ''}${plural(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`
+  return `retries: ${count} for another attempt${nextDue === null ? '' : `; next due at ${nextDue.toISOString()}`}`
+}
+
 /** Totals the partitions' known lag and counts the rest. `lagSeconds` is the maximum, or null if any is unknown. */
 function sumOf (
   partitions: readonly PartitionLag[],
@@ -113,7 +122,11 @@ function sumOf (
   }
 }
 
-export function groupAsJson ({ id, members, ...group }: Group, { partitions, gone, omitted }: GroupLag): object {
+export function groupAsJson (
+  { id, members, ...group }: Group,
+  { partitions, gone, omitted }: GroupLag,
+  retries?: RetryInfo
+): object {
   const owners = ownersOf(group.type, members)
   return {
     group: id,
@@ -131,6 +144,7 @@ export function groupAsJson ({ id, members, ...group }: Group, { partitions, gon
       member: owners.get(`${topic}/${partition}`) ?? null
     })),
     ...sumOf(partitions, omitted),
+    ...retries && { retries },
     deleted: gone
   }
 }

@@ -14,6 +14,7 @@ import type { Acl, AclFilter } from './acls.ts'
 import type { BlockedKey } from './blocked-keys.ts'
 import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
 import type { OffsetChange, ResetOffsetsOptions } from './group-reset.ts'
+import type { RetryInfo } from './group-retries.ts'
 import { requirePartitions, startOf } from '../reader/reader.ts'
 import type { AlertList, MonitorAdmin, NewSilence } from './monitor-admin.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -303,6 +304,21 @@ export class Admin {
       const admin = new (await import('./group-admin.ts')).GroupAdmin(router.cluster)
       const found = await admin.find(group)
       return found === undefined ? undefined : { ...found, offsets: await admin.offsets(group, found.type) }
+    })
+  }
+
+  /**
+   * Counts the messages of a retrying consumer's group that wait for another attempt. It returns undefined if there is
+   * no such group, or the client may not describe its retry topics. A share group's retries are part of its lag.
+   *
+   * @example const { waiting = 0 } = await admin.getRetryInfo('mails') ?? {}
+   */
+  async getRetryInfo (group: string): Promise<RetryInfo | undefined> {
+    return await this.#read(async ({ router: { cluster } }) => {
+      const admin = new (await import('./group-admin.ts')).GroupAdmin(cluster)
+      const { readRetries } = await import('./group-retries.ts')
+      const found = await admin.find(group)
+      return found && await readRetries(cluster, found, await admin.offsets(group, found.type))
     })
   }
 

@@ -3,6 +3,7 @@
  * time, and different groups may have different coordinators.
  */
 import { Operation } from '../../domain/acl.ts'
+import { hasRetryingMark } from '../../domain/dead-letters.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { consumerGroupDescribe } from '../../protocol/apis/consumer-group-describe.ts'
 import { deleteGroups } from '../../protocol/apis/delete-groups.ts'
@@ -161,6 +162,15 @@ export class GroupAdmin {
           }
         )
       ).sort(byPartition)
+    })
+  }
+
+  /** Returns in how many partitions a message waits in its consumer for a retry. */
+  async retriesInPlace (id: string): Promise<number> {
+    return await this.#requestCoordinator(id, 'Describe', async connection => {
+      const { errorCode, topics } = await connection.request(offsetFetch, 7, { groupId: id, topics: null })
+      check(errorCode, null, { group: ['Describe', id] })
+      return topics.flatMap(({ partitions }) => partitions).filter(({ metadata }) => hasRetryingMark(metadata)).length
     })
   }
 

@@ -62,7 +62,7 @@ export class GroupLagReader {
       }
       const ranges = await partitionRanges(this.#gateway, [...wanted.values()])
       for (const group of batch) {
-        const { groupId, members, idleMs, isOrdered, lostCount } = group
+        const { groupId, members, idleMs, isOrdered, lostCount, retriesInPlace } = group
         const count = countOffsets(group)
         const hasOnlySum = count > linesLeft
         if (hasOnlySum) detailsLeft -= count
@@ -70,7 +70,7 @@ export class GroupLagReader {
         const surviving = await survivingFinished(this.#gateway, groupId, group.topics, ranges)
         const lags = group.topics.map(committed => lagOf(committed, ranges, surviving))
         const topics = hasOnlySum && detailsLeft < 0 ? lags.map(summarize) : lags
-        groups.push({ groupId, members, idleMs, isOrdered, lostCount, hasOnlySum, topics })
+        groups.push({ groupId, members, idleMs, isOrdered, lostCount, retriesInPlace, hasOnlySum, topics })
       }
     }
     return { groups, omitted: groups.filter(({ hasOnlySum }) => hasOnlySum).length }

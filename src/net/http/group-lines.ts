@@ -16,6 +16,8 @@ export interface GroupLag {
   readonly isOrdered?: boolean | undefined
   /** How many unfinished offsets a share group has recently lost. */
   readonly lostCount?: number | undefined
+  /** The number of partitions in which a message waits in its consumer for a retry. */
+  readonly retriesInPlace?: number | undefined
   /** Whether the lines of its partitions are omitted. */
   readonly hasOnlySum?: boolean
   readonly topics: readonly TopicLag[]

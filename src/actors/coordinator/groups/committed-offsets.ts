@@ -7,6 +7,7 @@ import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import { assert } from '../../../base/assert.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import type { SavedOffset } from './group-entry.ts'
+import { hasRetryingMark } from '../../../domain/dead-letters.ts'
 import type { CommittedGroup, FetchedGroup, OffsetFetch } from './messages.ts'
 import type { Usage } from './budget.ts'
 
@@ -149,6 +150,15 @@ export class CommittedOffsets {
       metadata: topic.notes?.get(partition) ?? '',
       errorCode: 0
     }
+  }
+
+  /** The number of partitions in which a message waits in its consumer for a retry. */
+  get retriesInPlace (): number {
+    let count = 0
+    for (const { notes } of this.#topics.values()) {
+      for (const note of notes?.values() ?? []) if (hasRetryingMark(note)) count++
+    }
+    return count
   }
 
   list (): CommittedGroup['topics'] {

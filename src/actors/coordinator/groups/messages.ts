@@ -268,6 +268,8 @@ export interface CommittedGroup {
   readonly isOrdered?: boolean
   /** How many unfinished offsets a share group has recently lost. */
   readonly lostCount?: number
+  /** The number of partitions in which a message waits in its consumer for a retry. */
+  readonly retriesInPlace?: number
   readonly topics: readonly {
     readonly id: TopicId
     /** Only a share group has `finished`, the number of finished offsets above `offset`. */

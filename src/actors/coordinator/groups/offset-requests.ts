@@ -142,7 +142,7 @@ export class OffsetRequests {
           isOrdered: settings.of(groupId).share.isOrdered,
           lostCount: this.losses.of(group, wallMs)
         }
-        : { topics: offsets.list() }
+        : { topics: offsets.list(), retriesInPlace: offsets.retriesInPlace }
       groups.push({ groupId, members, idleMs, subscribed: group.topicsRead(), ...progress })
     }
     out.tell(replyTo, { kind: 'committed-listed', correlation, groups } as GroupReply)

@@ -179,6 +179,7 @@ export class PendingMessages extends Pending {
     switch (message.kind) {
       case 'pending-command':
       case 'pending-list':
+      case 'count-pending':
       case 'find-pending-keys':
       case 'half-list':
       case 'half-poll':

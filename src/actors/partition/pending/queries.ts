@@ -13,11 +13,13 @@
 import { assert } from '../../../base/assert.ts'
 import {
   rejection,
+  type CountPending,
   type FindPendingKeys,
   type HalfList,
   type HalfListed,
   type PendingReply,
   type PendingCommand,
+  type PendingCounted,
   type PendingKeysFound,
   type PendingList,
   type PendingListed,
@@ -129,9 +131,11 @@ export class Queries {
     const { wallMs: nowMs } = this.#time = time
     for (let left = rowsPerTurnMax; left > 0 && this.#waiting.hasReady(store.end);) {
       const request = this.#waiting.take()
-      left -= request.kind === 'pending-command' ? request.messages.length : store.rows.end
+      const scanned = request.kind === 'count-pending' ? 1 : store.rows.end
+      left -= request.kind === 'pending-command' ? request.messages.length : scanned
       if (request.kind === 'pending-list') this.#list(request, store, totals(), out)
       else if (request.kind === 'half-list') this.#listHalves(request, store, out)
+      else if (request.kind === 'count-pending') this.#count(request, store, out)
       else if (request.kind === 'find-pending-keys') this.#findKeys(request, store, out)
       else this.#begin(request, store, out)
     }
@@ -276,6 +280,11 @@ export class Queries {
       ...totals,
       messages
     })
+  }
+
+  #count ({ replyTo, correlation }: CountPending, { rows }: PendingStore, out: Outbox): void {
+    const pending = rows.countIn(RowState.waiting)
+    out.tell<PendingCounted>(replyTo, { kind: 'pending-counted', correlation, errorCode: ErrorCode.NONE, pending })
   }
 
   #findKeys ({ replyTo, correlation }: FindPendingKeys, { rows }: PendingStore, out: Outbox): void {

@@ -5,7 +5,7 @@ import { retryNames } from '../../../client/retries/retry-names.ts'
 import { chunksOf } from '../paging.ts'
 import type { Failures } from '../schemas/groups.ts'
 import { type ListedGroup, retriesInPlace } from './groups.ts'
-import { type Lag, logsOf } from './lags.ts'
+import { ageLimits, countUnread, type Lag, lagsOf, logsOf } from './lags.ts'
 import { PartitionValues } from './partitions.ts'
 import { allTotals } from './pending.ts'
 import type { Survey } from './survey.ts'
@@ -23,6 +23,8 @@ export class GroupFailures {
   readonly #deadLetterTopics = new Map<string, TopicInfo[]>()
   readonly #delayed = new PartitionValues()
   #inPlace = new Map<string, number>()
+  /** By group, the due retries in partitions in which it has no position. */
+  readonly #unclaimed = new Map<string, number>()
   readonly #filled = new Set<TopicInfo>()
   /** By group; null if not all of its leaders have responded or were asked. */
   readonly #hasFailingKeys = new Map<string, boolean | null>()
@@ -50,6 +52,7 @@ export class GroupFailures {
       retriesInPlace(survey, retrying),
       allTotals(survey, [...this.#retryTopics.values()].flat()),
       logsOf(survey, [...this.#deadLetterTopics.values()].flat()),
+      this.#readUnclaimed(survey, retrying),
       this.#readKeys(survey, groups.filter(({ type, state }) => type === 'share' && state !== 'Empty'))
     ])
     this.#inPlace = inPlace
@@ -73,7 +76,7 @@ export class GroupFailures {
   }
 
   of (group: string): Failures {
-    let retries = this.#inPlace.get(group) ?? 0
+    let retries = (this.#inPlace.get(group) ?? 0) + (this.#unclaimed.get(group) ?? 0)
     for (const { name, partitions } of this.#retryTopics.get(group) ?? []) {
       for (const { index } of partitions) retries += this.#delayed.get(name, index) ?? 0
     }
@@ -84,6 +87,25 @@ export class GroupFailures {
       hasFailingKeys: this.#hasFailingKeys.has(group) ? this.#hasFailingKeys.get(group) ?? null : false,
       retries,
       hasDeadLetters: this.#deadLetterTopics.get(group)?.some(topic => this.#filled.has(topic)) === true
+    }
+  }
+
+  /** A group that has stopped before its first retry in a partition has neither an offset nor an assignment there. */
+  async #readUnclaimed (survey: Survey, groups: readonly ListedGroup[]): Promise<void> {
+    const positions = groups.flatMap(({ name: group }) => {
+      const known = new Set(this.#lags.get(group)!.map(({ topic, partition }) => `${topic}/${partition}`))
+      return this.#retryTopics.get(group)!.flatMap(({ name: topic, partitions }) =>
+        partitions.filter(({ index }) => !known.has(`${topic}/${index}`))
+          .map(({ index: partition }) => ({ group, topic, partition, committed: null }))
+      )
+    })
+    const logs = await logsOf(survey, [...new Set(positions.map(({ topic }) => this.#topics.get(topic)!))])
+    const lags = await lagsOf(survey, logs, positions, ageLimits.list)
+    await countUnread(survey, logs, lags)
+    for (const { group, unread } of lags) {
+      // A count of offsets would include the retries that are not due yet.
+      if (unread?.accuracy === 'at-most') continue
+      this.#unclaimed.set(group, (this.#unclaimed.get(group) ?? 0) + (unread?.count ?? 0))
     }
   }
 

@@ -1,5 +1,5 @@
 /** Finds consumer groups and their committed offsets, without creating the topic that stores them. */
-import { retryingMark } from '../../../domain/dead-letters.ts'
+import { hasRetryingMark } from '../../../domain/dead-letters.ts'
 import { errorName } from '../../../domain/error-code.ts'
 import { groupsTopic } from '../../../domain/internal-topics.ts'
 import type { GroupOffset } from '../../../client/admin/group-admin.ts'
@@ -96,7 +96,7 @@ export const retriesInPlace = async (survey: Survey, groups: readonly ListedGrou
     return (await survey.context.request(offsetFetch, 8, request, coordinator)).groups.map(({ topics, ...row }) => ({
       ...row,
       result: topics.flatMap(({ partitions }) => partitions)
-        .filter(({ metadata }) => metadata?.split(' ', 1)[0] === retryingMark).length
+        .filter(({ metadata }) => hasRetryingMark(metadata)).length
     }))
   })
 

@@ -11,7 +11,7 @@ import { actionsColumn, Filter, numberColumn, Table } from '../../components/tab
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
-import { plural, rate, seconds } from '../../text/format.ts'
+import { count, plural, rate, seconds } from '../../text/format.ts'
 import { groupPlots } from '../plots.ts'
 import { BlockedKeys } from './blocked-keys.tsx'
 import { DeleteGroup, EditSetting, ResetOffsets } from './group-actions.tsx'
@@ -59,6 +59,8 @@ export function Group ({ name, tab = 'progress' }: { name: string, tab: string |
             <Stat label='Behind by' note='age of the oldest unread' tone={lagTone(group)}>
               {seconds(group.lagSeconds)}
             </Stat>
+            {group.failures.retries > 0 &&
+              <Stat label='Retries' note='wait for another attempt' tone='bad'>{count(group.failures.retries)}</Stat>}
             <Stat label='Arriving' note='messages in its topics'>{rate(group.inRate)}</Stat>
             <Stat label='Reading' note='offsets committed'>{rate(group.outRate)}</Stat>
             <Stat label='Members' note={`coordinated by broker ${group.coordinator}`}>{group.members.length}</Stat>
