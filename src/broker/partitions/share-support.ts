@@ -25,7 +25,7 @@ export interface ShareSupportOptions {
 }
 
 const skipTexts = {
-  rejected: 'share group skips a record that a consumer rejected',
+  rejected: "a share consumer has given up on a record; RingMQ's SDK first stores it as a dead letter",
   operator: 'share group skips a record at the request of an operator',
   exhausted: 'share group skips a record that has reached share.delivery.count.limit'
 }
