@@ -247,6 +247,9 @@ export const doubtedDelaysLevel = 17
 /** From this level on, brokers tell each other their incarnations and reject twins, which write `meta/copy-of`. */
 export const twinsLevel = 17
 
+/** From this level on, jobs and share states store counts of postponements, and share states the dates of waits. */
+export const postponementsLevel = 17
+
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -294,6 +297,7 @@ export const featureLevels: Readonly<Record<number, string>> = {
     'large backlogs are saved without a copy in memory; ' +
     'backups skip unchanged partitions; ' +
     'a rate and a hold for each fairness key of jobs; ' +
+    'counts of postponements; the waits of share groups go on while brokers are down; ' +
     'fetches stay cheap after a restart; ' +
     'brokers reject the copy of a running broker; ' +
     'brokers that boot with an old date agree on the date of their last run; ' +

@@ -2,7 +2,7 @@
 import { Partition } from '../../actors/partition/partition.ts'
 import type { LoadShareGroups } from '../../actors/partition/reading/share-loader.ts'
 import { ShareMemory } from '../../actors/partition/share/memory.ts'
-import type { ShareEvents } from '../../actors/partition/share/ports.ts'
+import type { ShareClock, ShareEvents } from '../../actors/partition/share/ports.ts'
 import type { ShareGroups } from '../../actors/partition/share/share-groups.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -18,7 +18,7 @@ import { shareLimits } from '../../actors/partition/share/limits.ts'
 export interface ShareSupportOptions {
   readonly shareGroups: () => Promise<typeof ShareGroups>
   readonly reader: SegmentReader
-  readonly clock: Clock
+  readonly clock: Clock & ShareClock
   readonly memory: MemoryBudget
   readonly logger: Logger
   readonly metrics: MetricRow
@@ -47,6 +47,7 @@ export class ShareSupport {
         const Groups = await shareGroups()
         return new Groups({
           ...ports,
+          clock,
           memory: this.#memory,
           events: this.#eventsOf(topic, ports.partition),
           read: (plan, bytesMax, done) => reader.read(directory, plan, bytesMax, true, done)

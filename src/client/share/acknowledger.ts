@@ -33,8 +33,8 @@ export interface Acknowledgement {
   readonly type: AcknowledgeType
   /** Why a released message has failed. */
   readonly error: string | undefined
-  /** How long a message that is released or given back waits. */
-  readonly waitMs: number | undefined
+  /** The monotonic time until which a message that is released or given back waits. A repeat sends only the rest. */
+  readonly dueMs: number | undefined
   /** Whether an earlier attempt to send it may have taken effect. */
   isRepeated: boolean
   /** If set, it is not sent again. */
@@ -118,7 +118,7 @@ export class Acknowledger {
         isRenewAck: batch.some(({ type }) => type === AcknowledgeType.renew),
         topics: byTopicId(byPartition.keys(), each => ({ acknowledgementBatches: rangesOf(byPartition.get(each)!) })),
         failures: batch.filter(({ error }) => error !== undefined).map(failureOf),
-        waits: batch.filter(({ waitMs }) => waitMs !== undefined).map(waitOf)
+        waits: batch.filter(({ dueMs }) => dueMs !== undefined).map(waitOf)
       })
       check(response.errorCode, response.errorMessage, { group: ['Read', holder.groupId], user })
       const lease = { holder, sentAtMs, sentAtWallMs, lockMs: response.acquisitionLockTimeoutMs }
@@ -170,11 +170,11 @@ const failureOf = ({ partition: { topicId, partition }, offset, error }: Acknowl
   error: error!
 })
 
-const waitOf = ({ partition: { topicId, partition }, offset, waitMs }: Acknowledgement) => ({
+const waitOf = ({ partition: { topicId, partition }, offset, dueMs }: Acknowledgement) => ({
   topicId,
   index: partition,
   offset,
-  waitMs: waitMs!
+  waitMs: Math.max(0, Math.ceil(dueMs! - systemClock.monotonicMs()))
 })
 
 interface Range {

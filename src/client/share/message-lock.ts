@@ -132,7 +132,7 @@ export class MessageLock {
       clusterId: this.#clusterId,
       type,
       error: type === AcknowledgeType.release ? this.error : undefined,
-      waitMs: this.waitMs,
+      dueMs: this.waitMs === undefined ? undefined : systemClock.monotonicMs() + this.waitMs,
       isRepeated: false,
       isWithdrawn: false
     }

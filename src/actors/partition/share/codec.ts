@@ -49,7 +49,7 @@ export const shareCodecs = [
     lockMs: int32,
     ranges,
     lapses: list(int32),
-    postponed: optional(ranges),
+    postponements: optional(list(int32)),
     suspectsMax: optional(int32),
     retryCount: optional(int32),
     lostCount: float64,

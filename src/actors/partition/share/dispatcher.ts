@@ -34,7 +34,7 @@ export class Dispatcher {
     this.window = window
     this.reader = new ChunkReader(ports, group.settings, usesWideHashes(window, ports.featureLevel()))
     this.scan = new Scan(window, this.reader, group.settings.isOrdered, ports)
-    this.locks = new Locks(window, group, ports.events)
+    this.locks = new Locks(window, group, ports)
     this.turns = new Turns(window, this.locks, group, ports.featureLevel)
     this.archiveWait = new ArchiveWait(window, this.reader, group.settings.isOrdered, ports)
     this.#group = group

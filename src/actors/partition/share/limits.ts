@@ -49,6 +49,8 @@ export const shareLimits = {
   backoffMsMax: shareBackOffMsMax,
   /** The longest wait that a member can choose. */
   waitMsMax: consumerWaitDaysMax * 86_400_000,
+  /** A shorter wait gets no date, because it ends sooner than a broker could restart or a leader change. */
+  datedWaitMsMin: 500,
   /** A key with this many rows behind its head takes turns with other keys, although its offsets are lower. */
   backlogRows: 256,
   /** How long a woken fetch has to acquire before the next one is woken. */

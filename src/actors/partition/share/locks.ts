@@ -21,7 +21,7 @@ import { shareLimits } from './limits.ts'
 import { LockDurations } from './lock-durations.ts'
 import { lockDurationsMax, type OffsetRanges, type ShareAcquired } from './messages.ts'
 import { TakenLocks } from './operator/taken-locks.ts'
-import type { ShareEvents } from './ports.ts'
+import type { ShareClock, ShareEvents, ShareServices } from './ports.ts'
 import {
   barredMemberOf,
   deliveryCountMax,
@@ -31,6 +31,7 @@ import {
   finished,
   givenBack,
   type RecordState,
+  remainingMsOf,
   shared,
   type Transition,
   unlocked
@@ -72,6 +73,7 @@ export class Locks {
   readonly #window: Window
   readonly #group: GroupFacts
   readonly #events: ShareEvents
+  readonly #clock: ShareClock
   readonly #countByMember = new Map<string, number>()
   readonly #durations = new LockDurations()
   readonly #taken = new TakenLocks()
@@ -79,11 +81,15 @@ export class Locks {
   readonly #barred = new Set<string>()
   #holderCheckAt = 0
   #waitsSavedUntil = 0
+  /** No back-off has an earlier date. */
+  #dueDateMs = Infinity
+  #sweptAt = 0
 
-  constructor (window: Window, group: GroupFacts, events: ShareEvents) {
+  constructor (window: Window, group: GroupFacts, { events, clock }: ShareServices) {
     this.#window = window
     this.#group = group
     this.#events = events
+    this.#clock = clock
     // A window that has moved here from another thread has locks of this leader.
     for (let row = window.firstRow; row < window.touchedEnd; row++) {
       if (isOwnLock(window.stateAt(row))) this.#add(window.stateAt(row).memberId!, 1)
@@ -104,6 +110,10 @@ export class Locks {
     return this.#countByMember.get(memberId) ?? 0
   }
 
+  remainingMs (state: RecordState, now: number): number {
+    return remainingMsOf(state, now, state.dueDateMs && this.#clock.dueMs())
+  }
+
   /** Counts the available records that the member must not get. */
   barredCount (memberId: string): number {
     if (this.#barred.size === 0 || !this.#barred.has(memberId)) return 0
@@ -121,7 +131,7 @@ export class Locks {
     rows: readonly number[],
     now: number,
     openResponses?: number
-  ): Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponed'> {
+  ): Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponements'> {
     const window = this.#window
     const { lockMs, isOrdered } = this.#group.settings
     let until = this.#deadline(now + lockMs)
@@ -140,7 +150,7 @@ export class Locks {
     }))
     const ranges: number[] = []
     const lapses: number[] = []
-    let postponed: number[] | undefined
+    let postponements: number[] | undefined
     let previous = finished
     for (const row of rows) {
       const offset = window.offsets[row]!
@@ -151,14 +161,15 @@ export class Locks {
       if (isAlike && ranges[ranges.length - 2] === offset - 1) ranges[ranges.length - 2] = offset
       else {
         ranges.push(offset, offset, state.deliveryCount)
+        if (state.postponements > 0) postponements ??= lapses.map(() => 0)
+        postponements?.push(state.postponements)
         lapses.push(state.lapses)
-        if (state.postponements > 0) (postponed ??= []).push(offset)
       }
       previous = state
     }
     this.#add(memberId, rows.length)
     this.#events.acquired(rows.length)
-    return { ranges, lapses, postponed }
+    return { ranges, lapses, postponements }
   }
 
   /**
@@ -260,22 +271,27 @@ export class Locks {
   /** Ends the locks, back-offs and bars whose time is over. */
   expire (now: number): void {
     this.#followGroup(now)
+    if (this.#dueDateMs < Infinity && this.#dueDateMs <= this.#clock.dueMs()) this.#deadline(this.#sweptAt + sweepMs)
     if (now < this.dueAt) return
+    const dateMs = this.#clock.dueMs()
     const window = this.#window
     const expired = new Map<string, number[]>()
     const overdue = new Set<string>()
     const age = shared(before => {
       const state = barredMemberOf(before) !== null && before.expired!.barredUntil <= now ? unbarred(before) : before
-      return state.memberId === null && state.until !== 0 && state.until <= now ? unlocked(state) : state
+      const isDue = state.memberId === null && state.until !== 0 && remainingMsOf(state, now, dateMs) <= 0
+      return isDue ? unlocked(state) : state
     })
-    this.dueAt = Infinity
+    this.dueAt = this.#dueDateMs = Infinity
+    this.#sweptAt = now
     this.#barred.clear()
     for (let row = window.firstRow; row < window.touchedEnd; row++) {
       const before = window.stateAt(row)
       if (before.until === 0 && before.expired === null) continue
       const state = age(before)
-      const { memberId, until, firmUntil } = state
+      const { memberId, until, firmUntil, dueDateMs } = state
       if (state !== before) window.set(row, state)
+      if (dueDateMs !== 0) this.#dueDateMs = Math.min(this.#dueDateMs, dueDateMs)
       if (barredMemberOf(state) !== null) this.#bar(state.expired!.memberId, state.expired!.barredUntil)
       if (until > now) {
         this.#deadline(firmUntil > now ? firmUntil : until)
@@ -291,6 +307,7 @@ export class Locks {
     }
     if (overdue.size > 0) this.#checkHolders(overdue, now)
     if (this.longWaitAt === now) this.#saveWaits(now)
+    this.#deadline(now + this.#dueDateMs - dateMs)
     this.dueAt = Math.max(this.dueAt, now + sweepMs)
   }
 
@@ -305,6 +322,10 @@ export class Locks {
       assert(state.deliveryCount >= 0 && state.deliveryCount <= deliveryCountMax, 'a delivery count fits the protocol')
       assert((until === 0 && barred === null) || this.dueAt < Infinity, 'a sweep ends every lock, back-off and bar')
       assert(barred === null || this.#barred.has(barred) || this.dueAt === 0, 'every barred member is known')
+      if (state.dueDateMs !== 0) {
+        assert(memberId === null && until !== 0, 'only a back-off has a date')
+        assert(this.#dueDateMs <= state.dueDateMs || this.dueAt === 0, 'a sweep follows the earliest date')
+      }
       if (memberId === null) {
         const hasRemains = firmUntil !== 0 || state.isInherited || state.isRenewed || state.isOfOldSession
         assert(!hasRemains, 'nothing of a lock outlasts it')
@@ -329,12 +350,20 @@ export class Locks {
       const state = window.stateAt(row)
       if (waitMs === undefined || state === finished) continue
       const postponements = state.postponements + Number(postpones)
-      window.set(row, survived({ ...state, postponements, until: waitMs > 0 ? now + waitMs : 0 }))
+      window.set(row, this.#waiting({ ...state, postponements }, waitMs, now))
       this.#deadline(now + sweepMs)
     }
   }
 
-  /** A save holds the time that is left, so without new saves the next leader would begin a long wait anew. */
+  /** Begins a back-off. It gets no date while that is in doubt, because a correction would end it early. */
+  #waiting (state: RecordState, waitMs: number, now: number): RecordState {
+    const isDated = waitMs >= shareLimits.datedWaitMsMin && this.#clock.unconfirmedJump() === undefined
+    const dueDateMs = isDated ? this.#clock.dueMs() + waitMs : 0
+    if (isDated) this.#dueDateMs = Math.min(this.#dueDateMs, dueDateMs)
+    return survived({ ...state, until: waitMs > 0 ? this.#deadline(now + waitMs) : 0, dueDateMs })
+  }
+
+  /** Keeps the saved remainder of long waits current, for a next leader that has no date or one that is too early. */
   #saveWaits (now: number): void {
     if (now >= this.#waitsSavedUntil) {
       this.#window.trackedEnd = -1
@@ -433,7 +462,7 @@ export class Locks {
     const failed = { ...unlocked(state), failedAt: Math.min(state.failedAt, now) }
     if (hasLapsed) return lapsed(failed)
     const waitMs = backOffMs({ firstMs: backoffMs, msMax: shareLimits.backoffMsMax }, state.deliveryCount)
-    return survived(waitMs === 0 ? failed : { ...failed, until: this.#deadline(now + waitMs) })
+    return this.#waiting(failed, waitMs, now)
   }
 
   #apply (memberId: string, rows: readonly number[], type: AcknowledgeType, transition: Transition): void {

@@ -99,8 +99,8 @@ export interface ShareAcquired extends Reply {
   readonly ranges: OffsetRanges
   /** For each range, how many locks of its records ended unacknowledged, and do not count as their failures. */
   readonly lapses: readonly number[]
-  /** The first offsets of the ranges that have been postponed, which are retries whatever their delivery count. */
-  readonly postponed?: readonly number[] | undefined
+  /** For each range, how often its records have been postponed. It is undefined if none has. */
+  readonly postponements?: readonly number[] | undefined
   /** If the records are suspects, the limit on their group. They may then exceed the limits of the SDK's request. */
   readonly suspectsMax?: number | undefined
   /** How many retries are left for the member. */

@@ -1,5 +1,6 @@
 /** What share groups need from their partition and its thread. */
 import type { ActorId, TopicId } from '../../../base/ids.ts'
+import type { DueMs, UnconfirmedJump } from '../../../base/timing/dates.ts'
 import type { AcknowledgeType } from '../../../record/acknowledge-type.ts'
 import type { Log, ReadPlan } from '../../../log/log.ts'
 import type { ReadDone } from '../../../log/reading/segment-reading.ts'
@@ -35,7 +36,13 @@ export interface ShareEvents {
   skipped(groupId: string, offset: number, reason: 'rejected' | 'exhausted' | 'operator'): void
 }
 
+export interface ShareClock {
+  readonly dueMs: () => DueMs
+  readonly unconfirmedJump: () => UnconfirmedJump | undefined
+}
+
 export interface ShareServices {
+  readonly clock: ShareClock
   readonly memory: ShareMemory
   readonly events: ShareEvents
   /** Reads whole batches from the partition's files, at least one. */

@@ -12,7 +12,7 @@ export interface RecordState {
   readonly deliveryCount: number
   /** How many of its locks ended by expiry or with a session, except while it was a suspect that ran alone. */
   readonly lapses: number
-  /** How often a member has given it back with a wait. It is not saved, because the next postponement restores it. */
+  /** How often a member has given it back with a wait. */
   readonly postponements: number
   /** The size of a suspect's group, or 0 before it has one. Only turns/suspects.ts changes it. */
   readonly groupSize: number
@@ -20,6 +20,8 @@ export interface RecordState {
   readonly memberId: string | null
   /** The monotonic time at which the lock or the back-off ends, or 0 if there is neither. */
   readonly until: number
+  /** The date at which the back-off ends even if {@link until} has not come, or 0. */
+  readonly dueDateMs: number
   /**
    * The end of the lock's own duration, or 0 if it can get no more. From then on, the lock lasts only while its holder
    * is a member of the group.
@@ -59,6 +61,7 @@ export const undelivered: RecordState = {
   groupSize: 0,
   memberId: null,
   until: 0,
+  dueDateMs: 0,
   firmUntil: 0,
   expired: null,
   failedAt: Infinity,
@@ -75,11 +78,16 @@ export const unlocked = (state: RecordState): RecordState => ({
   ...state,
   memberId: null,
   until: 0,
+  dueDateMs: 0,
   firmUntil: 0,
   isInherited: false,
   isOfOldSession: false,
   isRenewed: false
 })
+
+/** Returns the time until the lock or the back-off ends, which is not positive if there is neither. */
+export const remainingMsOf = ({ until, dueDateMs }: RecordState, now: number, dateMs: number): number =>
+  dueDateMs === 0 ? until - now : Math.min(until - now, dueDateMs - dateMs)
 
 /** Whether the record has a lock that this leader has granted. */
 export const isOwnLock = ({ memberId, isInherited }: RecordState): boolean => memberId !== null && !isInherited

@@ -12,6 +12,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { decode, encode } from '../../../base/encoding/msgpack.ts'
+import { parkedKeysLevel, postponementsLevel } from '../../../base/versions.ts'
 import type { ParkedRange } from './parking/parked-keys.ts'
 import {
   finished,
@@ -39,6 +40,8 @@ interface Extras {
   suspects?: number[]
   /** Two numbers for each state that first failed at least a second ago: its index, and the seconds since then. */
   failing?: number[]
+  /** From feature level 17 on, three numbers for each state that has either: its index, due date, postponements. */
+  waits?: number[]
 }
 
 type Fields = [start: number, term: number, members: string[], states: number[], runs: Uint8Array]
@@ -57,9 +60,10 @@ export interface SavedState {
 
 /**
  * Encodes the whole window, or its changes since {@link Window.trackChanges}.
- * @param allowsExtras  whether every broker can read form 2
+ * @param level  the cluster's feature level
  */
-export function encodeState (window: Window, isWhole: boolean, term: number, now: number, allowsExtras = false) {
+export function encodeState (window: Window, isWhole: boolean, term: number, now: number, level = 0) {
+  const allowsExtras = level >= parkedKeysLevel
   const extras: Extras = {}
   const runs = encodeRuns(window, isWhole ? -1 : window.trackedEnd)
   const members = new Map<string, number>()
@@ -68,10 +72,13 @@ export function encodeState (window: Window, isWhole: boolean, term: number, now
   const msTo = (time: number): number => time === 0 ? 0 : Math.max(1, Math.ceil(time - now))
   for (let index = fixedStates.length; index < runs.states.length; index++) {
     const { deliveryCount, lapses, groupSize, memberId, until, firmUntil, expired, failedAt } = runs.states[index]!
+    const { dueDateMs, postponements } = runs.states[index]!
     states.push(deliveryCount, lapses, memberId === null ? -1 : indexOf(memberId), msTo(until))
     if (firmUntil !== 0 && firmUntil < until) (extras.extended ??= []).push(index, Math.floor(until - firmUntil))
     if (groupSize !== 0) (extras.suspects ??= []).push(index, groupSize)
     if (now - failedAt >= 1000) (extras.failing ??= []).push(index, Math.floor((now - failedAt) / 1000))
+    const savesWait = (dueDateMs !== 0 || postponements > 0) && level >= postponementsLevel
+    if (savesWait) (extras.waits ??= []).push(index, dueDateMs, postponements)
     if (expired === null || !allowsExtras) continue
     extras.expired ??= []
     extras.expired.push(index, indexOf(expired.memberId), expired.deliveryCount, msTo(expired.barredUntil))
@@ -150,7 +157,10 @@ function decodeRecord (numbers: readonly number[], members: readonly string[], n
 }
 
 function decodeLocks (extras: Extras, states: RecordState[], members: readonly string[], now: number): void {
-  const { extended = [], expired = [], suspects = [], failing = [] } = extras
+  const { extended = [], expired = [], suspects = [], failing = [], waits = [] } = extras
+  for (let at = 0; at < waits.length; at += 3) {
+    states[waits[at]!] = { ...states[waits[at]!]!, dueDateMs: waits[at + 1]!, postponements: waits[at + 2]! }
+  }
   for (let at = 0; at < failing.length; at += 2) {
     states[failing[at]!] = { ...states[failing[at]!]!, failedAt: now - 1000 * failing[at + 1]! }
   }

@@ -101,7 +101,7 @@ export class ShareState {
     const { count, longWaitAt } = this.dispatcher.locks
     if (count > 0) return Infinity
     if (this.#ports.memory.isShort) return this.#usedAt + shareLimits.checkMs
-    // The waits of a closed state stand still. A state that cannot be saved may belong to a deleted group.
+    // Undated waits stand still in a closed state. A state that cannot be saved may belong to a deleted group.
     const waitedAt = this.store.errorCode === ErrorCode.NONE ? longWaitAt + shareLimits.backoffMsMax : 0
     return Math.max(this.#usedAt, waitedAt) + shareLimits.idleMs
   }
@@ -345,7 +345,7 @@ export class ShareState {
     this.watchers.wokenUntil = 0
     const { settings: { lockMs }, savedSequence } = this.store
     const { memberId, openResponses } = request
-    const { ranges, lapses, postponed } = dispatcher.locks.grant(memberId, selection.rows, now, openResponses)
+    const { ranges, lapses, postponements } = dispatcher.locks.grant(memberId, selection.rows, now, openResponses)
     const reply: ShareAcquired = {
       kind: 'share-acquired',
       correlation: request.correlation,
@@ -356,7 +356,7 @@ export class ShareState {
       records: selection.toBatches(this.#ports.memory.buffers),
       ranges,
       lapses,
-      postponed,
+      postponements,
       suspectsMax: selection.suspectsMax,
       retryCount: dispatcher.retryCount(memberId)
     }

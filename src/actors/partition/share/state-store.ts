@@ -178,7 +178,7 @@ export class StateStore implements GroupFacts {
     // After a failure, it is unknown which whole state the coordinator has.
     const isWhole = this.#changeBytesLeft <= 0 || window.trackedEnd < 0 || this.#failures > 0 || this.isCoordinatorFull
     const term = this.#ports.replica.log.termAt(window.progressEnd - 1 as Offset) ?? -1
-    const bytes = encodeState(window, isWhole, term, now, this.#ports.featureLevel() >= parkedKeysLevel)
+    const bytes = encodeState(window, isWhole, term, now, this.#ports.featureLevel())
     const sequence = ++this.#sequence
     window.isUnsaved = false
     if (isWhole) {

@@ -53,6 +53,9 @@ export function batchOf (keys: string): Uint8Array {
 
 export class Leader {
   now = 1
+  /** How far the date is ahead of `now`. */
+  dateOffsetMs = Date.UTC(2030, 0)
+  isDateDoubted = false
   settings: ShareSettings
   members = 1
   leaders = 1
@@ -145,7 +148,8 @@ export class Leader {
     const { replica, visible, memory } = this
     const featureLevel = (): number => this.featureLevel
     const isDraining = (): boolean => this.isDraining
-    this.ports = { replica, visible, memory, events, read, isDraining, featureLevel } as unknown as SharePorts
+    const clock = { dueMs: () => this.now + this.dateOffsetMs, unconfirmedJump: () => this.isDateDoubted || undefined }
+    this.ports = { clock, replica, visible, memory, events, read, isDraining, featureLevel } as unknown as SharePorts
     this.groups = new ShareGroups(this.ports)
   }
 

@@ -1,5 +1,6 @@
 /** Members choose how long a record waits after they have released it or given it back. */
-import t from 'tap'
+import t, { type Test } from 'tap'
+import { postponementsLevel } from '../../../../src/base/versions.ts'
 import { Leader } from './kit.ts'
 
 const hourMs = 3_600_000
@@ -44,9 +45,71 @@ t.test('postponed records take turns as retries, and the member learns which the
   const leader = new Leader('key').append('abc')
   leader.acknowledge('x', 'giveBack', leader.take('x'), false, [0, 0, 1, 0, 2, 0])
   leader.append('defg')
-  for (const offset of [0, 3, 1, 4, 2, 5, 0, 6]) {
-    const { ranges, postponed } = leader.acquire('x', 1)
-    t.same([ranges, postponed], [[offset, offset, 1], offset < 3 ? [offset] : undefined])
+  for (const [turn, offset] of [0, 3, 1, 4, 2, 5, 0, 6].entries()) {
+    const { ranges, postponements } = leader.acquire('x', 1)
+    t.same([ranges, postponements], [[offset, offset, 1], offset < 3 ? [turn < 6 ? 1 : 2] : undefined])
     leader.acknowledge('x', offset < 3 ? 'giveBack' : 'accept', [offset], false, [offset, 0])
   }
+})
+
+/** Returns a leader at which the first record of each key has just been postponed. */
+function postponing (keys: string, waitMs: number, more: Partial<Leader> = {}): Leader {
+  const leader = Object.assign(new Leader('key'), { featureLevel: postponementsLevel }, more).append(keys)
+  const offsets = leader.take('x')
+  leader.acknowledge('x', 'giveBack', offsets, false, offsets.flatMap(offset => [offset, waitMs]))
+  return leader
+}
+
+function endsIn (t: Test, leader: Leader, ms: number): void {
+  const watch = leader.watch('x')
+  t.equal(leader.describe().keys[0].remainingMs, ms)
+  leader.pass(ms - 20)
+  t.same(watch, {}, 'it is not early')
+  leader.pass(40)
+  t.equal(watch.count, 1, 'a timer ends the wait')
+}
+
+t.test('a wait counts the time before each change of leader, and the time without a leader', async t => {
+  const leader = postponing('aa', 29_000)
+  for (let changes = 0; changes < 2; changes++) {
+    leader.pass(8000)
+    leader.changeLeader()
+    leader.pass(3000)
+    t.same(leader.take('x'), [])
+  }
+  endsIn(t, leader, 29_000 - 2 * (8000 + 3000))
+})
+
+t.test("a date that is advanced ends chosen waits and the group's back-off, but no lock", async t => {
+  const leader = postponing('a', hourMs, { settings: new Leader('key', { backoffMs: 20_000 }).settings }).append('bc')
+  t.same(leader.take('x'), [1, 2])
+  leader.acknowledge('x', 'release', [1])
+  for (const due of [1, 0]) {
+    leader.dateOffsetMs += hourMs / 2
+    leader.pass(10)
+    t.same(leader.take('y'), [due])
+  }
+})
+
+t.test('a next leader whose date is too early waits no longer than the saved remainder', async t => {
+  const leader = postponing('aa', 9000)
+  leader.changeLeader()
+  leader.dateOffsetMs -= hourMs
+  endsIn(t, leader, 9000)
+})
+
+t.test('a wait that begins while the date is in doubt keeps its length when the date is corrected', async t => {
+  const leader = postponing('aa', 9000, { isDateDoubted: true })
+  leader.dateOffsetMs += hourMs
+  endsIn(t, leader, 9000)
+})
+
+t.test('a postponement counts once, and the count outlasts a failure, a stop and a change of leader', async t => {
+  const leader = Object.assign(new Leader('key', { backoffMs: 0 }), { featureLevel: postponementsLevel }).append('abc')
+  const offsets = leader.take('x')
+  for (let copies = 0; copies < 2; copies++) leader.acknowledge('x', 'giveBack', offsets, false, [1, 0])
+  leader.acknowledge('x', 'release', leader.take('x'), false, [1, 0])
+  leader.acknowledge('x', 'giveBack', leader.take('x'))
+  leader.changeLeader()
+  t.same(leader.acquire('y').postponements, [0, 1, 0])
 })

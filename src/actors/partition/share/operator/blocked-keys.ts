@@ -113,8 +113,8 @@ function worstOf (all: TimedKey[], keysMax: number): TimedKey[] {
   return all.filter(key => chosen.has(key))
 }
 
-function keyAt ({ window, reader }: Dispatcher, row: number, lockedAt: number, now: number): TimedKey {
-  const { deliveryCount, memberId, failedAt, until } = window.stateAt(row)
+function keyAt ({ window, reader, locks }: Dispatcher, row: number, lockedAt: number, now: number): TimedKey {
+  const { deliveryCount, memberId, failedAt } = window.stateAt(row)
   return {
     offset: window.offsetAt(row),
     // Every unscanned record waits for a locked one that the log lacks, because its key is unknown.
@@ -125,6 +125,6 @@ function keyAt ({ window, reader }: Dispatcher, row: number, lockedAt: number, n
     memberId,
     failingMs: Math.max(-1, Math.round(now - failedAt)),
     runningMs: Math.round(now - lockedAt),
-    remainingMs: Math.max(0, Math.ceil(until - now))
+    remainingMs: Math.max(0, Math.ceil(locks.remainingMs(window.stateAt(row), now)))
   }
 }

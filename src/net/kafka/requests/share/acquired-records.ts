@@ -25,6 +25,7 @@ interface RecordFields {
     lapses: number
     omittedLapses: number
     wasPostponed: boolean
+    postponements: number
   }>
 }
 
@@ -39,7 +40,7 @@ export class AcquiredRecords {
   readonly #context: RequestContext
   readonly #held = new Map<
     PartitionResult,
-    Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponed' | 'suspectsMax'> & { readonly lease: ReadLease }
+    Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponements' | 'suspectsMax'> & { readonly lease: ReadLease }
   >()
   /** Whether the client itself keeps suspects apart from other records, as the SDK does. */
   readonly #knowsSuspects: boolean
@@ -66,7 +67,7 @@ export class AcquiredRecords {
   }
 
   /** Keeps a partition's records, or gives them back and returns false if they do not fit. */
-  add (partition: PartitionResult, { records, ranges, lapses, postponed, suspectsMax = 0 }: ShareAcquired): boolean {
+  add (partition: PartitionResult, { records, ranges, lapses, postponements, suspectsMax = 0 }: ShareAcquired): boolean {
     this.#recordBytes = Math.max(this.#recordBytes, Math.ceil(records.length / countOf(ranges)))
     this.#session.recordBytes = this.#recordBytes
     if (suspectsMax > 0 && !this.#knowsSuspects && !this.#hasSuspects) {
@@ -80,7 +81,7 @@ export class AcquiredRecords {
       return false
     }
     this.#bytes += records.length
-    this.#held.set(partition, { lease, ranges, lapses, postponed, suspectsMax })
+    this.#held.set(partition, { lease, ranges, lapses, postponements, suspectsMax })
     return true
   }
 
@@ -98,7 +99,7 @@ export class AcquiredRecords {
   deliver (partition: PartitionResult, withLapses: boolean): RecordFields | undefined {
     const held = this.#held.get(partition)
     if (held === undefined) return undefined
-    const { lease: { bytes }, ranges, lapses, postponed, suspectsMax = 0 } = held
+    const { lease: { bytes }, ranges, lapses, postponements, suspectsMax = 0 } = held
     this.#context.metrics.add(metrics.fetchedMemoryBytes, bytes.length)
     this.#context.options.topicMetrics?.of(partition.topicId as TopicId).add(topicMetrics.fetchedBytes, bytes.length)
     const acquiredRecords = []
@@ -106,13 +107,15 @@ export class AcquiredRecords {
       // Every version of the SDK excuses two lapses, so the others are taken off the count.
       const excused = withLapses ? lapses[i / 3]! : 0
       const omittedLapses = Math.max(0, excused - suspectLapses)
+      const count = withLapses ? postponements?.[i / 3] ?? 0 : 0
       acquiredRecords.push({
         firstOffset: ranges[i]!,
         lastOffset: ranges[i + 1]!,
         deliveryCount: ranges[i + 2]! - omittedLapses,
         lapses: excused - omittedLapses,
         omittedLapses,
-        wasPostponed: withLapses && postponed?.includes(ranges[i]!) === true
+        wasPostponed: count > 0,
+        postponements: count
       })
     }
     return { records: bytes, acquiredRecords, maxSuspects: this.#knowsSuspects ? suspectsMax : -1 }

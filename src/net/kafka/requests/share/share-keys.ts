@@ -72,7 +72,8 @@ function chainOf (key: BlockedKey): Partition['chains'][number] {
     attempts: key.deliveryCount,
     holder: key.memberId,
     state: key.memberId !== null ? 'locked' : key.remainingMs > 0 ? 'backoff' : 'available',
-    remainingMs: Math.ceil(key.remainingMs),
+    // The field holds less than the longest wait.
+    remainingMs: Math.min(Math.ceil(key.remainingMs), 2 ** 31 - 1),
     failingMs: Math.floor(key.failingMs),
     runningMs: key.runningMs ?? 0,
     lastError: key.lastError ?? null
