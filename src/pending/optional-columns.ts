@@ -52,6 +52,8 @@ const numberTags = {
   keepFailedMs: 32,
   /** 1 for a job that has lost its debounce id at its burial. This field needs feature level 15. */
   wasDebounced: 44,
+  /** How often a job's handler has postponed it. This field needs feature level 17. */
+  postponements: 52,
   /** 1 if a tube's rate limit is enforced over a sliding window. */
   isStrict: 33,
   /** How much of its time to run a reserved job has used; see partition/jobs/queue/inherited-reservations.ts. */

@@ -59,7 +59,9 @@ export const reservedJob = {
   /** If a schedule has put the job, `NAME@TICK`: the schedule's name and the run's time in ms since 1970. */
   runKey: string().tagged(12),
   /** The producer's trace context, or empty. Only a reservation returns it. */
-  trace: string().tagged(13)
+  trace: string().tagged(13),
+  /** The count that a release last stored. */
+  postponements: int32().tagged(25)
 }
 
 export const jobStatus = {

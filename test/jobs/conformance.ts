@@ -199,6 +199,20 @@ export function conformance (t: Test, start: (t: Test) => Promise<Subject>, mode
     t.match(await claim(storage, ['a'], 1, 'next'), [{ id: 1, priority: 3, attempts: 1 }])
   })
 
+  check('a job keeps its count of postponements until it is kicked', async (t, storage) => {
+    const next = async (token: string): Promise<unknown> => (await claim(storage, ['a'], 1, token))[0]!.postponements
+    const job = { id: (await storage.put([newJob('a')]))[0]!, topic: 'a' }
+    t.equal(await next('postponing'), undefined)
+    await storage.finish(job, 'postponing', { to: 'ready', delayMs: 0, postpone: true, postponements: 1 })
+    t.equal(await next('stopping'), 1)
+    await storage.finish(job, 'stopping', { to: 'ready', delayMs: 0, postpone: true })
+    t.equal(await next('burying'), 1)
+    await storage.finish(job, 'burying', { to: 'buried', error: 'no' })
+    t.equal((await storage.find(job.id))!.postponements, 1)
+    await storage.finish(job, undefined, again)
+    t.equal(await next('last'), undefined)
+  })
+
   check(
     'postponing gives the attempt back, an expired TTR counts as a crash, and a kick resets both',
     async (t, storage, subject) => {

@@ -22,6 +22,7 @@ export interface ClaimedJob {
    * feature level 8.
    */
   readonly crashes: number
+  readonly postponements: number
   /** The job's fairness key, which names the tenant that it belongs to, or ''. */
   readonly key: string
   /** Whether the broker will store the job's result if the worker sends one. */

@@ -68,6 +68,8 @@ export interface JobToFinish {
   readonly delayMs?: number
   /** The new priority; by default the job keeps its priority. */
   readonly priority?: number | undefined
+  /** With `postpone`, the job's new count of postponements. This is ignored below feature level 17. */
+  readonly postponements?: number | undefined
   /** If true, releasing a reserved job does not count as an attempt. This is ignored below feature level 8. */
   readonly postpone?: boolean | undefined
   /** Set if no handler has got the released or buried job, so that it does not use the tube's rate. */
@@ -191,6 +193,7 @@ export class JobClient {
             value,
             resultDropped,
             isLate,
+            postponements: jobs[index]!.postponements,
             from: from && jobStates.indexOf(from),
             retry: tokens[index]?.(isRetry)
           }

@@ -14,12 +14,13 @@ export function tubeOf (topic: string): string {
 }
 
 export function stored (
-  { id, tube, body, priority, ttrMs, attempts, crashes, key, keepsResult, runKey, trace }: ClaimedJob
+  { id, tube, body, priority, ttrMs, attempts, crashes, postponements, key, keepsResult, runKey, trace }: ClaimedJob
 ): StoredJob {
   const job = { id, topic: tube, body: bufferOf(body), priority, ttrMs, attempts, crashes }
-  if (key === '' && !keepsResult && runKey === '' && trace === '') return job
+  if (key === '' && !keepsResult && runKey === '' && trace === '' && postponements === 0) return job
   return {
     ...job,
+    ...postponements > 0 && { postponements },
     ...key !== '' && { key },
     ...keepsResult && { keepsResult },
     ...runKey !== '' && { schedule: tickOfRunKey(runKey) },

@@ -126,6 +126,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
       priority,
       attempts: 0,
       crashes: 0,
+      postponements: 0,
       token: undefined,
       state: 'ready',
       rank: 0,
@@ -177,7 +178,8 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
 
   release (row: Row, outcome: Move): void {
     const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
-    if (row.state === 'buried') row.attempts = row.crashes = 0
+    if (outcome.to === 'ready') row.postponements = outcome.postponements ?? row.postponements
+    if (row.state === 'buried') row.attempts = row.crashes = row.postponements = 0
     if (row.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true) row.attempts--
     this.#note(row, outcome.error, outcome.stack)
     row.topic.remove(row)

@@ -366,7 +366,8 @@ export class MemoryStorage implements JobStorage {
 recogniseCopies(MemoryStorage, 'MemoryStorage')
 
 function stored (row: Row, jobs: MemoryJobs): StoredJob {
-  const { id, topic, body, priority, ttrMs, attempts, crashes, extras } = row
+  const { id, topic, body, priority, ttrMs, attempts, crashes, postponements, extras } = row
   const job = { id, topic: topic.name, body: Buffer.from(body), priority, ttrMs, attempts, crashes }
+  if (postponements > 0) Object.assign(job, { postponements })
   return extras === undefined ? job : withOptions(job, extras, jobs.runKeyOf(row))
 }

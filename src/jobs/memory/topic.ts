@@ -39,6 +39,7 @@ export interface Row {
   priority: number
   attempts: number
   crashes: number
+  postponements: number
   /** The token of the reservation, or undefined in every other state. */
   token: string | undefined
   state: NodeState

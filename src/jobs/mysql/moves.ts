@@ -2,7 +2,7 @@
 import type { Value } from './connection.ts'
 import { packStack } from './stacks.ts'
 import { type MySQLTables, now } from './tables.ts'
-import { isPostponed, type Outcome } from '../storage/storage.ts'
+import { isPostponed, type Outcome, postponementsOf } from '../storage/storage.ts'
 
 /** A statement or a part of one, with the values of its placeholders. */
 export type Sql = readonly [sql: string, values: readonly Value[]]
@@ -59,14 +59,16 @@ export function moveStatement (
   if (setsStack) {
     errors.push(...stack === undefined ? [null, null] : [packStack(error, stack), Buffer.byteLength(stack)])
   }
+  const counts = tables.has('postponements') ? [postponementsOf(outcome)] : []
   // MySQL applies assignments from left to right, so any that read the old `state` must come before it is set.
   return [
     `UPDATE ${tables.jobs} SET ${tables.set('crashes', "crashes = IF(state = 'buried', 0, crashes)")}
       ${tables.set('kind', 'progress = NULL, last_error = COALESCE(?, last_error)')}
       ${setsStack ? 'stack = ?, stack_bytes = ?,' : ''}
+      ${tables.set('postponements', "postponements = IF(state = 'buried', NULL, COALESCE(?, postponements))")}
       attempts = IF(state = 'buried', 0, attempts - ?), state = '${state}', sort_key = ${key},
       priority = COALESCE(?, priority), wait_ms = ?, token = NULL
     ${where}`,
-    [...errors, Number(isPostponed(token, outcome)), ...keys, priority, delayMs, id, ...values]
+    [...errors, ...counts, Number(isPostponed(token, outcome)), ...keys, priority, delayMs, id, ...values]
   ]
 }

@@ -51,7 +51,8 @@ const additions = {
       'KEY by_stack (stack_bytes)'
     ],
     lack: 'stack traces and trace context are not stored, and pauses, debounceId and keepFailed do not work'
-  }
+  },
+  postponements: { clauses: ['postponements INT UNSIGNED'], lack: 'postponements are not counted' }
 } as const
 
 type AddedColumn = keyof typeof additions
@@ -103,6 +104,7 @@ export class MySQLTables {
     const warn = (error: Error): void => process.emitWarning(error.message, 'RingMQWarning')
     for (const column of version2Columns) await this.add(column).catch(warn)
     await this.addControl().catch(warn)
+    await this.add('postponements').catch(warn)
   }
 
   has (column: AddedColumn): boolean {

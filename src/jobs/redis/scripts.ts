@@ -24,7 +24,8 @@ end
 
 /** The Lua expressions for a job's fields, in the order that `storedJob` parses. A missing string is sent as 0. */
 const storedWords = `id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id),
-  (job.parent or (job.keep or 0) > 0) and 1 or 0, job.isRun and job.unique or job.runKey or 0, job.trace or 0`
+  (job.parent or (job.keep or 0) > 0) and 1 or 0, job.isRun and job.unique or job.runKey or 0, job.trace or 0,
+  job.postponements or 0`
 
 const seeing = `
 -- Returns what seenJob reads for the unfinished jobs among these, and the ids beyond the limit on their bodies.
@@ -114,10 +115,10 @@ return found
 
   /**
    * Deletes, buries or releases a job, and returns 1 on success, or 2 if a release has cancelled it. Takes the id, the
-   * token or '', and the new state. The last argument is the state that the job must have, or ''. For
-   * `deleted`, it then takes the byte limit for all results, and optionally the result, 1 if that was dropped, and 1 if
-   * the reservation had expired. Otherwise it takes the delay, the priority or '', the attempts to refund, and
-   * optionally the error, its stack trace, and the byte limit for all stack traces.
+   * token or '', and the new state. The last two arguments are the new count of postponements and the state that the
+   * job must have; each may be ''. In between, `deleted` takes the byte limit for all results, and optionally the
+   * result, 1 if that was dropped, and 1 if the reservation had expired. The other states take the delay, the priority
+   * or '', the attempts to refund, and optionally the error, its stack trace, and the byte limit for all stack traces.
    */
   finish: script(
     'allow-oom',
@@ -125,6 +126,7 @@ return found
     removing,
     `
 local id, token, state, from = ARGV[1], ARGV[2], ARGV[3], table.remove(ARGV)
+local postponements = tonumber(table.remove(ARGV))
 local job = load(keys, id)
 if not job or not isHeld(id, job, token) or (from ~= '' and from ~= job.state) then return 0 end
 if job.state == 'blocked' and (state ~= 'deleted' or ARGV[7] == '1') then return 0 end
@@ -139,7 +141,8 @@ if state ~= 'deleted' and ARGV[7] then
 end
 
 local function moveOn ()
-  if job.state == 'buried' then job.attempts, job.crashes = 0, 0 end
+  job.postponements = postponements or job.postponements
+  if job.state == 'buried' then job.attempts, job.crashes, job.postponements = 0, 0, nil end
   job.attempts = job.attempts - ARGV[6]
   job.priority = tonumber(ARGV[5]) or job.priority
   if job.keepFailed and state == 'buried' then

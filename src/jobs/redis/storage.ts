@@ -32,6 +32,7 @@ import type {
 } from '../storage/storage-features.ts'
 import {
   isPostponed,
+  postponementsOf,
   type JobCounts,
   type JobKey,
   type JobState,
@@ -221,7 +222,7 @@ export class RedisStorage implements JobStorage {
       const { error, stack } = outcome
       if (error !== undefined) words.push(error, ...stack === undefined ? [] : [stack, this.#results.stacksBytesMax])
     }
-    words.push(outcome.from ?? '')
+    words.push(postponementsOf(outcome) ?? '', outcome.from ?? '')
     const done = await this.#topics.run('finish', topic, words)
     this.reservedKeys.delete(id)
     if (done === 2) onCancelled?.()
@@ -377,7 +378,7 @@ export class RedisStorage implements JobStorage {
         await Promise.all(jobsOf(await recall()).map(job => this.finish(job, token, givenBack)))
       })
     const found = await this.#topics.runAt('claim', this.#topics.baseOf(topic), [count, token], onLost) as unknown[][]
-    for (const { 0: id, 9: key = 0 } of found) if (key !== 0) this.reservedKeys.set(Number(id), String(key))
+    for (const { 0: id, 10: key = 0 } of found) if (key !== 0) this.reservedKeys.set(Number(id), String(key))
     return jobsOf(found)
   }
 

@@ -33,7 +33,7 @@ export const flowWords = (
 
 export const storedJob = (
   topic: string,
-  [id, priority, ttrMs, attempts, crashes, body, keepsResult, runKey, trace]: readonly unknown[]
+  [id, priority, ttrMs, attempts, crashes, body, keepsResult, runKey, trace, postponements]: readonly unknown[]
 ): StoredJob => ({
   id: Number(id),
   topic,
@@ -42,13 +42,14 @@ export const storedJob = (
   ttrMs: Number(ttrMs),
   attempts: Number(attempts),
   crashes: Number(crashes),
+  ...Number(postponements) > 0 && { postponements: Number(postponements) },
   ...keepsResult === 1 && { keepsResult: true },
   ...runKey !== 0 && { schedule: tickOfRunKey(String(runKey)) },
   ...trace !== 0 && { trace: String(trace) }
 })
 
 export function seenJob (topic: string, words: readonly unknown[]): JobInfo {
-  const [state, remainingMs, lastError, stack, parent, debounceId] = words.slice(9).map(String)
+  const [state, remainingMs, lastError, stack, parent, debounceId] = words.slice(10).map(String)
   return {
     ...storedJob(topic, words),
     ...seenState(state as JobState | 'blocked'),

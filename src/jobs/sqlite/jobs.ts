@@ -22,6 +22,7 @@ import {
   type NewJob,
   type Outcome,
   type JobInfo,
+  postponementsOf,
   seenState,
   type StoredJob,
   sweepJobsMax
@@ -37,6 +38,7 @@ interface Row {
   readonly priority: number
   readonly attempts: number
   readonly crashes: number
+  readonly postponements: number | null
   readonly ttr_ms: number
   readonly trace: string | null
   readonly key?: string | null
@@ -68,7 +70,7 @@ const overdue = `SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER 
 const reserving = `
   UPDATE {jobs} SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ?,
     progress = NULL, crashes = min(crashes, attempts) -- older versions kick a job without resetting its crashes
-  WHERE id = ? RETURNING id, topic, priority, attempts, crashes, ttr_ms, trace`
+  WHERE id = ? RETURNING id, topic, priority, attempts, crashes, postponements, ttr_ms, trace`
 const reservingWithOptions = `${reserving}, key, keep_ms, parent, is_run, unique_id`
 const burying = `
   UPDATE {jobs} SET was_debounced = was_debounced OR debounce_id IS NOT NULL, debounce_id = NULL,
@@ -167,9 +169,11 @@ export class SQLiteJobs {
       UPDATE {jobs} SET state = '${state}', rank = ${rank}, priority = coalesce(?, priority), wait_ms = ?,
         token = NULL, attempts = CASE state WHEN 'buried' THEN 0 ELSE attempts - ? END,
         crashes = CASE state WHEN 'buried' THEN 0 ELSE crashes END,
+        postponements = CASE state WHEN 'buried' THEN NULL ELSE coalesce(?, postponements) END,
         last_error = coalesce(?, last_error), progress = NULL
       WHERE id = ? AND ${condition}`
-    if (this.#file.run(sql, ...ranks, priority, delayMs, Number(refunds), error, id, ...values) === 0) return false
+    const counts = [Number(refunds), postponementsOf(outcome)]
+    if (this.#file.run(sql, ...ranks, priority, delayMs, ...counts, error, id, ...values) === 0) return false
     if (error !== null) this.#setStack(id, outcome.stack ?? null)
     if (outcome.to === 'buried') this.#file.run(burying, this.nowMs, id)
     return true
@@ -270,6 +274,7 @@ export class SQLiteJobs {
   #stored (row: Row): StoredJob {
     const { id, topic, priority, ttr_ms: ttrMs, attempts, crashes, key, keep_ms: keepMs, parent } = row
     const job = { id, topic, body: this.body(id), priority, ttrMs, attempts, crashes: Math.min(crashes, attempts) }
+    if (row.postponements !== null) Object.assign(job, { postponements: row.postponements })
     const runKey = this.#runKeyOf(row)
     if ((key ?? keepMs ?? parent ?? runKey) === undefined) return job
     return withOptions(job, { key: key ?? '', keepMs: keepMs ?? 0, parent: parent ?? 0 }, runKey)

@@ -92,6 +92,7 @@ const additions = ({ jobs }: Tables): Record<string, string> => ({
     CREATE UNIQUE INDEX ${jobs}_by_unique_id ON ${jobs} (topic, unique_id) WHERE unique_id IS NOT NULL;
   `,
   crashes: `ALTER TABLE ${jobs} ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0`,
+  postponements: `ALTER TABLE ${jobs} ADD COLUMN postponements INTEGER`,
   last_error: `ALTER TABLE ${jobs} ADD COLUMN last_error TEXT`,
   progress: `ALTER TABLE ${jobs} ADD COLUMN progress BLOB`,
   was_debounced: `ALTER TABLE ${jobs} ADD COLUMN was_debounced INTEGER`,

@@ -38,7 +38,8 @@ export type { JobKey, JobState, NewJob, JobInfo, StoredJob }
 
 /**
  * The state that a job moves to. Without `priority`, the job keeps its current one. A job that leaves the buried state
- * starts again with no attempts and no crashes.
+ * starts again with no attempts, crashes or postponements. `postponements` replaces the job's count. It comes only with
+ * `postpone` and a token.
  *
  * `postpone` refunds the attempt of the reservation. It has no effect on a job that is not reserved. `isUnstarted` says
  * that no handler has got the reserved job, and refunds its place in the topic's rate limit.
@@ -78,6 +79,7 @@ export type Outcome =
     readonly from?: 'ready' | 'delayed' | 'blocked' | 'buried' | undefined
     readonly delayMs: number
     readonly holdKey?: boolean | undefined
+    readonly postponements?: number | undefined
     readonly priority?: number | undefined
     readonly postpone?: boolean | undefined
     readonly isUnstarted?: boolean | undefined
@@ -193,6 +195,10 @@ export const expiredText = 'the time to run (TTR) expired'
 /** Shows a job that waits for other jobs as delayed, because programs without flows expect only four states. */
 export const seenState = (state: JobState | 'blocked'): Pick<JobInfo, 'state' | 'isBlocked'> =>
   state === 'blocked' ? { state: 'delayed', isBlocked: true } : { state }
+
+/** Returns the job's new count of postponements, or null if it keeps its count. */
+export const postponementsOf = (outcome: Outcome): number | null =>
+  outcome.to === 'ready' ? outcome.postponements ?? null : null
 
 /** Whether a call of `finish` releases a reserved job without counting the attempt. */
 export const isPostponed = (token: string | undefined, outcome: Outcome): boolean =>

@@ -30,6 +30,8 @@ export interface StoredJob extends JobKey {
    * has therefore failed `attempts - 1 - crashes` times. Undefined if the storage does not count crashes.
    */
   readonly crashes?: number | undefined
+  /** How often a task's handler has called `postpone`, over the same time as `attempts`. It is omitted if never. */
+  readonly postponements?: number | undefined
   /** The fairness key that the job was put with. */
   readonly key?: string | undefined
   /** True if the job's result will be stored, because it was put with `keep` or is a child in a flow. */

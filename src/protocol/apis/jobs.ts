@@ -142,7 +142,9 @@ export const jobFinish = defineApi({
       /** The state that the job must have, as in `jobFind`, or -1. 4 includes 5. Older brokers ignore it. */
       from: int8().or(-1).tagged(7),
       /** Whether the released job holds its fairness key for as long as it is delayed. It needs feature level 17. */
-      holdKey: bool().tagged(9)
+      holdKey: bool().tagged(9),
+      /** With `postpone`, the job's new count of postponements, or 0. It is ignored below feature level 17. */
+      postponements: int32().tagged(10)
     })
   },
   response: {

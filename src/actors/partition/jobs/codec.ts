@@ -58,6 +58,7 @@ const claimedJob = struct<ClaimedJob>({
   id: float64,
   attempts: int32,
   crashes: optional(int32),
+  postponements: optional(int32),
   keepsResult: flag,
   key: optional(text),
   trace: optional(text),
@@ -113,6 +114,7 @@ export const jobCodecs = [
     resultDropped: flag,
     isLate: flag,
     mayBeLate: flag,
+    postponements: optional(int32),
     retry,
     caller
   }),

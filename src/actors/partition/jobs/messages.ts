@@ -115,6 +115,7 @@ const claimedJobFields = {
   attempts: isCount,
   /** The number of attempts that ended because the TTR expired or the worker was lost. Older leaders omit it. */
   crashes: optional(isCount),
+  postponements: optional(isCount),
   key: optional(isText),
   /** Whether a result would be stored, because the job has `keepMs` or a parent. Workers send none if not. */
   keepsResult: optional(isBoolean),
@@ -384,6 +385,8 @@ export const jobRequests = {
     isLate: optional(isBoolean),
     /** Set for beanstalkd clients, which lack `isLate`. It implies `isLate` if the last reservation was revoked. */
     mayBeLate: optional(isBoolean),
+    /** With `postpone`, the job's new count of postponements. Requests from other brokers never set it. */
+    postponements: optional(integerOf(1, 2 ** 31 - 1)),
     retry,
     caller
   }),

@@ -121,6 +121,7 @@ const reserved = {
   ttrMs: v.number(),
   attempts: doc(v.number(), 'The number of reservations since the job was put or kicked.'),
   crashes: doc(v.number(), 'The reservations that ended because the time to run expired or the worker was lost.'),
+  postponements: doc(v.number(), "How often a task's handler has postponed the job since it was put or kicked."),
   key: v.nullable(v.string()),
   keepsResult: doc(v.boolean(), 'Whether a result is stored, because the job was put with `keep` or has a parent.'),
   runKey: doc(v.nullable(v.string()), '`NAME@TIME` if a schedule has put the job, with the planned time in ms.'),

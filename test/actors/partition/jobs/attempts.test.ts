@@ -1,6 +1,6 @@
 /** The cost to a job of each way in which a reservation ends: an attempt, a crash, or nothing. */
 import t from 'tap'
-import { jobCrashesLevel } from '../../../../src/base/versions.ts'
+import { jobCrashesLevel, postponementsLevel } from '../../../../src/base/versions.ts'
 import { type Jobs, setUp, textsOf } from './kit.ts'
 
 async function countsOf (jobs: Jobs, id: number): Promise<[state: string, attempts: number, crashes: number]> {
@@ -72,4 +72,16 @@ t.test('below the feature level nothing is postponed and no crash is written', a
   await jobs.cluster.run(1100)
   t.same(await countsOf(jobs, id), ['ready', 2, 0])
   await jobs.done()
+})
+
+t.test('a count of postponements survives a repeat and a failover, and waits for its feature level', async t => {
+  for (const [level, count] of [[postponementsLevel, 1], [postponementsLevel - 1, undefined]] as const) {
+    const jobs = await setUp({ jobs: { featureLevel: () => level } })
+    const id = await jobs.put('x')
+    const [{ token }] = await jobs.claim()
+    for (let i = 0; i < 2; i++) await jobs.finish(id, token, 'ready', { postpone: true, postponements: 1 })
+    await jobs.failOver()
+    t.equal((await jobs.claim())[0].postponements, count)
+    await jobs.done()
+  }
 })

@@ -113,6 +113,7 @@ const messages: readonly Hot[] = [
       id: Number.MAX_SAFE_INTEGER,
       attempts: 3,
       crashes: 2,
+      postponements: size === 0 ? undefined : 4,
       keepsResult: size === 1,
       trace: size === 0 ? '00-ab' : undefined,
       runKey: size === 1 ? 'Bücher@1700000000000' : undefined,
@@ -137,6 +138,7 @@ const messages: readonly Hot[] = [
     retry: to === 'deleted' ? undefined : retry,
     isUnstarted: to === 'ready',
     mayBeLate: to === 'ready',
+    postponements: to === 'ready' ? 4 : undefined,
     isLate: to === 'deleted',
     caller
   }))),

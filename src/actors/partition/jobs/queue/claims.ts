@@ -623,6 +623,8 @@ export function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob,
   const key = rows.optional.text(row, 'key')
   const trace = rows.optional.text(row, 'trace')
   const run = runOf(rows, row)
+  const postponements = rows.optional.number(row, 'postponements')
+  if (postponements > 0) Object.assign(job, { postponements })
   if (trace !== '') Object.assign(job, { trace })
   return Object.assign(job, key !== '' && { key }, keepsResult(rows, row) && { keepsResult: true }, run)
 }

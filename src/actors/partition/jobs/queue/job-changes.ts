@@ -13,7 +13,13 @@
  * Postponing jobs and counting crashes need the feature level {@link jobCrashesLevel}. A job's last error is kept only
  * in the leader's memory below {@link schedulesLevel}, or if the space for storing errors is used up.
  */
-import { debouncedBurialsLevel, jobControlLevel, jobCrashesLevel, schedulesLevel } from '../../../../base/versions.ts'
+import {
+  debouncedBurialsLevel,
+  jobControlLevel,
+  jobCrashesLevel,
+  postponementsLevel,
+  schedulesLevel
+} from '../../../../base/versions.ts'
 import { crashesMax, type JobColumns } from '../../../../pending/entries.ts'
 import type { TextColumn } from '../../../../pending/optional-columns.ts'
 import { RowState } from '../../../../pending/rows.ts'
@@ -82,6 +88,9 @@ export class JobChanges {
     if (holdsKey !== tables.rows.optional.number(row, 'holdsKey')) change.optional = { ...change.optional, holdsKey }
     const count = to === 'buried' ? 'buries' : tables.rows.state(row) === RowState.reserved ? 'releases' : 'kicks'
     const isPostponed = count === 'releases' && postpone === true
+    if (isPostponed && request.postponements !== undefined && this.#options.featureLevel() >= postponementsLevel) {
+      change.optional = { ...change.optional, postponements: request.postponements }
+    }
     const uncounted = count === 'kicks' ? this.#reset(row, change) : isPostponed ? this.#postpone(row, change) : 0
     const refund = request.isUnstarted === true ? this.#refundOf(row) : undefined
     this.#change(row, change, token, count === 'kicks' ? {} : request, hasEnded => {
@@ -241,13 +250,14 @@ export class JobChanges {
     return 1
   }
 
-  /** Resets a buried job's attempts and crashes, so it is retried like a new one. Returns the old attempt count. */
+  /** Resets a buried job's counts, so it is retried like a new one. Returns the old attempt count. */
   #reset (row: number, change: Change): number {
     const rows = this.#options.tables.rows
     if (rows.state(row) !== RowState.buried) return 0
     change.attempts = 0
     // Older brokers do not know the field `crashes`. A count above 0 proves that it is safe to write in this cluster.
     if (rows.jobs!.crashes(row) > 0) change.crashes = 0
+    if (rows.optional.number(row, 'postponements') > 0) change.optional = { ...change.optional, postponements: 0 }
     return rows.jobs!.attempts(row)
   }
 }

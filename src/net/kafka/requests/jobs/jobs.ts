@@ -192,6 +192,7 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
               result: value ?? undefined,
               resultDropped,
               isLate,
+              postponements: job.postponements > 0 ? job.postponements : undefined,
               retry: retryOf(retry, exchange, context),
               caller
             }
