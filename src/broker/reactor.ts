@@ -492,6 +492,7 @@ class Reactor {
         ...init.ownsProcess === true && burstFactor(init) === 1 && { onLarge: limitGarbage }
       },
       wallMs: () => this.#ports.clock.wallMs(),
+      hasTestClock: () => this.#ports.clock.isControlledByTest,
       incarnation: init.incarnation,
       ...requestSettings(this.#context, this.#logger),
       describeBroker: async () => await (await import('./reactor/broker-facts.ts')).brokerFacts(init, this.#ports.disk),

@@ -69,6 +69,10 @@ export class GuardedClock implements Clock {
     return this.#machine instanceof ManualClock
   }
 
+  get isControlledByTest (): boolean {
+    return isControlledByTest(this.#machine)
+  }
+
   /** How far {@link wallMs} is ahead of the machine's clock. */
   get correctionMs (): number {
     const ownMs = this.#machine.wallMs()

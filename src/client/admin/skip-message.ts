@@ -15,6 +15,7 @@ import { BrokerError, check, checkTopic, isDenial, lookupFailure } from '../erro
 import { RingMQError, shown } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
 import { messageOf as consumedOf } from '../reader/message-feed.ts'
+import { brokerDateOf } from '../retries/broker-date.ts'
 import { DeadLetterBox } from '../retries/dead-letter-box.ts'
 import { messageOf, originalOf } from '../retries/failed-message.ts'
 import { fenced } from '../retries/letter-fence.ts'
@@ -128,7 +129,7 @@ class Skip {
     const message = { ...original, attempt: attempts, firstFailure: null }
     const error = `skipped by an operator${lastError === null ? '' : `; the last error was ${lastError}`}`
     const failure = { message, names, error, atMs: systemClock.wallMs() }
-    const letter = await this.#prepare(messageOf(failure), read, names)
+    const letter = await this.#prepare(messageOf(failure, await brokerDateOf(this.#cluster)), read, names)
     const hasLetter = await this.#hasLetter(names, original).catch((error: unknown) => {
       if (hasLapsed || !isDenial(error)) throw error
       return false

@@ -11,6 +11,7 @@ import type { Generation } from './membership/generation.ts'
 
 export interface WaitingRetry extends FailureCount, AssignedPartition {
   firstFailure: Date | null
+  postponements?: number | undefined
 }
 
 /** A consumer has at most one for each partition or running handler. */

@@ -7,6 +7,7 @@
  * | `topic`, `partition`, `offset`, `timestamp` | where and when the message was first sent |
  * | `group` | the consumer group that failed to process it |
  * | `attempts` | the number of failed attempts |
+ * | `postponements` | how often a retrying consumer has postponed it; omitted if never |
  * | `error` | the last error with its causes, at most 1 KiB; a postponed message has none, and no `last-failure` |
  * | `first-failure`, `last-failure` | milliseconds since 1970; the first is omitted if it is unknown |
  *
@@ -15,12 +16,15 @@
  * to these two topics could make a message appear to come from another topic that the group reads.
  */
 import { systemClock } from '../../base/clock.ts'
+import { programClock } from '../../base/host/program-time.ts'
 import type { PointInTime, ProduceMessage, RawMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../tracing/diagnostics.ts'
 import { errorText } from '../errors/error-text.ts'
 import { RingMQError } from '../errors/error.ts'
 import { lacksHeaders } from '../reader/fetched-messages.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
+import type { RawSend } from '../producer/message-to-send.ts'
+import type { BrokerDate } from './broker-date.ts'
 import type { RetryNames } from './retry-names.ts'
 
 /** A message that any kind of consumer has read and failed to process. */
@@ -69,6 +73,10 @@ export interface Failure {
   readonly names: RetryNames
   readonly error: unknown
   readonly atMs: number
+  /** The same moment by the program's monotonic clock, if the failure may wait for long until it is stored. */
+  readonly monotonicMs?: number
+  /** How often the handler has postponed the message, this attempt included. */
+  readonly postponements?: number
   /** The wait for the next attempt. Without one, the message becomes a dead letter. */
   readonly waitMs?: number | undefined
   /** If true, the message only waits: its attempt does not count, and has no error. */
@@ -81,7 +89,6 @@ const prefix = 'ringmq-dlq-'
  * may carry them. They must be removed, because the retry topic would act on them.
  */
 const isDelayHeader = (name: string): boolean => /^ringmq-(delay|deliver)/.test(name)
-export const deliverAtHeader = 'ringmq-deliver-at'
 /** The header in which the broker records when a retry was stored. */
 const createdHeader = 'ringmq-created-at'
 const errorBytesMax = 1024
@@ -132,6 +139,9 @@ export function originalOf (message: ConsumedMessage, names: RetryNames): Retrie
   }
 }
 
+/** @param retry  a record of the retry topic */
+export const postponementsOf = (retry: ConsumedMessage): number => numberOf(retry.headers, 'postponements') ?? 0
+
 export function letterOf (message: ConsumedMessage, names: RetryNames): DeadLetter {
   const { attempt, ...original } = originalOf(message, names)
   const lastFailureMs = numberOf(message.headers, 'last-failure')
@@ -161,13 +171,14 @@ export function bytesOf ({ key, value, headers = {} }: RawMessage): number {
 }
 
 /** Builds the record for the retry topic, or for the dead-letter topic after the last attempt. */
-export function messageOf (failure: Failure): RawMessage {
+export function messageOf (failure: Failure, { aheadMs, hasTestClock }: BrokerDate): RawSend {
   const { message, names: { group, retries, deadLetters }, error, atMs, isPostponed = false } = failure
   const { topic, partition, offset, timestamp, key, value, attempt, firstFailure } = message
-  const dueMs = dueMsOf(failure)
+  const { waitMs, postponements = 0 } = failure
   const firstFailureMs = firstFailure?.getTime() ?? (attempt > 1 || isPostponed ? undefined : atMs)
   return {
-    topic: dueMs === undefined ? deadLetters : retries,
+    topic: waitMs === undefined ? deadLetters : retries,
+    ...aheadMs !== 0 && { timestamp: Math.floor(systemClock.wallMs() + aheadMs) },
     key,
     value,
     headers: {
@@ -179,20 +190,24 @@ export function messageOf (failure: Failure): RawMessage {
         timestamp,
         group,
         attempts: isPostponed ? attempt - 1 : attempt,
+        ...postponements > 0 && { postponements },
         ...!isPostponed && { error: errorText(error, errorBytesMax) },
         ...firstFailureMs !== undefined && { 'first-failure': firstFailureMs },
         ...!isPostponed && { 'last-failure': atMs }
       }),
-      ...(dueMs === undefined ? {} : delayHeaderOf(dueMs, isPostponed))
+      ...waitMs !== undefined && delayHeaderOf(failure, waitMs, hasTestClock)
     }
   }
 }
 
-/** Nothing limits postponements, so with a date they would spin for as long as the broker's clock is ahead. */
-const delayHeaderOf = (dueMs: number, isPostponed: boolean): Record<string, string> =>
-  isPostponed
-    ? { 'ringmq-delay-ms': String(Math.max(0, Math.ceil(dueMs - systemClock.wallMs()))) }
-    : { [deliverAtHeader]: String(dueMs) }
+/** Names the rest of the wait, which the broker turns into a date by its own clock. */
+function delayHeaderOf (failure: Failure, waitMs: number, hasTestClock: boolean): Record<string, string> {
+  const { atMs, monotonicMs, isPostponed = false } = failure
+  // A test may advance the clock before the retry is stored. Postponements have no limit, and would spin with a date.
+  if (hasTestClock && !isPostponed) return { 'ringmq-deliver-at': String(atMs + waitMs) }
+  const passedMs = monotonicMs === undefined ? systemClock.wallMs() - atMs : programClock.monotonicMs() - monotonicMs
+  return { 'ringmq-delay-ms': String(Math.max(0, Math.ceil(waitMs - passedMs))) }
+}
 
 /** Publishes the diagnostics event for a message that will be retried or has become a dead letter. */
 export function publishFailure (failure: Failure): void {

@@ -10,8 +10,8 @@ import { messageOf as consumedOf } from '../reader/message-feed.ts'
 import type { MessageWriter } from '../producer/message-writer.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { Transaction } from '../transactions/transaction.ts'
+import { brokerDateOf } from './broker-date.ts'
 import {
-  deliverAtHeader,
   type FailedMessage,
   type Failure,
   type FailureInfo,
@@ -48,11 +48,10 @@ export class FailureHandler {
     const { error, atMs } = described(failure)
     const waitMs = ifStorable(original, waitMsAfter(policy, original.attempt, error, cryptoRandom))
     const failed = { message: original, names: this.#names, error, atMs, waitMs }
-    const stored = messageOf(failed)
+    const stored = messageOf(failed, await brokerDateOf(this.#client.router.cluster))
     await this.#withTopics(stored, async () => await (transaction ?? this.#messages).send(stored))
     publishFailure(failed)
-    const due = stored.headers![deliverAtHeader]
-    return { due: due === undefined ? null : new Date(Number(due)) }
+    return { due: waitMs === undefined ? null : new Date(atMs + waitMs) }
   }
 
   /**
@@ -60,7 +59,7 @@ export class FailureHandler {
    * @param holdsLock  asks the leader whether the consumer still has the message. If not, the result is false
    */
   async storeLetter (failed: Failure, read: ConsumedMessage, holdsLock: () => Promise<boolean>): Promise<boolean> {
-    const letter = messageOf(failed)
+    const letter = messageOf(failed, await brokerDateOf(this.#client.router.cluster))
     return await this.#withTopics(letter, async () => {
       const once = await fenced(this.#client.router.cluster, letter, read)
       if (!await holdsLock()) return false

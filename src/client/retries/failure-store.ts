@@ -12,6 +12,7 @@ import { InputDeletedError } from '../cluster/topic-ids.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
+import { brokerDateOf } from './broker-date.ts'
 import { bytesOf, type Failure, messageOf, publishFailure } from './failed-message.ts'
 import { raiseSizeLimitFor, reopenRetryTopics } from './retry-topics.ts'
 
@@ -87,7 +88,8 @@ export class FailureStore {
       if (await isCommitted(next, generation, member)) return
       await reopenRetryTopics(this.#router, [...new Set(failures.map(({ names }) => names))])
     }
-    const messages = failures.map(messageOf)
+    const date = await brokerDateOf(this.#router.cluster)
+    const messages = failures.map(failure => messageOf(failure, date))
     for (const message of messages) await raiseSizeLimitFor(this.#router, message)
     if (this.#writer instanceof ProducerWriter) {
       await sendAll(messages, this.#writer.messages)

@@ -39,7 +39,14 @@ import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { programSleep, untilAborted } from '../timers.ts'
 import { BacklogCommits, type BacklogCommitsOptions, gatherMs } from './backlog-commits.ts'
-import { type Failure, ifStorable, originalOf, type RetriedMessage, publishFailure } from './failed-message.ts'
+import {
+  type Failure,
+  ifStorable,
+  originalOf,
+  postponementsOf,
+  type RetriedMessage,
+  publishFailure
+} from './failed-message.ts'
 import { PartitionBacklog, type Sequence, type TakenMessage } from './partition-backlog.ts'
 import { PartitionTurns } from './partition-turns.ts'
 import type { PausedThrows } from './paused-throws.ts'
@@ -395,7 +402,13 @@ export class RetryingWork implements ReadingWork {
   }
 
   #failure (read: ConsumedMessage, message: RetriedMessage, error: unknown): Failure {
-    return { message, names: this.#namesOf(read), error, atMs: systemClock.wallMs() }
+    const [atMs, monotonicMs] = [systemClock.wallMs(), programClock.monotonicMs()]
+    return { message, names: this.#namesOf(read), error, atMs, monotonicMs, postponements: this.#postponementsOf(read) }
+  }
+
+  #postponementsOf (read: ConsumedMessage): number {
+    return this.#reading.waiting.find(read)?.postponements ??
+      (this.#namesOf(read).topic === read.topic ? 0 : postponementsOf(read))
   }
 
   #postponed (read: ConsumedMessage, message: RetriedMessage, waitMs: number): Failure {
@@ -417,6 +430,7 @@ export class RetryingWork implements ReadingWork {
     const retry = this.#reading.waiting.findOrAdd(read)
     retry.failures = isPostponed ? attempt - 1 : attempt
     retry.firstFailure = firstFailure ?? (isPostponed ? null : new Date(atMs))
+    retry.postponements = failure.postponements
     retry.dueMs = programClock.monotonicMs() + waitMs!
     publishFailure(failure)
     return retry

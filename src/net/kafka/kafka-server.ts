@@ -295,7 +295,11 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     exchange.respond({
       errorCode: known ? ErrorCode.NONE : ErrorCode.UNSUPPORTED_VERSION,
       apiKeys: session.login === undefined ? offered : offeredWithSasl,
-      requestBytesMax: software === ownSoftware.clientSoftwareName ? this.options.limits.requestBytesMax : 0,
+      ...software === ownSoftware.clientSoftwareName && {
+        requestBytesMax: this.options.limits.requestBytesMax,
+        dateMs: Math.floor(this.options.wallMs?.() ?? 0),
+        hasTestClock: this.options.hasTestClock?.()
+      },
       ...describeFeatures(this)
     })
     return true

@@ -4,7 +4,7 @@
  *
  * Version 3 adds the client's software to the request and features to the response; 4 lets a feature start at 0.
  *
- * Tag 10000 is RingMQ's own. Only RingMQ's SDK gets it, because not every client skips unknown tags.
+ * Tags from 10000 on are RingMQ's own. Only RingMQ's SDK gets them, because not every client skips unknown tags.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string } from '../schema.ts'
@@ -43,6 +43,10 @@ export const apiVersions = defineApi({
     }).since(3).tagged(2),
     zkMigrationReady: bool().since(3).tagged(3),
     /** The broker's `max_request_bytes`, or 0 if it does not tell. */
-    requestBytesMax: int32().since(3).or(0).tagged(10000)
+    requestBytesMax: int32().since(3).or(0).tagged(10000),
+    /** The broker's date, or 0 if it does not tell. */
+    dateMs: int64().since(3).tagged(10001),
+    /** Whether a test controls that date, with the manual clock or with fake timers. */
+    hasTestClock: bool().since(3).tagged(10002)
   }
 })

@@ -67,7 +67,10 @@ export class AcquiredRecords {
   }
 
   /** Keeps a partition's records, or gives them back and returns false if they do not fit. */
-  add (partition: PartitionResult, { records, ranges, lapses, postponements, suspectsMax = 0 }: ShareAcquired): boolean {
+  add (
+    partition: PartitionResult,
+    { records, ranges, lapses, postponements, suspectsMax = 0 }: ShareAcquired
+  ): boolean {
     this.#recordBytes = Math.max(this.#recordBytes, Math.ceil(records.length / countOf(ranges)))
     this.#session.recordBytes = this.#recordBytes
     if (suspectsMax > 0 && !this.#knowsSuspects && !this.#hasSuspects) {
