@@ -1,11 +1,14 @@
-/** What clients and leaders agree on when an operator skips a share group's record. */
+/** What clients and leaders agree on when an operator skips or retries a share group's record. */
 
-/** Holding locks the record while its dead letter is written. Cancelling undoes that. */
-export const skipSteps = ['hold', 'finish', 'cancel'] as const
+/**
+ * Holding locks the record while its dead letter is written. Cancelling undoes that. Retrying is no part of a skip, and
+ * only ends waits.
+ */
+export const skipSteps = ['hold', 'finish', 'cancel', 'retry'] as const
 export type SkipStep = typeof skipSteps[number]
 
 /** Why a step has changed nothing. `busy` means that another skip holds the record. */
-export type SkipRefusal = 'finished' | 'not-first' | 'not-reached' | 'beyond-end' | 'busy'
+export type SkipRefusal = 'finished' | 'not-first' | 'not-reached' | 'beyond-end' | 'busy' | 'unordered'
 
 /** How long a hold excludes other skips unless it is renewed. */
 export const skipHoldMs = 10_000

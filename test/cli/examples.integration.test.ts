@@ -79,7 +79,7 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
       await run(`group reset-offsets --group ${group} --topic orders --to-earliest --execute`)
     }
   }],
-  [/^group keys /, async () => {
+  [/^group (keys|retry) /, async () => {
     await run('group reset-offsets mailers --share --topic orders --to-earliest --execute')
   }],
   [/^group skip /, async () => {

@@ -1,6 +1,7 @@
-/** Implements `group keys` and `skip`. */
+/** Implements `group keys`, `retry` and `skip`. */
 import { type BlockedKey, findHoldups, readKey } from '../../client/admin/blocked-keys.ts'
 import { type Group, GroupAdmin } from '../../client/admin/group-admin.ts'
+import { retryNow } from '../../client/admin/retry-now.ts'
 import { skipMessage } from '../../client/admin/skip-message.ts'
 import { lookupFailure } from '../../client/errors/broker-error.ts'
 import { clientOn } from '../../client/open-client.ts'
@@ -14,6 +15,7 @@ type Row = BlockedKey & { readonly key: Uint8Array | null | undefined }
 type SkipFlags = Pick<GroupFlags, 'group' | 'json'> & Readonly<Record<'topic' | 'partition' | 'offset', string>> & {
   readonly deadLetter: boolean
 }
+type RetryFlags = Partial<Omit<SkipFlags, 'deadLetter'>> & { readonly key?: string, readonly all?: boolean }
 
 /** Reading a key fetches a whole batch, so only the worst keys are shown. */
 const rowsMax = 50
@@ -48,6 +50,14 @@ export async function listKeys (session: Session, flags: GroupFlags): Promise<vo
     printLine(`parked in ${topic}/${partition}: ${plural(messages, 'message')} of ${plural(keys, 'key')}`)
   }
   for (const { topic, partition, reason } of waits) printLine(`all keys wait in ${topic}/${partition}: ${reason}`)
+}
+
+export async function retry (session: Session, { key, all, topic, ...flags }: RetryFlags): Promise<void> {
+  const partition = flags.partition === undefined ? undefined : wholeNumber('--partition', flags.partition)
+  const offset = flags.offset === undefined ? undefined : wholeNumber('--offset', flags.offset)
+  const { id: group } = await findShareGroup(session, flags)
+  const retried = await retryNow(session.cluster, group, { key, all, topic, partition, offset })
+  printResult(flags, `ended the wait of ${plural(retried, 'message')} in group ${group}`, { group, retried })
 }
 
 export async function skip (session: Session, { topic, deadLetter, ...flags }: SkipFlags): Promise<void> {

@@ -37,6 +37,15 @@ export function addGroupCommands (program: Command): void {
       "\nThe offset is that of the key's first unfinished message. Failing keys come first; the others are normal " +
         'in a backlog.\nA dash means that you may not read the topic, or that the message is gone.'
     )
+  add('retry [group]', 'try the failed or postponed messages of a share group now', [
+    'retry mailers --all',
+    'retry mailers --topic orders --partition 0 --offset 17'
+  ], commands => commands.retry)
+    .option('--key <key>', 'the waiting message of this key, in a group that is ordered by key')
+    .option('--all', 'all waiting messages')
+    .option('--topic <topic>', 'only in this topic')
+    .option('--partition <index>', 'partition of one message, as "group keys" shows it')
+    .option('--offset <offset>', 'its offset')
   add('skip [group]', 'skip the message that blocks a key in a share group', [
     'skip mailers --topic orders --partition 0 --offset 17'
   ], commands => commands.skip)

@@ -1,5 +1,6 @@
 /** The public API for topics, groups, users, ACLs, quotas and alerts. The first call loads the implementation. */
 import { copyArgument } from '../../base/copy-argument.ts'
+import { isUint8Array } from '../../base/host/realms.ts'
 import type { Silence } from '../../domain/alert.ts'
 import { leadingBroker } from '../../domain/thread-node.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
@@ -21,6 +22,7 @@ import type { OpenClient } from '../open-client.ts'
 import type { ReleasedSlots, ReleaseSlotsOptions } from '../ordered/slot-release.ts'
 import type { Quota, QuotaChanges, QuotaEntity } from './quotas.ts'
 import type { PlacementStatus, RebalanceOptions, RebalancePlan, Rebalancer } from './rebalancer.ts'
+import type { WaitingMessages } from './retry-now.ts'
 import type { SecurityAdmin, UserOptions, UserSummary } from './security-admin.ts'
 import type { MessagePosition, SkipMessageOptions, SkippedMessage } from './skip-message.ts'
 import { warnOnce } from '../warnings.ts'
@@ -362,6 +364,23 @@ export class Admin {
     requireGroup(group)
     return await this.#read(async ({ router }) =>
       (await (await import('./blocked-keys.ts')).findHoldups(router.cluster, group)).keys
+    )
+  }
+
+  /**
+   * Has a share group deliver messages now that wait after a failure or `postpone`. Their counts stay as they are.
+   *
+   * @returns how many waits it has ended. A message whose handler is still running does not wait yet
+   * @throws RingMQError  GROUP_ID_NOT_FOUND if no such group has read the topic; UNSUPPORTED_VERSION before 0.6.0
+   * @example await admin.retryNow('mails', { key: 'anna' })
+   */
+  async retryNow (group: string, messages: WaitingMessages): Promise<number> {
+    requireGroup(group)
+    requireObject('messages', messages, "{ key: 'anna' }")
+    const copy = { ...messages }
+    if ('key' in copy && isUint8Array(copy.key)) copy.key = Uint8Array.from(copy.key)
+    return await this.#run(async ({ router }) =>
+      await (await import('./retry-now.ts')).retryNow(router.cluster, group, copy)
     )
   }
 

@@ -1,7 +1,7 @@
 /** One step with which an operator finishes the first unfinished record of a key, sent to the partition's leader. */
 import { defineApi } from '../api.ts'
 import { error } from '../group-fields.ts'
-import { bool, int16, int32, int64, string } from '../schema.ts'
+import { bool, byteString, int16, int32, int64, string } from '../schema.ts'
 
 export const skipShareRecord = defineApi({
   key: 10032,
@@ -12,22 +12,27 @@ export const skipShareRecord = defineApi({
     groupId: string(),
     name: string(),
     partition: int32(),
+    /** With `retry`, -1 stands for any offset. */
     offset: int64(),
-    /** `hold`, `finish` or `cancel`. */
+    /** `hold`, `finish` or `cancel`. From version 0.6.0 on, `retry` ends the wait for a next attempt instead. */
     step: string(),
     /** Up to 31 random characters, which are the same in all steps of one skip. */
-    skipId: string()
+    skipId: string(),
+    /** Confines `retry` to one key. */
+    key: byteString().nullable().tagged(0)
   },
   response: {
     throttleTimeMs: int32().or(0),
     ...error,
-    /** With INVALID_RECORD_STATE: `finished`, `not-first`, `not-reached`, `beyond-end` or `busy`. */
+    /** With INVALID_RECORD_STATE: `finished`, `not-first`, `not-reached`, `beyond-end`, `busy` or `unordered`. */
     refusal: string().nullable(),
     attempts: int16().or(0),
     /** Whether an earlier holder vanished, which may have written a dead letter. */
     hasLapsed: bool().or(false),
     lastError: string().nullable(),
     /** The topic among whose dead letters the record belongs, or null if the group has none. */
-    originalTopic: string().nullable()
+    originalTopic: string().nullable(),
+    /** How many waits `retry` has ended. */
+    retried: int32().tagged(0)
   }
 })

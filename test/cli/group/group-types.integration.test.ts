@@ -130,6 +130,12 @@ t.test('the command and the HTTP API skip a message, or say why not', async t =>
   const { stdout } = await run('group keys invoices')
   t.match(stdout, /and 10 more keys\nlast error at offset 0 of invoices\/0 and 49 more: "Error: anna\\u001b/)
   t.match(await complete('GET /groups/invoices'), { omittedKeys: 50, blockedKeys: Array(10).fill({ lastError: key }) })
+  t.same(await json('group retry invoices --key unknown'), { group: topic, retried: 0 })
+  t.match(await run('group retry invoices'), { code: exitCode.usage, stderr: /exactly one/ })
+  t.match(await run('group retry invoices --all --topic other'), { code: exitCode.notFound })
+  t.same(await ok('POST /groups/invoices/retry', { key: 'unknown' }), { retried: 0 })
+  t.equal((await api('POST /groups/invoices/retry', {})).status, 400)
+  t.equal((await api('POST /groups/invoices/retry', { topic, partition: 1, offset: 0 })).status, 404)
   const skip = 'group skip invoices --topic invoices --partition 0 --offset'
   t.match(await run(`${skip} 61`), { code: exitCode.rejected, stderr: /not the first .* at offset 1\b/ })
   t.match(await run(`${skip} 1x`), { code: exitCode.usage })

@@ -216,6 +216,17 @@ export const clientCases: Cases<ClientScene> = {
     admin(topic => [topic, { topic, partitions: [0], to: { time: new Date(laterMs) } }]),
     readOffsets
   ),
+  'Admin.retryNow': steps(
+    sendOne({ key: 'anna' }),
+    async ({ other, topic }) => {
+      const consumer = other.shareConsumer({ group: topic, topics: [topic], orderBy: 'key' })
+      await consumer.run((_, { postpone }) => {
+        consumer.close()
+        return postpone('1h')
+      })
+    },
+    admin(topic => [topic, { topic, key: Buffer.from('anna') }])
+  ),
   'Admin.skipMessage': steps(
     sendOne({ partition: 0 }),
     async ({ other, topic }) => {

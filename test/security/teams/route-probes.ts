@@ -46,6 +46,7 @@ const details: Readonly<Record<string, Details>> = {
   'POST /topics/:topic/release-slots': { spoils: true, owner: 'cluster', body: { deleteMessages: true } },
   'POST /groups/:group/read': { ...work, body: { topic: blue } },
   'PUT /groups/:group/offsets': { body: { offsets: [{ topic: blue, partition: 0, offset: 0 }] } },
+  'POST /groups/:group/retry': { body: { topic: skipped, all: true } },
   'POST /groups/:group/skip': { body: { topic: skipped, partition: 0, offset: 0 } },
   'POST /groups/:group/reset': { body: { to: 'latest', topic: blue } },
   'PATCH /topics/:topic/delayed/:id': { body: { delay: '2h' } },
@@ -175,7 +176,7 @@ async function filled (teams: Teams, path: string, { job, spoils }: Details): Pr
     )
     values.id = items.find(({ listener }: { listener: string }) => listener === 'blue-app').id
   }
-  if (path.endsWith('/skip')) {
+  if (path.endsWith('/skip') || path.endsWith(':group/retry')) {
     await using sdk = new RingMQ(login('operator'))
     await sdk.admin().ensureTopic({ name: skipped, partitions: 1 })
     await asBlue(`POST /topics/${skipped}/messages`, 'secret')

@@ -126,6 +126,8 @@ export interface ShareSkip extends MemberRequest {
   readonly kind: 'share-skip'
   readonly offset: number
   readonly step: SkipStep
+  /** Confines `retry` to the key that has one of these hashes. Its offset may be -1 for any. */
+  readonly keyHashes?: readonly number[] | undefined
 }
 
 export interface ShareSkipped extends Reply {
@@ -138,6 +140,7 @@ export interface ShareSkipped extends Reply {
   /** Whether an earlier holder vanished, which may have written a dead letter. */
   readonly hasLapsed: boolean
   readonly lastError: string | null
+  readonly retried?: number
 }
 
 /** Lists the keys that hold up records. The reply is {@link ShareKeysDescribed}, and empty if no member fetches. */

@@ -3,6 +3,7 @@ import { systemClock } from '../../../base/clock.ts'
 import { byPartition, GroupAdmin, type GroupOffset, memberErrors } from '../../../client/admin/group-admin.ts'
 import { positionsOf } from '../../../client/admin/group-lag.ts'
 import { planReset, resetPartitionsOf, type Target } from '../../../client/admin/offset-reset.ts'
+import { retryNow } from '../../../client/admin/retry-now.ts'
 import { deadLetterTopicOf } from '../../../client/admin/skip-message.ts'
 import { openStates } from '../../../client/admin/transaction-admin.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
@@ -11,6 +12,7 @@ import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
+import { bytesFrom } from '../bytes.ts'
 import { pageOf } from '../paging.ts'
 import { conflict, invalid, notFound, type Refusal } from '../problem.ts'
 import { route } from '../route.ts'
@@ -102,6 +104,12 @@ export const groupRoutes = [
     const offsets = (await admin.offsets(group)).filter(offset => offset.topic === topic)
     if (offsets.length === 0) throw notFound(`group ${shown(group)} has no committed offsets of topic ${topic}`)
     await withoutMembers(group, admin.deleteOffsets(group, offsets, (await admin.find(group))?.type))
+  }),
+
+  route(schemas.retryNow, async (context, { params: { group }, body: { key = null, ...choice } }) => {
+    await explainDenial(context, 'Read', 'group', group)
+    if ((await findGroup(new Survey(context), group)).type !== 'share') throw wrongType(group, 'consumer')
+    return { retried: await retryNow(context.cluster, group, { ...choice, key: bytesFrom(key) ?? undefined }) }
   }),
 
   route(schemas.skipMessage, async (context, { params: { group }, body: { deadLetter, dryRun, ...message } }) => {

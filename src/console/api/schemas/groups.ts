@@ -1,6 +1,7 @@
 /** The endpoints for consumer groups and share groups: their lag, offsets and settings. */
 import * as v from 'valibot'
 import {
+  bytesIn,
   counting,
   doc,
   dryRun,
@@ -192,6 +193,23 @@ export const deleteOffsets = endpoint({
   summary: "Delete a group's offsets of one topic",
   right: 'Delete on the group, and Read on the topic',
   params: { ...ofGroup, topic: topicName }
+})
+
+export const retryNow = endpoint({
+  method: 'POST',
+  path: '/groups/:group/retry',
+  summary: 'Try the failed or postponed messages of a share group now',
+  description: 'Name a `key` of an ordered group, one message by `topic`, `partition` and `offset`, or `all`.',
+  right: 'Read on the group and the topics',
+  params: ofGroup,
+  body: v.strictObject({
+    key: v.optional(bytesIn),
+    all: flag('Ends all waits, or those in `topic`.'),
+    topic: v.optional(topicName),
+    partition: v.optional(int32()),
+    offset: v.optional(whole())
+  }),
+  response: v.object({ retried: doc(v.number(), 'The number of messages whose wait has ended.') })
 })
 
 export const skipMessage = endpoint({

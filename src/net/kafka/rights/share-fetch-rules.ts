@@ -75,8 +75,10 @@ export const shareFetchRules: Rules<'shareFetch' | 'shareAcknowledge' | 'describ
   ),
   skipShareRecord: chain(
     whole(both(needs(Read, group), reads), denial => denial),
-    audited(({ groupId, name, partition, offset, step }) =>
-      step === 'finish' ? [changeOf(group, groupId, `skip offset ${offset} of ${name}/${partition}`)] : []
-    )
+    audited(({ groupId, name, partition, offset, step, key }) => {
+      if (step !== 'finish' && step !== 'retry') return []
+      const what = offset >= 0 ? `offset ${offset}` : key === null ? 'all messages' : 'a key'
+      return [changeOf(group, groupId, `${step === 'finish' ? 'skip' : step} ${what} of ${name}/${partition}`)]
+    })
   )
 }

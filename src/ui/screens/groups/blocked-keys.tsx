@@ -58,12 +58,13 @@ export function BlockedKeys ({ group }: { group: GroupDetails }): VNode {
         },
         numberColumn('Attempts', row => row.attempts, { width: 96, isMinor: true }),
         numberColumn('Waiting', row => row.waiting, { width: 96, isMinor: true }),
-        actionsColumn(88, row =>
-          <Opener
-            label={`Skip ${placeOf(row)}`}
-            dialog={<Skip group={name} blocked={row} />}>
-            Skip
-          </Opener>)
+        actionsColumn(180, row =>
+          <>
+            <Opener label={`Retry now: ${placeOf(row)}`} dialog={<RetryNow group={name} blocked={row} />}>
+              Retry now
+            </Opener>
+            <Opener label={`Skip ${placeOf(row)}`} dialog={<Skip group={name} blocked={row} />}>Skip</Opener>
+          </>)
       ]} />
   </Card>
 }
@@ -79,6 +80,20 @@ function hintOf ({ omittedKeys, parked }: GroupDetails): string {
     `So that other keys go on, the group has parked ${plural(sum('messages'), 'message')} of ` +
       `${plural(sum('keys'), 'key')}.`
   ].filter(Boolean).join(' ')
+}
+
+function RetryNow ({ group, blocked }: { group: string, blocked: Blocked }): VNode {
+  const { topic, partition, offset } = blocked
+  return <Action
+    title={`Retry ${placeOf(blocked)}`}
+    submit='End the wait'
+    needs={onGroup('Read', group)}
+    call={({ all }) =>
+      api('POST /groups/:group/retry', { group, body: all ? { all: true } : { topic, partition, offset } })}
+    done={({ retried }) => retried === 0 ? 'Nothing was waiting.' : `Ended the wait of ${plural(retried, 'message')}.`}>
+    <p>If this message waits after a failure or a postponement, the next free member gets it now.</p>
+    <Checkbox name='all' label="Also retry the group's other waiting messages" />
+  </Action>
 }
 
 function Skip ({ group, blocked }: { group: string, blocked: Blocked }): VNode {

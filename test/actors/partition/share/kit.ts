@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Test } from 'tap'
 import type { ShareSave, ShareStateRequest } from '../../../../src/actors/coordinator/groups/share/messages.ts'
+import { hashesOf } from '../../../../src/actors/partition/share/key-hashes.ts'
 import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
 import { ShareMemory } from '../../../../src/actors/partition/share/memory.ts'
 import type { ShareRequest } from '../../../../src/actors/partition/share/messages.ts'
@@ -255,6 +256,11 @@ export class Leader {
 
   skip (offset: number, step = 'finish', id = '1'): LaterReply {
     return this.#send('share-skip', { memberId: `skip:${id}`, offset, step })
+  }
+
+  retry (offset: number, key?: string): LaterReply {
+    const keyHashes = key === undefined ? undefined : hashesOf(Buffer.from(key))
+    return this.#send('share-skip', { memberId: 'skip:', offset, step: 'retry', keyHashes })
   }
 
   reportError (memberId: string, offset: number, error: string): void {

@@ -113,3 +113,29 @@ t.test('a postponement counts once, and the count outlasts a failure, a stop and
   leader.changeLeader()
   t.same(leader.acquire('y').postponements, [0, 1, 0])
 })
+
+t.test('an operator ends the wait of a key, of an offset or of all records, but no lock', async t => {
+  const leader = postponing('abcda', hourMs)
+  const watch = leader.watch('x')
+  t.equal(leader.retry(-1, 'a').retried, 1)
+  t.equal(watch.count, 1)
+  t.has(leader.acquire('x'), { ranges: [0, 0, 1], postponements: [1] })
+  t.equal(leader.retry(-1, 'a').retried, 0, 'a late copy finds the record locked')
+  t.equal(leader.retry(2).retried, 1)
+  t.same(leader.take('x'), [2])
+  t.equal(leader.retry(-1).retried, 2)
+  t.same(leader.take('x'), [1, 3])
+  t.equal(new Leader('none').append('a').retry(-1, 'a').refusal, 'unordered')
+})
+
+t.test('a new leader of a stopped group finds the key by either hash, and saves the end of its wait', async t => {
+  for (const featureLevel of [15, postponementsLevel]) {
+    const leader = postponing('abb', hourMs, { featureLevel })
+    leader.changeLeader()
+    leader.isGroupEmpty = true
+    t.equal(leader.retry(-1, 'b').retried, 1)
+    leader.changeLeader()
+    leader.isGroupEmpty = false
+    t.same(leader.take('x'), [1])
+  }
+})

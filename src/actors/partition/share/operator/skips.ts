@@ -7,6 +7,7 @@ import { shareLimits } from '../limits.ts'
 import { emptyShareReplies, type ShareSkip, type ShareSkipped } from '../messages.ts'
 import type { ShareEvents } from '../ports.ts'
 import { finished, type RecordState, unlocked } from '../record-state.ts'
+import { endWaits } from './end-waits.ts'
 import type { LastErrors } from './last-errors.ts'
 
 interface Hold {
@@ -32,7 +33,9 @@ export class Skips {
 
   /** Returns the reply, which must wait for a save, or undefined if the log has to be read first. */
   serve (request: ShareSkip, dispatcher: Dispatcher, out: Outbox, now: number): ShareSkipped | undefined {
-    const found = findHead(request.offset, dispatcher, out, now)
+    const found = request.step === 'retry'
+      ? endWaits(request, dispatcher, out, now)
+      : findHead(request.offset, dispatcher, out, now)
     if (found === undefined) return undefined
     const outcome = typeof found === 'number' ? this.#apply(request, found, dispatcher, now) : found
     // Even a refusal is true only if this state is still the group's, which a save proves.

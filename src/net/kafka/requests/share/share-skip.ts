@@ -1,5 +1,6 @@
 /** SkipShareRecord: passes a step of an operator's skip to the partition, and puts a refusal into words. */
 import { noActor } from '../../../../actors/controller/messages.ts'
+import { hashesOf } from '../../../../actors/partition/share/key-hashes.ts'
 import type { ShareSkipped } from '../../../../actors/partition/share/messages.ts'
 import { shareSkipLevel } from '../../../../base/versions.ts'
 import { claimSetting, derivedName, parseClaim, retrySuffix } from '../../../../domain/dead-letters.ts'
@@ -21,11 +22,12 @@ const reasons: Record<SkipRefusal, string> = {
   'not-first': 'it is not the first unfinished message of its key',
   'not-reached': 'the group has not reached it, because earlier messages must finish first',
   'beyond-end': 'it is beyond the last message that the group can read',
-  busy: 'another skip of it is in progress'
+  busy: 'another skip of it is in progress',
+  unordered: 'the group is not ordered by key, and so knows no keys; name an offset, or all messages'
 }
 
 export function handleSkipShareRecord (exchange: Exchange, request: Request, context: RequestContext): boolean {
-  const { groupId, name, partition, offset, step, skipId } = request
+  const { groupId, name, partition, offset, step, skipId, key } = request
   const image = context.metadata.byName(name)
   const actor = openPartition(image, partition)?.actor
   const problem = problemOf(request, context)
@@ -33,11 +35,12 @@ export function handleSkipShareRecord (exchange: Exchange, request: Request, con
   else if (actor === undefined) exchange.respond({ errorCode: noPartition(image, false) })
   else if (actor === noActor) exchange.respond({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
   else {
+    const keyHashes = key === null ? undefined : hashesOf(key)
     askOne<ShareSkipped, Response>(
       exchange,
       context,
       actor,
-      { kind: 'share-skip', groupId, memberId: skipHolderPrefix + skipId, offset, step: step as SkipStep },
+      { kind: 'share-skip', groupId, memberId: skipHolderPrefix + skipId, offset, step: step as SkipStep, keyHashes },
       replyDeadlineMs,
       errorCode => ({ errorCode }),
       reply => ({ ...responseOf(reply), originalTopic: originalTopicOf(request, context) })
@@ -52,16 +55,17 @@ function problemOf ({ groupId, offset, step, skipId }: Request, { metadata }: Re
     return { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }
   }
   if (groupId === '') return invalid('the group id is missing')
-  if (offset < 0) return invalid('the offset must not be negative')
+  if (offset < (step === 'retry' ? -1 : 0)) return invalid('the offset must not be negative')
   if (!skipSteps.includes(step as SkipStep)) return invalid(`the step must be one of ${skipSteps.join(', ')}`)
   return skipHolderPrefix.length + skipId.length > memberIdLengthMax ? invalid('the skip id is too long') : undefined
 }
 
-function responseOf ({ errorCode, refusal, headOffset, deliveryCount, hasLapsed, lastError }: ShareSkipped): Response {
+function responseOf (reply: ShareSkipped): Response {
+  const { errorCode, refusal, headOffset, deliveryCount, hasLapsed, lastError, retried = 0 } = reply
   if (errorCode === ErrorCode.GROUP_ID_NOT_FOUND) {
     return { errorCode, errorMessage: 'no share group of this name reads this partition' }
   }
-  if (refusal === null) return { errorCode, attempts: deliveryCount, hasLapsed, lastError }
+  if (refusal === null) return { errorCode, attempts: deliveryCount, hasLapsed, lastError, retried }
   const errorMessage = reasons[refusal] + (headOffset < 0 ? '' : `, which is at offset ${headOffset}`)
   return { errorCode: ErrorCode.INVALID_RECORD_STATE, errorMessage, refusal }
 }
