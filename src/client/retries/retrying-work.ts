@@ -363,7 +363,8 @@ export class RetryingWork implements ReadingWork {
 
   async #attempt (sequence: Sequence, original: RetriedMessage): Promise<Failure | typeof interrupted | undefined> {
     const { first: taken, first: { message, backlog } } = sequence
-    const attempt = sequence.attempt = new MessageAttempt(this.#options, 0)
+    const postponements = this.#postponementsOf(message)
+    const attempt = sequence.attempt = new MessageAttempt(this.#options, postponements)
     attempt.over = backlog.handlers.over
     try {
       await this.#options.work(original, attempt)
@@ -374,7 +375,8 @@ export class RetryingWork implements ReadingWork {
       sequence.attempt = undefined
     }
     const waitMs = attempt.postponedMs()
-    return waitMs === undefined ? undefined : this.#postponed(message, original, waitMs)
+    if (waitMs === undefined) return undefined
+    return { ...this.#postponed(message, original, waitMs), postponements: postponements + 1 }
   }
 
   async #fail (

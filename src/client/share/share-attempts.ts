@@ -21,6 +21,7 @@ export interface Delivery {
   readonly message: ConsumedMessage
   readonly lock: MessageLock
   readonly attempt: number
+  readonly postponements: number
   /** Whether consumers have repeatedly died while they held this message, so that it may be the cause. */
   readonly isSuspect: boolean
 }
@@ -51,7 +52,7 @@ export class ShareAttempts {
       const error = 'consumers crashed or lost their lock several times while they processed this message'
       return await this.#giveUp(delivery, this.#failure({ ...delivery, attempt: attempt - 1 }, error))
     }
-    const running = lock.attempt = new MessageAttempt(this.#options, 0)
+    const running = lock.attempt = new MessageAttempt(this.#options, delivery.postponements)
     try {
       await handler(this.#original(delivery), running)
     } catch (error) {

@@ -83,7 +83,8 @@ export class ShareWork {
 
   add (partition: SharePartition, { records, acquiredRecords, maxSuspects }: Acquired, lease: Lease): void {
     const decoded = this.#decode(partition, records)
-    for (const { firstOffset, lastOffset, deliveryCount, lapses, omittedLapses, wasPostponed } of acquiredRecords) {
+    for (const range of acquiredRecords) {
+      const { firstOffset, lastOffset, deliveryCount, lapses, omittedLapses, wasPostponed, postponements } = range
       // Lapses count as no attempts, because any other message may have caused the crash.
       const attempt = Math.max(1, deliveryCount - lapses)
       const isSuspect = maxSuspects !== 0 && lapses >= suspectLapses
@@ -97,7 +98,7 @@ export class ShareWork {
         if (record === undefined) this.#settle(lock, decoded ? AcknowledgeType.gap : AcknowledgeType.giveBack)
         else {
           const message = messageOf(partition, record)
-          const work = { message, lock, attempt, isSuspect, isRetry, maxSuspects, hungMs, omittedLapses }
+          const work = { message, lock, attempt, postponements, isSuspect, isRetry, maxSuspects, hungMs, omittedLapses }
           this.#process(work, partition, lease)
         }
       }

@@ -203,7 +203,7 @@ export class TaskWorkers {
     const { job: stored } = reservation
     const job = { ...stored, attempts: stored.attempts + this.#core.releases.of(stored.id) }
     const children = new ChildResults(this.#core, job)
-    const postponements = 0
+    const { postponements = 0 } = stored
     const run = reservation.contextOf<JobContext>({
       job,
       signal: lazySignal,
@@ -305,7 +305,8 @@ export class TaskWorkers {
 
   /** Handlers need not await `postpone`: an invalid delay throws synchronously, and a failed request is retried. */
   #postpone (job: Job, delayMs: number, holdKey: boolean): Promise<void> {
-    const outcome: Outcome = { to: 'ready', delayMs, postpone: true, ...holdKey && { holdKey } }
+    const postponements = (job.postponements ?? 0) + 1
+    const outcome: Outcome = { to: 'ready', delayMs, postpone: true, postponements, ...holdKey && { holdKey } }
     const postponing = this.#core.finish(job, outcome, changes.jobs([job], this.#core.storage)).catch(error => {
       if (!holdKey || (error as RingMQError).code !== 'NOT_SUPPORTED') throw error
       this.#report(error, job) // the job is postponed without the hold when its handler has ended
