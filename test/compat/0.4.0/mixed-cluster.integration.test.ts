@@ -1,6 +1,6 @@
 /** Leadership passes between the release and today's brokers, and what the release cannot read waits for level 16. */
 import t from 'tap'
-import { isWideHash } from '../../../src/actors/partition/share/key-hashes.ts'
+import { isWideHash } from '../../../src/base/encoding/share-key-hashes.ts'
 import { decode } from '../../../src/base/encoding/msgpack.ts'
 import { featureRange } from '../../../src/base/versions.ts'
 import { jobsTopic } from '../../../src/domain/internal-topics.ts'

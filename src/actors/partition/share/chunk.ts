@@ -21,7 +21,7 @@ import {
 import { next, varint } from '../../../record/record-parts.ts'
 import type { BufferPool } from './buffer-pool.ts'
 import { noKey } from './key-chains.ts'
-import { narrowHash, wideHash } from './key-hashes.ts'
+import { narrowHash, wideHash } from '../../../base/encoding/share-key-hashes.ts'
 import { lowerBound } from './rows.ts'
 
 /** A larger batch is not opened. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Test } from 'tap'
 import type { ShareSave, ShareStateRequest } from '../../../../src/actors/coordinator/groups/share/messages.ts'
-import { hashesOf } from '../../../../src/actors/partition/share/key-hashes.ts'
+import { hashesOf } from '../../../../src/base/encoding/share-key-hashes.ts'
 import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
 import { ShareMemory } from '../../../../src/actors/partition/share/memory.ts'
 import type { ShareRequest } from '../../../../src/actors/partition/share/messages.ts'

@@ -1,6 +1,6 @@
 /** SkipShareRecord: passes a step of an operator's skip to the partition, and puts a refusal into words. */
 import { noActor } from '../../../../actors/controller/messages.ts'
-import { hashesOf } from '../../../../actors/partition/share/key-hashes.ts'
+import { hashesOf } from '../../../../base/encoding/share-key-hashes.ts'
 import type { ShareSkipped } from '../../../../actors/partition/share/messages.ts'
 import { shareSkipLevel } from '../../../../base/versions.ts'
 import { claimSetting, derivedName, parseClaim, retrySuffix } from '../../../../domain/dead-letters.ts'

@@ -1,9 +1,9 @@
 /**
- * The numbers by which an ordered group tells keys apart. Parked keys are saved under them, so they must never change.
+ * The numbers by which an ordered share group tells keys apart. Parked keys are saved under them, so they must never change.
  * Two of a million keys often have the same narrow hash, and then wait for each other. Wide hashes need feature level
  * 16, and lie above all narrow ones.
  */
-import { hash128 } from '../../../base/encoding/murmur3.ts'
+import { hash128 } from './murmur3.ts'
 
 const narrowEnd = 2 ** 31
 
