@@ -3,7 +3,8 @@
  * program with this checkout's SDK, divided by its cost with an earlier commit's. The method is that of `compare.ts`. A
  * second process of the earlier commit is the control: it shows how much identical code differs.
  *
- * `--bytes N` sets the size of a value, which is 100 by default.
+ * `--bytes N` sets the size of a value, which is 100 by default. `--split N` reports the turns of each round as N
+ * rounds. That saves starting and warming processes, but such rounds share the luck of their processes.
  *
  * Each program has a broker of its own commit, whose CPU is measured too. The row `puts` has 100 puts in flight, and
  * `tasks` both puts its jobs and runs them.
@@ -24,6 +25,7 @@ type Cost = TurnCost & { readonly broker: number }
 
 const givenTurns = takeCount('--turns') ?? 30
 const valueBytes = takeCount('--bytes') ?? 100
+const parts = takeCount('--split') ?? 1
 const options = benchOptions()
 const [revision = 'HEAD'] = options.names
 const earlier = checkOut(revision)
@@ -85,6 +87,13 @@ async function runRound (brokers: readonly Subject[], work: Work, round: number)
   return costs
 }
 
+function split (processes: Cost[][]): Cost[][][] {
+  const { length } = processes[0]!
+  const size = Math.ceil(length / parts)
+  const partAt = (start: number): Cost[][] => processes.map(costs => costs.slice(start, start + size))
+  return Array.from({ length: Math.ceil(length / size) }, (_, part) => partAt(part * size))
+}
+
 async function prepareTopic ({ port }: Subject, { topic, messages }: typeof written): Promise<void> {
   await using client = new RingMQ({ brokers: `127.0.0.1:${port}` })
   if (topic === 'keyed') await client.admin().createTopic({ name: topic, partitions: 64 })
@@ -101,7 +110,7 @@ async function runRow (work: Work): Promise<void> {
   const runs: Cost[][][] = []
   try {
     await Promise.all(brokers.map(async broker => await prepareTopic(broker, rows[work])))
-    for (let round = 0; round < options.rounds; round++) runs.push(await runRound(brokers, work, round))
+    for (let round = 0; round < options.rounds; round++) runs.push(...split(await runRound(brokers, work, round)))
   } finally {
     await Promise.all(brokers.map(async broker => await broker.stop('SIGKILL')))
   }
@@ -117,6 +126,7 @@ async function runRow (work: Work): Promise<void> {
   }
 }
 
-builtCommand(earlier)
+// A build blocks this process, so it must not fall into the wait for another broker.
+for (const root of roots) builtCommand(root)
 for (const work of works) await runRow(work)
 process.exit(0)

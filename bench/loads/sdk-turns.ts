@@ -105,7 +105,7 @@ const works = {
   forEach: (client: RingMQ, load: SdkTurns) =>
     reading(load, async took => await consumerOf(client, load).forEach(() => took(1))),
   share: (client: RingMQ, load: SdkTurns) =>
-    reading(load, async took => await client.shareConsumer(groupOf(load)).forEach(() => took(1), { concurrency })),
+    reading(load, async took => await client.shareConsumer(groupOf(load)).run(() => took(1), { concurrency })),
   retrying: (client: RingMQ, load: SdkTurns) =>
     reading(load, async took => await client.retryingConsumer(groupOf(load)).forEach(() => took(1))),
   tasks: working,
