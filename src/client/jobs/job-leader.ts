@@ -100,6 +100,7 @@ export class JobLeader {
   /** Fails the requests in flight and all later ones. */
   close (): void {
     this.#isClosed = true
+    realTimers.clearInterval(this.#timer)
     for (const { fail } of this.#watched) fail(new ClosedError())
   }
 
