@@ -1,10 +1,10 @@
 /** Handlers that throw, hang and recover. With the same options, every kind of worker must treat them alike. */
 import { once } from 'node:events'
 import type { Test } from 'tap'
-import { PermanentError, type RetryContext, TryAgainError } from '../../../src/index.ts'
+import { type MessageContext, PermanentError, TryAgainError } from '../../../src/index.ts'
 import { until } from '../../support/until.ts'
 
-type Context = Pick<RetryContext, 'signal' | 'postpone'>
+export type Context = Pick<MessageContext, 'cutoff' | 'signal' | 'postpone'>
 
 interface Row {
   /** @param call  counts the handler's calls from 1 */
@@ -18,9 +18,10 @@ export const policy = { retries: 2, backOff: '20ms', timeout: '200ms', onError: 
 function fail (error = new Error('no')): never {
   throw error
 }
-const timedOut = async ({ signal }: Context): Promise<unknown> => await once(signal, 'abort')
+const timedOut = async ({ cutoff }: Context): Promise<unknown> => await once(cutoff, 'abort')
 
-const rows: Record<string, Row> = {
+/** These handlers do not wait for their timeout. */
+const quickRows: Record<string, Row> = {
   'succeeds': { handler: () => {}, attempts: [1] },
   'recovers at the last attempt': { handler: call => call < 3 && fail(), attempts: [1, 2, 3] },
   'always throws': { handler: () => fail(), attempts: [1, 2, 3], isGivenUp: true },
@@ -45,6 +46,14 @@ const rows: Record<string, Row> = {
     handler: (_, { postpone }) => postpone('soon' as never),
     attempts: [1, 2, 3],
     isGivenUp: true
+  }
+}
+
+const rows: Record<string, Row> = {
+  ...quickRows,
+  'learns of its timeout from the other signal': {
+    handler: (call, { signal }) => call === 1 && once(signal, 'abort').then(() => fail()),
+    attempts: [1, 2]
   },
   'always times out': {
     handler: (_, context) => timedOut(context).then(() => fail()),
@@ -65,9 +74,25 @@ const rows: Record<string, Row> = {
 }
 
 export const handlerNames = Object.keys(rows)
+export const quickHandlerNames = Object.keys(quickRows)
 
 export class Handlers {
+  readonly #names: readonly string[]
   readonly #attempts = Object.fromEntries(handlerNames.map(name => [name, [] as number[]]))
+
+  constructor (names = handlerNames) {
+    this.#names = names
+  }
+
+  /** Whether each handler has had its last call. */
+  get isCalled (): boolean {
+    return this.#names.every(name => this.#attempts[name]!.length >= rows[name]!.attempts.length)
+  }
+
+  /** How many of the handlers must be given up. */
+  get givenUpCount (): number {
+    return this.#names.filter(name => rows[name]!.isGivenUp).length
+  }
 
   /** It copies the context, as a framework's wrapper may. */
   run (name: string, attempt: number, context: Context): unknown {
@@ -76,12 +101,11 @@ export class Handlers {
 
   /** @param givenUp  resolves with the names of the dead letters or buried jobs, or undefined while work is left */
   async judge (t: Test, givenUp: () => Promise<string[] | undefined>): Promise<void> {
-    const isCalled = (name: string): boolean => this.#attempts[name]!.length >= rows[name]!.attempts.length
-    await until(async () => handlerNames.every(isCalled) && await givenUp() !== undefined, 'all work has ended')
+    await until(async () => this.isCalled && await givenUp() !== undefined, 'all work has ended')
     const names = (await givenUp())!
     t.strictSame(
-      handlerNames.map(name => [name, this.#attempts[name], names.filter(other => other === name).length]),
-      Object.entries(rows).map(([name, { attempts, isGivenUp }]) => [name, attempts, isGivenUp === true ? 1 : 0])
+      this.#names.map(name => [name, this.#attempts[name], names.filter(other => other === name).length]),
+      this.#names.map(name => [name, rows[name]!.attempts, rows[name]!.isGivenUp === true ? 1 : 0])
     )
   }
 }

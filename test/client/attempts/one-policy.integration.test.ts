@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import {
+  type MessageContext,
   PermanentError,
-  type RetryContext,
   type ShareConsumerOptions,
   type SharedMessage,
   TryAgainError
@@ -29,7 +29,7 @@ t.teardown(() => {
 })
 
 type Options = Pick<ShareConsumerOptions, 'retries' | 'backOff' | 'timeout' | 'onError' | 'deserializers'>
-type Handler = (message: SharedMessage, context: RetryContext) => unknown
+type Handler = (message: SharedMessage, context: MessageContext) => unknown
 
 const kinds = ['later', 'wait', 'none', 'key'] as const
 type Kind = typeof kinds[number]
