@@ -13,9 +13,9 @@ await index.waitFor(id)
 const started = Promise.withResolvers()
 const exporting = new Task(queue, {
   topic: 'export',
-  handler: async (format, { signal }) => {
+  handler: async (format, { cutoff }) => {
     started.resolve()
-    await sleep(60_000, format, { signal })
+    await sleep(60_000, format, { signal: cutoff })
   }
 })
 exporting.start()

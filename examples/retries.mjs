@@ -9,11 +9,13 @@ await shop.transaction(tx => {
   }
 })
 
+const givenUp = Promise.withResolvers()
 const consumer = client.retryingConsumer({
   group: 'mails',
   topics: ['mail-orders'],
   retries: 2,
-  backOff: '100ms'
+  backOff: '100ms',
+  onGiveUp: givenUp.resolve
 })
 const done = new AbortController()
 let isKnown = false
@@ -28,11 +30,8 @@ const running = consumer.forEach(({ key, value, attempt }) => {
 
 // After the last attempt the message is a dead letter. Somebody looks why, mends it, and has the group try again.
 const deadLetters = client.deadLetters({ group: 'mails', topic: 'mail-orders' })
-let letters = []
-while (letters.length === 0) {
-  await new Promise(resolve => setTimeout(resolve, 100))
-  letters = await Array.fromAsync(deadLetters.list())
-}
+await givenUp.promise
+const letters = await Array.fromAsync(deadLetters.list())
 for (const { key, attempts, error } of letters) console.log(`gave up ${key} after ${attempts} attempts: ${error}`)
 isKnown = true
 await deadLetters.redrive({ all: true })

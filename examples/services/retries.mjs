@@ -9,9 +9,9 @@ for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => client.cl
 console.log('ready')
 
 await client.retryingConsumer({ group: 'mailing', topics: ['orders'] }).forEach(
-  async ({ key, value, attempt }, { abandoned }) => {
+  async ({ key, value, attempt }, { cutoff }) => {
     const { id, workMs, failures = 0 } = JSON.parse(value)
-    await sleep(workMs, undefined, { signal: abandoned }) // your work
+    await sleep(workMs, undefined, { signal: cutoff }) // your work
     if (attempt <= failures) throw new Error('the mail server refused it')
     await client.producer().send({ topic: 'receipts', key, value: String(id) })
     console.log(`done ${id}`)

@@ -15,8 +15,8 @@ console.log('ready')
 new Task(queue, {
   topic: 'parcels',
   concurrency: 10,
-  handler: async ({ id, workMs, failures = 0 }, { job, signal }) => {
-    await sleep(workMs, undefined, { signal }) // your work
+  handler: async ({ id, workMs, failures = 0 }, { job, cutoff }) => {
+    await sleep(workMs, undefined, { signal: cutoff }) // your work
     if (job.attempts <= failures) throw new Error('the box is missing')
     // With an idempotency key the put is repeated if the brokers fail over, and it stores one job.
     await queue.put('labels', String(id), { idempotencyKey: String(id) })

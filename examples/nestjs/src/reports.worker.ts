@@ -11,11 +11,11 @@ export class ReportsWorker implements OnApplicationBootstrap, OnModuleDestroy {
   constructor (queue: JobQueue) {
     this.reports = new Task(queue, {
       topic: reportsTopic,
-      handler: async ({ pages }, { signal, progress }) => {
+      handler: async ({ pages }, { cutoff, progress }) => {
         let text = ''
         for (let page = 1; page <= pages; page++) {
           progress({ page })
-          text += await this.render(page, signal)
+          text += await this.render(page, cutoff)
         }
         return { text }
       },
