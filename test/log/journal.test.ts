@@ -9,6 +9,7 @@ import type { Disk } from '../../src/disk/disk.ts'
 import { RecordBuilder, recordsOf } from '../../src/log/journal/journal-format.ts'
 import { type FindGroups, JournalIndexes } from '../../src/log/journal/journal-indexes.ts'
 import { journalPace, ThreadJournals } from '../../src/log/journal/thread-journals.ts'
+import { readCheckpoint } from '../../src/log/recovery/checkpoint.ts'
 import { BlockPool } from '../../src/log/writing/block-pool.ts'
 import { paddingPace } from '../../src/log/writing/padding.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
@@ -30,6 +31,7 @@ class Folder {
   readonly records: number[] = []
   readonly pool = new BlockPool(1 << 20, 4096)
   #run = 0
+  #boots = 0
 
   static async open (
     t: Test,
@@ -66,7 +68,8 @@ class Folder {
 
   async openLog (index: number): Promise<LogHost> {
     const { disk, journals, pool } = this
-    return await LogHost.open({ directory: `/d/topics/a-${index}`, disk, journals, pool, clock: stoppedClock })
+    const bootId = `boot-${this.#boots}`
+    return await LogHost.open({ directory: `/d/topics/a-${index}`, disk, journals, pool, bootId, clock: stoppedClock })
   }
 
   /** Appends one batch to each log in the same turn, `rounds` times. */
@@ -86,7 +89,14 @@ class Folder {
     }
   }
 
+  kill (): void {
+    this.disk = this.disk.kill()
+    this.hosts = []
+    this.start()
+  }
+
   losePower (): void {
+    this.#boots++
     this.disk = this.disk.crash()
     this.hosts = []
     this.start()
@@ -214,11 +224,10 @@ for (const [name, need] of Object.entries(needsOfFile)) {
   })
 }
 
-for (const [name, ending] of [['a kill', 'kill'], ['a power loss', 'crash']] as const) {
+for (const [name, ending] of [['a kill', 'kill'], ['a power loss', 'losePower']] as const) {
   t.test(`deferred groups survive ${name}`, async t => {
     const folder = await busyFolder(t)
-    folder.disk = folder.disk[ending]()
-    folder.start()
+    folder[ending]()
     t.equal((await stored(await folder.openLog(0), folder.disk)).length, busyRounds)
   })
 }
@@ -247,6 +256,29 @@ t.test('after a deferred write fails, nothing is read until the journal has rest
   folder.losePower()
   t.equal((await stored(await folder.openLog(0), folder.disk)).length, busyRounds)
 })
+
+const checkpoints: Readonly<Record<string, (host: LogHost, t: Test) => unknown>> = {
+  'in the pool': host => host.log.checkpoint(host),
+  'on the thread': ({ log }, t) => t.ok(log.tryQuickCheckpoint({ effect: effect => effect.run(() => {}) }, 0)),
+  'for a new log start': host => host.log.deleteBefore(1 as Offset, host)
+}
+for (const [name, checkpoint] of Object.entries(checkpoints)) {
+  t.test(`a checkpoint ${name} does not cover a deferred write that fails`, async t => {
+    const folder = await busyFolder(t)
+    const host = folder.hosts[0]!
+    host.log.checkpoint(host)
+    await host.rest()
+    await folder.write(1, busyBytes)
+    folder.disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log') ? 'EIO' : undefined
+    checkpoint(host, t)
+    await host.waitFor('broken')
+    await turn()
+    t.equal((await readCheckpoint(folder.disk, host.log.directory, 0))?.state.written.offset, busyRounds)
+    folder.disk.fault = undefined
+    folder.kill()
+    t.equal((await stored(await folder.openLog(0), folder.disk)).length, busyRounds + 1)
+  })
+}
 
 /** Four batches of `burstBytes` make a record that fills a file. */
 const burstPace = { recordBytes: 4096, groupBytes: 1024, burstRecordsMax: 4, crowdLogsMin: 4 }
@@ -341,8 +373,7 @@ for (const ending of ['close', 'kill']) {
     t.ok(folder.disk.failWriteback())
     await folder.tick(2 * journalPace.idleTicks + 1)
     if (ending === 'close') { for (const { log } of folder.hosts) await log.close() }
-    folder.disk = folder.disk.kill()
-    folder.start()
+    folder.kill()
     for (let i = 0; i < 4; i++) await folder.openLog(i)
     folder.losePower()
     for (let i = 0; i < 4; i++) t.equal((await stored(await folder.openLog(i), folder.disk)).length, 40)
