@@ -6,7 +6,7 @@ import { seededRandom } from '../../src/base/prng.ts'
 import { readChecked, writeChecked } from '../../src/disk/checked-file.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
 import type { Disk } from '../../src/disk/disk.ts'
-import { RecordBuilder, recordsOf } from '../../src/log/journal/journal-format.ts'
+import { blockBytes, RecordBuilder, recordsOf } from '../../src/log/journal/journal-format.ts'
 import { type FindGroups, JournalIndexes } from '../../src/log/journal/journal-indexes.ts'
 import { journalPace, ThreadJournals } from '../../src/log/journal/thread-journals.ts'
 import { readCheckpoint } from '../../src/log/recovery/checkpoint.ts'
@@ -277,6 +277,37 @@ for (const [name, checkpoint] of Object.entries(checkpoints)) {
     folder.disk.fault = undefined
     folder.kill()
     t.equal((await stored(await folder.openLog(0), folder.disk)).length, busyRounds + 1)
+  })
+}
+
+t.test('deferred groups are replayed on a full disk after a kill', async t => {
+  const folder = await busyFolder(t)
+  folder.kill()
+  folder.disk.capacity = folder.disk.usedBytes
+  t.equal((await stored(await folder.openLog(0), folder.disk)).length, busyRounds)
+})
+
+t.test('a journal that is missing after a kill restores the deferred groups once it is put back', async t => {
+  const folder = await busyFolder(t)
+  folder.kill()
+  const paths = folder.files('journal-')
+  for (const path of paths) await folder.disk.rename(path, `${path}.aside`)
+  await t.rejects(folder.openLog(0), /is missing from .*; put back any files/)
+  for (const path of paths) await folder.disk.rename(`${path}.aside`, path)
+  folder.kill()
+  t.equal((await stored(await folder.openLog(0), folder.disk)).length, busyRounds)
+})
+
+for (const [name, age, kept] of [['written', unitBatches, busyRounds], ['deferred', 2, busyRounds - 2]] as const) {
+  t.test(`after a kill and damage to the record of a ${name} group, a deleted ticket leaves ${kept} batches`, async t => {
+    const folder = await busyFolder(t)
+    folder.kill()
+    const [journal] = folder.files('journal-')
+    const at = (folder.records.length - age) * blockBytes
+    folder.disk.poke(journal!, folder.disk.peek(journal!).fill(0, at, at + blockBytes))
+    await t.rejects(folder.openLog(0), /has lost records/)
+    await folder.disk.remove(folder.files('.ticket')[0]!)
+    t.equal((await stored(await folder.openLog(0), folder.disk)).length, kept)
   })
 }
 

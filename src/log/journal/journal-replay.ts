@@ -35,7 +35,8 @@ export class JournalReplay {
       const found = await this.#find(ticket)
       const problem = await this.#writeGroups(directory, ticket, found) ?? found.problem
       if (problem !== undefined) {
-        const reason = `${problem}; to accept the loss of the newest records, delete ${ticketPath(directory, ticket)}`
+        const reason = `${problem}; put back any files that were moved or not copied, or, ` +
+          `to accept the loss of the newest records, delete ${ticketPath(directory, ticket)}`
         return { segmentBase: ticket.segmentBase, position: 0, offset: ticket.segmentBase, reason }
       }
       await removeTicket(disk, directory, ticket)

@@ -117,7 +117,12 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   const markedEnd = await syncs.replaceSuspects(names)
   const wasSuspect = markedEnd !== undefined
   const damage = await options.journals?.replay(directory, names)
-  if (damage !== undefined) return { damage }
+  if (damage !== undefined) {
+    // Deferred groups that the journal has lost leave gaps even after a mere kill. Once the operator has accepted their
+    // loss, recovery must cut the log there, as it does after a failed sync.
+    await syncs.mark()
+    return { damage }
+  }
   if (wasSuspect || ticketsOf(names).length > 0 || names.includes(restartName)) {
     await finishRestart(disk, directory, boot, options.visibleStartIn)
     names = await disk.list(directory)
