@@ -299,7 +299,7 @@ t.test('a journal that is missing after a kill restores the deferred groups once
 })
 
 for (const [name, age, kept] of [['written', unitBatches, busyRounds], ['deferred', 2, busyRounds - 2]] as const) {
-  t.test(`after a kill and damage to the record of a ${name} group, a deleted ticket leaves ${kept} batches`, async t => {
+  t.test(`after a kill and a lost record of a ${name} group, deleting the ticket leaves ${kept} batches`, async t => {
     const folder = await busyFolder(t)
     folder.kill()
     const [journal] = folder.files('journal-')

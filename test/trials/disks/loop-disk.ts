@@ -118,6 +118,24 @@ export class LoopDisk implements Disposable {
     })
   }
 
+  /**
+   * Whether ext4 has given up until the next {@link remount}. It does so if it cannot write a new block of a folder or
+   * of an extent tree, and these lie among the data.
+   */
+  get isReadOnly (): boolean {
+    try {
+      fs.utimesSync(this.#inside, new Date(), new Date())
+      return false
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EROFS') throw error
+      return true
+    }
+  }
+
+  async turnReadOnly (): Promise<void> {
+    await run('mount', '-o', 'remount,abort', this.folder)
+  }
+
   async acceptWrites (): Promise<void> {
     await this.#resizePool(2 * this.#imageBytes)
   }

@@ -16,7 +16,7 @@ const floodWritesMax = 30
 export const endings = ['power loss', 'kill', 'kill and remount', 'stop and remount'] as const
 
 export interface Round {
-  readonly trouble?: 'write errors' | 'full disk'
+  readonly trouble?: 'write errors' | 'full disk' | 'read-only disk'
   readonly ending: typeof endings[number]
   /** Whether the broker ends during the trouble. Otherwise it must first recover by itself. */
   readonly endsEarly?: boolean
@@ -65,7 +65,7 @@ export class Rounds implements AsyncDisposable {
   }
 
   async #run (round: Round): Promise<void> {
-    const { trouble, ending, endsEarly = false } = round
+    const { trouble } = round
     const { mode } = this.#options
     const [disk, subject] = [this.#disk, this.#subject]
     if (!this.#isStarted) {
@@ -77,20 +77,21 @@ export class Rounds implements AsyncDisposable {
     if (this.#options.floods === true) await this.#flood()
     this.#mayEvict = mode !== 'always' && trouble === 'write errors'
     if (trouble !== undefined) await this.#strike(trouble)
-    if (trouble !== undefined && !endsEarly) {
-      await disk.acceptWrites()
-      disk.empty()
-      await this.#writeSome()
-      await this.#compare()
-      this.#count('recoveries without a restart', 1)
+    if (trouble !== undefined && round.endsEarly !== true) await this.#recover()
+    if (trouble !== undefined && disk.isReadOnly) {
+      // No program can write before a remount, but the broker must still keep its promises.
+      const ending = round.ending === 'stop and remount' ? round.ending : 'kill and remount'
+      round = { trouble, ending, endsEarly: true }
+      this.#count('read-only disks', 1)
     }
+    const { ending, endsEarly = false } = round
     if (mode !== 'always' && ending === 'power loss' && !endsEarly) await this.#awaitSyncs()
     const failuresCount = subject.failures.length
     await this.#checkFailures()
     this.#count('failed writes and syncs', failuresCount)
     await this.#end(round)
     if (endsEarly) await disk.acceptWrites()
-    const files = ending === 'kill' ? undefined : await this.#remount()
+    const files = ending === 'kill' && !disk.isReadOnly ? undefined : await this.#remount()
     if (ending === 'power loss') this.#count(subject.usesJournal ? 'power losses with a journal' : 'power losses', 1)
     if (ending === 'power loss' && subject.usesGrownJournal) this.#count('power losses with a journal that grew', 1)
     if (mode !== 'always') this.#count('padded logs recovered', subject.paddedCount)
@@ -99,8 +100,19 @@ export class Rounds implements AsyncDisposable {
     await this.#compare(files)
   }
 
+  /** Ends the trouble, and checks that the broker recovers if the file system does. */
+  async #recover (): Promise<void> {
+    const disk = this.#disk
+    await disk.acceptWrites()
+    disk.empty()
+    await this.#writeSome()
+    if (disk.isReadOnly) return
+    await this.#compare()
+    this.#count('recoveries without a restart', 1)
+  }
+
   async #writeSome (): Promise<void> {
-    await until(async () => await this.#subject.write(), 'all partitions accept writes')
+    await until(async () => await this.#subject.write() || this.#disk.isReadOnly, 'all partitions accept writes')
     await Promise.all(this.#subject.writeAhead(this.#options.below(25)))
   }
 
@@ -122,6 +134,7 @@ export class Rounds implements AsyncDisposable {
     const subject = this.#subject
     const before = subject.failures.length
     if (trouble === 'write errors') await this.#disk.rejectWrites(below(2) === 0)
+    if (trouble === 'read-only disk') await this.#disk.turnReadOnly()
     await until(async () => {
       if (trouble === 'full disk') await this.#disk.fill()
       const isRejected = (await Promise.all(subject.writeAhead(4))).includes(false)

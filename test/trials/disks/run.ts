@@ -13,7 +13,8 @@
  *   then killed and ext4 is shut down without a flush. Under `always`, the loss counts only if a journal was in use.
  * - **burst of write errors:** The device's image is sparse, and its tmpfs has no space left, as with a full thin
  *   volume. The burst ends up to 1.5 s after the first failed write or sync. After a quarter of the bursts, the kernel
- *   is told to evict the pages that it failed to write.
+ *   is told to evict the pages that it failed to write. If a burst hits ext4's own blocks and turns it read-only, the
+ *   round goes on with a remount.
  * - **full disk:** Another file takes all free space, until the broker rejects writes.
  *
  * A burst or a full disk is followed by a power loss, a kill, a kill and a remount, or a stop and a remount. In a

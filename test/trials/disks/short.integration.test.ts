@@ -21,6 +21,7 @@ for (const mode of flushModes) {
     )
     t.same(await rounds.run({ trouble: 'write errors', ending: 'stop and remount' }), [])
     t.same(await rounds.run({ trouble: 'full disk', ending: 'power loss' }), [])
+    if (mode === 'always') t.same(await rounds.run({ trouble: 'read-only disk', ending: 'stop and remount' }), [])
     if (!t.passing()) t.fail('the log of the brokers', { log: rounds.log })
   })
 }
