@@ -1,5 +1,5 @@
 /**
- * The numbers by which an ordered share group tells keys apart. Parked keys are saved under them, so they must never change.
+ * The numbers by which a share group tells keys apart. Parked keys are saved under them, so they must never change.
  * Two of a million keys often have the same narrow hash, and then wait for each other. Wide hashes need feature level
  * 16, and lie above all narrow ones.
  */
