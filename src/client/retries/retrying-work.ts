@@ -422,9 +422,11 @@ export class RetryingWork implements ReadingWork {
   }
 
   #original (message: ConsumedMessage): RetriedMessage {
-    return this.#namesOf(message).topic === message.topic
-      ? { ...message, attempt: 1, firstFailure: null }
-      : originalOf(message, this.#namesOf(message))
+    const { topic, partition, offset, timestamp, key, value, headers, repeatedHeaders } = message
+    if (this.#namesOf(message).topic !== topic) return originalOf(message, this.#namesOf(message))
+    // A spread that adds fields costs more than a fast handler.
+    const first = { topic, partition, offset, timestamp, key, value, headers, attempt: 1, firstFailure: null }
+    return repeatedHeaders === undefined ? first : { ...first, repeatedHeaders }
   }
 
   #remember (read: ConsumedMessage, failure: Failure): WaitingRetry {
