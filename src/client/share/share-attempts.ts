@@ -14,7 +14,7 @@ import type { RetryNames } from '../retries/retry-names.ts'
 import { programSleep } from '../timers.ts'
 import { warnOnce } from '../warnings.ts'
 import type { MessageLock } from './message-lock.ts'
-import type { AttemptHandler, SharedMessage } from './share-handler.ts'
+import type { SharedMessage } from './share-handler.ts'
 import type { AttemptRules } from './share-setup.ts'
 
 export interface Delivery {
@@ -25,6 +25,8 @@ export interface Delivery {
   /** Whether consumers have repeatedly died while they held this message, so that it may be the cause. */
   readonly isSuspect: boolean
 }
+
+export type AttemptHandler = (message: SharedMessage, attempt: MessageAttempt) => unknown
 
 export interface AttemptOptions extends AttemptRules, MessageRules {
   readonly handler: AttemptHandler

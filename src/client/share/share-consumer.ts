@@ -27,7 +27,8 @@ import type { OpenClient } from '../open-client.ts'
 import type { MessageBackOff } from '../retries/retry-policy.ts'
 import { type CloseOptions, Runs } from '../runs.ts'
 import { traced } from '../tracing/tracing.ts'
-import type { AttemptHandler, ShareContext, SharedMessage } from './share-handler.ts'
+import type { AttemptHandler } from './share-attempts.ts'
+import type { ShareContext, SharedMessage } from './share-handler.ts'
 import type { ShareOptions } from './share-setup.ts'
 
 /**

@@ -1,5 +1,4 @@
 /** The handler of a share consumer, and its arguments. */
-import type { MessageAttempt } from '../attempts/message-attempt.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 
 /** A message for a share consumer. A redriven dead letter has its original topic, partition, offset and timestamp. */
@@ -21,8 +20,6 @@ export interface ShareContext {
    */
   readonly abandoned: AbortSignal
 }
-
-export type AttemptHandler = (message: SharedMessage, attempt: MessageAttempt) => unknown
 
 /** Processes one message of a share group. */
 export type ShareHandler<Key = Buffer, Value = Buffer> = (
