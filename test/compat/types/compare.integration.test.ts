@@ -10,7 +10,7 @@ import { cases } from './cases.ts'
 import { compareExports } from './compare.ts'
 import { compile, emitDeclarations, type EntryPoints, entryPointsIn, errorsIn } from './declarations.ts'
 import { optionUses } from './options.ts'
-import { contextUses, methodUses, partitionByUses, programOf, sharedOptionUses } from './uses.ts'
+import { contextUses, methodUses, partitionByUses, programOf, sharedOptionUses, wholeContextUses } from './uses.ts'
 
 t.setTimeout(300_000)
 
@@ -44,7 +44,8 @@ t.test('releases', { skip, timeout: 300_000 }, async t => {
 
   const generated = [...optionUses(program, types4), ...optionUses(program, types5)]
   const uses5 = [...partitionByUses, ...contextUses]
-  const errors = errorsOf(today, [...methodUses, ...sharedOptionUses, ...uses5, ...generated.flatMap(([, uses]) => uses)])
+  const errors = errorsOf(today, [...methodUses, ...sharedOptionUses, ...uses5, ...wholeContextUses, ...generated.flatMap(([, uses]) => uses)])
+  t.strictSame([...errors].filter(([use]) => wholeContextUses.includes(use)), [], 'handlers get the whole context')
   t.strictSame(generated.filter(([, uses]) => uses.every(use => errors.has(use))), [], 'each options type has a valid use')
   for (const [version, types, written] of [['0.4.0', types4, sharedOptionUses], ['0.5.0', types5, uses5]] as const) {
     // To save time, a release compiles only those generated uses that fail today.

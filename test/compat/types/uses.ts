@@ -144,6 +144,14 @@ export const contextUses = [
   "(new jobs.Task(anything, { topic: 't', handler: ({ id }: Order, _: jobs.TaskContext<string>) => id }))"
 ]
 
+/** A handler without annotations gets the whole context. */
+export const wholeContextUses = [
+  'client.shareConsumer(ofGroup).run(mq.skipTombstones((_, context) => is<mq.MessageContext>()(context)))',
+  'client.retryingConsumer(ofGroup).forEach((_, context) => is<mq.MessageContext>()(context))',
+  "new jobs.Task(anything, { topic: 't', handler: (_: Order, context) => is<jobs.JobContext>()(context) })",
+  "new jobs.Task<Order>(anything, { topic: 't', handler: (_, { postpone }) => postpone('1s', { holdKey: true }) })"
+]
+
 const importOf = (file: string | undefined): string => JSON.stringify(file!.replace(/\.d\.ts$/, '.js'))
 
 /** Returns a program with one use on each line. */
