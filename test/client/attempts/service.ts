@@ -9,11 +9,13 @@ import { useEveryPart } from './client-parts.ts'
 import { type Context, Handlers, policy, quickHandlerNames } from './handlers.ts'
 import { Leftovers } from './leftovers.ts'
 
-export const kinds = ['task', 'share consumer', 'retrying consumer', 'retrying consumer that waits'] as const
-type Kind = typeof kinds[number]
+type Kind = 'task' | 'share consumer' | 'retrying consumer' | 'retrying consumer that waits'
 type FullContext = Context & { readonly postponements: number, readonly abandoned?: AbortSignal }
 type Handler = (context: FullContext, client: RingMQ) => unknown
 type Queue = 'first' | 'second'
+
+/** The nightly tier adds the fourth. */
+export const kinds: Kind[] = ['task', 'share consumer', 'retrying consumer']
 
 /** The back-off after this error is a day. */
 export class DownForADay extends Error {}
