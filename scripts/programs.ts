@@ -425,6 +425,7 @@ const bench: Choices = {
   share: { about: 'share groups beside Apache Kafka, and order by key', command: 'bench/share/run.ts' },
   jobs: { about: 'the job queue beside beanstalkd', command: 'bench/jobs.ts' },
   'waiting-jobs': { about: 'the cost of five million jobs that nobody takes', command: 'bench/waiting-jobs.ts' },
+  'waiting-keys': { about: 'the cost of a reserve while 100,000 keys wait', command: 'bench/waiting-keys.ts' },
   'jobs-library': { about: 'each storage of the job library', command: 'bench/jobs-library.ts' },
   'job-features': { about: 'results, flows and schedules beside BullMQ', command: 'bench/job-features.ts' },
   'job-cancels': { about: 'the time until a cancellation reaches the handler', command: 'bench/job-cancels.ts' },

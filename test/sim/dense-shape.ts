@@ -16,6 +16,7 @@ const groupsShare = 0.03
 const compactionShare = 0.01
 /** The share with a date that is wrong by hours, after which brokers may need two minutes. */
 const wrongDateShare = 0.02
+const keyLimitsShare = 0.5
 
 export function denseShapeOf (world: World): Shape {
   const random = world.random('dense')
@@ -68,7 +69,10 @@ export function denseShapeOf (world: World): Shape {
     delays: undefined,
     jobs: undefined,
     transactions: undefined,
-    workflows: drawWorkflows(random, 150),
+    workflows: {
+      ...drawWorkflows(random, 150),
+      ...random.next() < keyLimitsShare && { keyLimits: { keyRate: pick(2, 5), keyPerMs: 1000, keyBurst: pick(0, 3) } }
+    },
     ...compaction && { compaction: { ...compaction, losesLog: false } }
   }
 }

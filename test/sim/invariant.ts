@@ -191,6 +191,7 @@ export interface Invariant {
   cancelAcknowledged?(sequence: number, isCancelled: boolean): void
   claimSent?(token: number, nowMs: number): void
   attemptEnded?(ended: AttemptEnded): void
+  holdAcknowledged?(id: number, token: number, nowMs: number): void
   jobStatusSeen?(seen: JobStatusSeen): void
   workflowsEnded?(ended: WorkflowsEnded): void
 

@@ -59,6 +59,7 @@ import { SingleLeaderPerTerm } from './invariants/single-leader-per-term.ts'
 import { SlotsStay } from './invariants/slots-stay.ts'
 import { SnapshotsKeepUp } from './invariants/snapshots-keep-up.ts'
 import { SpaceBounded } from './invariants/space-bounded.ts'
+import { KeysStayHeld } from './invariants/keys-stay-held.ts'
 import { LastStableOffsetNeverFalls } from './invariants/last-stable-offset-never-falls.ts'
 import { StoppedForReason } from './invariants/stopped-for-reason.ts'
 import { StoredOnce } from './invariants/stored-once.ts'
@@ -119,6 +120,7 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new NewestPutRuns(violate),
     new ResultStands(violate, promises),
     new WithinLimits(violate),
+    new KeysStayHeld(violate, promises),
     new AttemptsBounded(violate),
     new NothingStuck(violate),
     new OneMarkerPerNumber(violate),

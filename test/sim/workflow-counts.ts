@@ -15,7 +15,7 @@ const endsAs = ({ type, outcome, row }: Counted, status: number): boolean =>
 const isTicked = ({ type, row }: Counted): boolean => type === ControlType.change && row?.state === RowState.schedule
 const grows = ({ row, after }: Counted, of: (row: PlainRow) => number | undefined): boolean =>
   row !== undefined && after !== undefined && (of(after) ?? 0) > (of(row) ?? 0)
-const isIn = (one: Counted, { rows }: TimedStep, limit: 'concurrency' | 'rate'): boolean =>
+const isIn = (one: Counted, { rows }: TimedStep, limit: 'concurrency' | 'rate' | 'keyRate'): boolean =>
   enters(one, RowState.reserved) && rows.values().some(row => row.tube === one.row!.tube && limit in row.optional)
 
 /** Whether an entry is an instance of each thing that is counted. */
@@ -51,6 +51,8 @@ const kinds: Readonly<Record<string, (one: Counted, step: TimedStep) => boolean>
   'receipts': one => enters(one, RowState.receipt),
   'under-concurrency': (one, step) => isIn(one, step, 'concurrency'),
   'under-rate': (one, step) => isIn(one, step, 'rate'),
+  'under-key-rate': (one, step) => isIn(one, step, 'keyRate'),
+  'held-keys': one => grows(one, row => row.optional.holdsKey),
   'postponed': ({ row, after }) =>
     after?.state === RowState.job && row?.state === RowState.reserved && after.attempts < row.attempts,
   'attempts-exhausted': one => enters(one, RowState.buried) && one.after!.token === 0,

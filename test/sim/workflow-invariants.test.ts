@@ -120,6 +120,8 @@ t.test('WithinLimits', async t => {
   t.same(found({ concurrency: 2, rate: 2, perMs: 1000 }), [])
   t.same(found({ concurrency: 1 }), ['with job 2, tube a has 2 reserved jobs'])
   t.same(found({ rate: 1, perMs: 1000 }), ['with job 2, tube a hands out 2 jobs within 0 ms'])
+  t.same(found({ keyRate: 1, keyPerMs: 1000, keyBurst: 2 }), [])
+  t.match(found({ keyRate: 1, keyPerMs: 1000 }), ['hands out 2 jobs within 0 ms for key'])
 })
 
 t.test('AttemptsBounded', async t => {

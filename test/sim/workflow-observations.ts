@@ -37,6 +37,7 @@ export interface AttemptEnded {
   readonly id: number
   readonly token: number
   readonly verdict: Verdict
+  readonly holdKey?: boolean
 }
 
 /** A waiter's view of a job that is known to have been stored. */

@@ -19,6 +19,8 @@ export interface WorkflowsShape {
   readonly keyConcurrency: number
   readonly rate: number
   readonly burst: number
+  /** If set, the tubes with fixed limits have this rate for each key too, and workers hold keys in all tubes. */
+  readonly keyLimits?: { readonly keyRate: number, readonly keyPerMs: number, readonly keyBurst: number }
   readonly attemptsMax: number
   /** The number of results beyond which the leader evicts some. */
   readonly resultsMax: number

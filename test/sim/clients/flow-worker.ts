@@ -15,6 +15,8 @@ export interface FlowWorkerOptions {
   readonly calls: JobCalls
   readonly tubes: readonly string[]
   readonly pauseMs: number
+  /** Whether each postponement holds the job's key. */
+  readonly holdsKeys?: boolean
   readonly tell: (what: (invariant: Invariant) => void) => void
 }
 
@@ -26,6 +28,7 @@ const verdicts: ReadonlyArray<Verdict | undefined> = [
 const targets = { complete: to.deleted, release: to.ready, postpone: to.ready, bury: to.buried }
 const claimJobsMax = 6
 const waitMs = 500
+export const holdMsMax = 2500
 /** Longer than the brokers get for the last work, so that a claim which is not woken fails the run. */
 const lastWaitMs = 30_000
 const lastPauseMs = 30
@@ -75,14 +78,15 @@ export class FlowWorker {
   }
 
   #finish (client: SimClient, ends: ReadonlyArray<{ job: JobHeld, verdict: Verdict }>, done: () => void): void {
-    const { calls, tell } = this.#options
+    const { calls, tell, holdsKeys = false } = this.#options
     const jobs = ends.map(({ job, verdict }) => {
       const { id, token } = job
       job.untilMs = Math.min(job.untilMs, client.world.nowMs)
-      tell(invariant => invariant.attemptEnded?.({ id, token, verdict }))
-      const finish = { id, token, to: targets[verdict] }
+      const holdKey = holdsKeys && verdict === 'postpone'
+      tell(invariant => invariant.attemptEnded?.({ id, token, verdict, holdKey }))
+      const finish = { id, token, to: targets[verdict], holdKey }
       if (verdict === 'complete') return { ...finish, value: Buffer.from(resultOf(id, token)) }
-      const delayMs = client.below(2) * client.below(500)
+      const delayMs = holdKey ? 1 + client.below(holdMsMax) : client.below(2) * client.below(500)
       return verdict === 'postpone'
         ? { ...finish, delayMs, postpone: true }
         : { ...finish, delayMs, error: `error ${id}` }
@@ -95,6 +99,9 @@ export class FlowWorker {
     const send = (): void => calls.call(client, jobFinish, 1, { jobs }, response => {
       const isAnswered = response?.jobs.length === jobs.length &&
         response.jobs.every(({ errorCode }) => errorCode === ErrorCode.NONE)
+      for (const { id, token, holdKey } of isAnswered ? jobs : []) {
+        if (holdKey) tell(invariant => invariant.holdAcknowledged?.(id, token, client.world.nowMs))
+      }
       if (client.random.next() >= (isAnswered ? 0.2 : 0.8)) done()
       else if (isAnswered) send()
       else client.refresh(send)

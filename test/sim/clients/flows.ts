@@ -100,8 +100,9 @@ export class Flows {
   }
 
   #worker (role: string, tubes: readonly string[]): FlowWorker {
-    const { shape: { pauseMs }, tell } = this.#options
-    return new FlowWorker({ client: this.#client(role), calls: this.calls, tubes, pauseMs, tell })
+    const { shape: { pauseMs, keyLimits }, tell } = this.#options
+    const holdsKeys = keyLimits !== undefined
+    return new FlowWorker({ client: this.#client(role), calls: this.calls, tubes, pauseMs, holdsKeys, tell })
   }
 
   /** @param pauses  the mean time between two calls of `work`, as a multiple of the shape's pause */
@@ -214,11 +215,11 @@ export class Flows {
 
   #setLimits (tube: string, done: (isSet: boolean) => void): void {
     const client = this.#operator
-    const { concurrency, keyConcurrency, rate, burst, attemptsMax } = this.#options.shape
+    const { concurrency, keyConcurrency, rate, burst, attemptsMax, keyLimits } = this.#options.shape
     const limits = tube === 'slots'
-      ? { concurrency, keyConcurrency, attemptsMax }
+      ? { concurrency, keyConcurrency, attemptsMax, ...keyLimits }
       : tube === 'rated'
-      ? { rate, perMs: 1000, burst, attemptsMax }
+      ? { rate, perMs: 1000, burst, attemptsMax, ...keyLimits }
       : { concurrency: client.pick(0, 0, 2, 5) }
     this.calls.call(client, jobLimits, 0, { tube, ...limits }, response => done(response?.errorCode === ErrorCode.NONE))
   }

@@ -3,6 +3,7 @@
  * row remains, nothing is overdue, no job could be reserved, and no cancellation of a flow is half done.
  */
 import { RowState } from '../../../src/pending/rows.ts'
+import { holdMsMax } from '../clients/flow-worker.ts'
 import { blocksParent, childrenOf, isNeeded, isUnfinished, outcomeOf, parentOf, runsAnyway } from '../flow-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import type { PlainRow, Step } from '../pending-view.ts'
@@ -53,6 +54,11 @@ function problemOf (id: number, row: PlainRow, rows: Step['rows'], dateMs: numbe
     const isDoomed = [parent, ...runsAnyway(row) ? [] : children].some(other => outcomeOf(other) === 'cancelled')
     if (isDoomed) return 'is not cancelled with its flow'
     if (state === RowState.buried || children.some(blocksParent)) return undefined
+    // A clock that was ahead may have put the end of a hold hours into the future.
+    const holds = (other: PlainRow): boolean =>
+      other.state === RowState.job && other.optional.holdsKey === 1 && other.due > dateMs + holdMsMax &&
+      other.tube === row.tube && other.optional.key === optional.key
+    if (rows.values().some(holds)) return undefined
   } else if (isNeeded(rows, id)) return undefined
   return due <= dateMs ? 'is overdue' : undefined
 }

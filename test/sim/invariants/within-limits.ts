@@ -1,7 +1,8 @@
 /**
  * A tube whose limits precede its jobs and never change has at most `concurrency` reserved jobs, and
  * `keyConcurrency` of one key. In any interval it hands out at most its burst plus what its rate allows, and a new
- * leader begins without the burst. A pick whose attempt was refunded may have had its rate refunded too.
+ * leader begins without the burst. The same holds for each key and `keyRate`. A pick whose attempt was refunded may
+ * have had its rate refunded too.
  *
  * The moment of a pick is not in the log. It lies between the claim, or the election, and the append.
  */
@@ -21,7 +22,9 @@ interface Limited {
   isChanged: boolean
   /** The key of each reserved job. */
   readonly reserved: Map<number, string | undefined>
-  readonly picks: Array<{ readonly id: number, readonly earliestMs: number, readonly term: number }>
+  readonly picks: Array<
+    { readonly id: number, readonly key: string | undefined, readonly earliestMs: number, readonly term: number }
+  >
 }
 
 export class WithinLimits implements Invariant {
@@ -51,30 +54,43 @@ export class WithinLimits implements Invariant {
           tube.picks.splice(tube.picks.findLastIndex(pick => pick.id === id), 1)
         }
       } else if (tube?.isChanged === false && !tube.reserved.has(id)) {
-        const problem = problemOfSlots(tube, id, after.optional) ?? this.#problemOfRate(tube, id, after.token, step)
+        const problem = problemOfSlots(tube, id, after.optional) ?? this.#problemOfRates(tube, id, after, step)
         if (problem !== undefined) this.#violate('WithinLimits', `with job ${id}, tube ${name} ${problem}`)
       }
     }
   }
 
-  #problemOfRate (
+  #problemOfRates (
     tube: Limited,
     id: number,
-    token: number,
-    { entry: { term }, electedMs, appendedMs }: TimedStep
+    { token, optional: { key } }: PlainRow,
+    step: TimedStep
   ): string | undefined {
-    const { rate = 0, perMs = 1, burst = rate } = tube.row.optional
-    if (rate === 0) return undefined
-    const allowedSince = (sinceMs: number): number => rate * (appendedMs - sinceMs) * clockRateMax / perMs
-    tube.picks.push({ id, earliestMs: Math.max(this.#claimedMs.get(token) ?? 0, electedMs), term })
-    const inTerm = tube.picks.filter(pick => pick.term === term).length
-    if (term !== tube.term && inTerm > allowedSince(electedMs)) {
-      return `hands out ${inTerm} jobs within ${Math.round(appendedMs - electedMs)} ms of an election`
-    }
-    const times = tube.picks.map(({ earliestMs }) => earliestMs).sort((a, b) => b - a)
-    const index = times.findIndex((sinceMs, index) => index + 1 > burst + allowedSince(sinceMs))
-    return index === -1 ? undefined : `hands out ${index + 1} jobs within ${Math.round(appendedMs - times[index]!)} ms`
+    const { rate = 0, perMs = 1, burst = rate, keyRate = 0, keyPerMs = 1, keyBurst = 1 } = tube.row.optional
+    const earliestMs = Math.max(this.#claimedMs.get(token) ?? 0, step.electedMs)
+    tube.picks.push({ id, key, earliestMs, term: step.entry.term })
+    const ofKey = tube.picks.filter(pick => pick.key === key)
+    const problemOfKey = problemOfRate(tube, ofKey, { perMs: keyRate / keyPerMs, burst: keyBurst }, step)
+    if (problemOfKey !== undefined) return `${problemOfKey} for key ${key}`
+    return problemOfRate(tube, tube.picks, { perMs: rate / perMs, burst }, step)
   }
+}
+
+function problemOfRate (
+  tube: Limited,
+  picks: Limited['picks'],
+  allowed: { readonly perMs: number, readonly burst: number },
+  { entry: { term }, electedMs, appendedMs }: TimedStep
+): string | undefined {
+  if (allowed.perMs === 0) return undefined
+  const allowedSince = (sinceMs: number): number => allowed.perMs * (appendedMs - sinceMs) * clockRateMax
+  const inTerm = picks.filter(pick => pick.term === term).length
+  if (term !== tube.term && inTerm > allowedSince(electedMs)) {
+    return `hands out ${inTerm} jobs within ${Math.round(appendedMs - electedMs)} ms of an election`
+  }
+  const times = picks.map(({ earliestMs }) => earliestMs).sort((a, b) => b - a)
+  const index = times.findIndex((sinceMs, index) => index + 1 > allowed.burst + allowedSince(sinceMs))
+  return index === -1 ? undefined : `hands out ${index + 1} jobs within ${Math.round(appendedMs - times[index]!)} ms`
 }
 
 function problemOfSlots ({ row, reserved }: Limited, id: number, { key }: OptionalColumns): string | undefined {

@@ -6,6 +6,7 @@ import { Flows } from '../../../src/actors/partition/jobs/flows/flows.ts'
 import { JobChanges } from '../../../src/actors/partition/jobs/queue/job-changes.ts'
 import { JobEntries } from '../../../src/actors/partition/jobs/queue/job-entries.ts'
 import { JobResponses } from '../../../src/actors/partition/jobs/job-responses.ts'
+import { Keys } from '../../../src/actors/partition/jobs/limits/keys.ts'
 import { Limiter } from '../../../src/actors/partition/jobs/limits/limiter.ts'
 import type { FinishJob } from '../../../src/actors/partition/jobs/messages.ts'
 import { Placement } from '../../../src/actors/partition/jobs/queue/placement.ts'
@@ -215,6 +216,23 @@ export const workflows: readonly Mutation[] = [
     scenario: 'full-tubes',
     seed: 3,
     inject: () => override(Claims.prototype, 'slotFreed', () => nothing)
+  },
+  {
+    name: 'refill-key-rates',
+    bug: 'a new leader gives every key its whole allowance',
+    scenario: 'key-limits',
+    seed: 1,
+    inject: () => override(Keys.prototype, 'drain', () => nothing)
+  },
+  {
+    name: 'ignore-key-holds',
+    bug: 'the leader acknowledges a hold without storing it',
+    scenario: 'key-limits',
+    seed: 1,
+    inject: () => override(JobChanges.prototype, 'move', truth =>
+      function (this: JobChanges, row, request, ...rest) {
+        return truth.call(this, row, { ...request, holdKey: false }, ...rest)
+      })
   },
   {
     name: 'write-no-receipts',

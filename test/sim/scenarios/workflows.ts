@@ -49,6 +49,17 @@ export const workflows = {
     shape: only({}),
     script: times(2, { handTo: 'second' }, { waitMs: 700 }, { handTo: 'first' }, { waitMs: 700 })
   },
+  'key-limits': {
+    story: 'the leader of the job queue changes and is killed while keys wait for their rate, or are held',
+    subject: 'jobs',
+    shape: only({
+      concurrency: 20,
+      keyConcurrency: 2,
+      rate: 100,
+      keyLimits: { keyRate: 2, keyPerMs: 1000, keyBurst: 0 }
+    }),
+    script: [{ waitMs: 700 }, { handTo: 'second' }, { waitMs: 1000 }, { fault: 'kill', on: 'leader' }]
+  },
   'cancel-and-kill': {
     story: 'the leader of the job queue is killed between the cancellation of a job and that of its flow',
     subject: 'jobs',

@@ -70,6 +70,11 @@ t.test('one-partition', async t => {
   t.same(stdout.match(/[\w-]+(?=(?: \| [\d,.]+){4} \|$)/gm), ['records-os', 'batches-os'])
 })
 
+t.test('waiting-keys', async t => {
+  const { stdout } = await runProgram(process.execPath, ['bench/waiting-keys.ts', '--smoke'], { withinMs: 300_000 })
+  t.same(stdout.match(/\w+(?= \| hold \| \d)/g), ['memory', 'SQLite', 'ringmq'])
+})
+
 t.test('backup', async t => {
   const { stdout } = await runProgram(process.execPath, ['bench/backup.ts', '--smoke'], { withinMs: 300_000 })
   t.match(stdout, /^\| second backup after 1 MB of writes, MB uploaded \| 1\.\d+ \|$/m)

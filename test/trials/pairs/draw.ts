@@ -32,7 +32,7 @@ type Feature = typeof ofSending[number] | typeof ofConsuming[number] | typeof of
 
 /** An object from which the fields that are false or undefined are still to be removed. */
 type Draft<T> = { [Name in keyof T]: T[Name] | false | undefined }
-const made = <T>(draft: Draft<T>): T =>
+export const made = <T>(draft: Draft<T>): T =>
   Object.fromEntries(Object.entries(draft).filter(([, value]) => value !== false && value !== undefined)) as T
 
 export function drawProgram (seed: number, without: readonly string[] = []): Program {

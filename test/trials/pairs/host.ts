@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { scheduler } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type * as Sdk from '../../../src/client/index.ts'
+import type * as Jobs from '../../../src/jobs/index.ts'
 import { beginningMs } from '../../sim/broker-clock.ts'
 import type { ClientConnection, ClientNetwork } from '../../sim/client-network.ts'
 import type { Planned } from '../../sim/event-queue.ts'
@@ -20,6 +21,7 @@ import type { World } from '../../sim/world.ts'
 /** What a program can use. Times are milliseconds since the broker's start. */
 export interface Host {
   readonly sdk: typeof Sdk
+  readonly jobs: typeof Jobs
   readonly nowMs: number
   /** The process warnings so far. */
   readonly warnings: readonly string[]
@@ -27,6 +29,8 @@ export interface Host {
   sleep(ms: number, signal?: AbortSignal): Promise<void>
   /** Lets the SDK repeat the warnings that it gives only once in a process. */
   forgetWarnings(): void
+  /** Ends the network's occasional long delays, for a program whose model needs exact times. */
+  steadyNetwork(): void
 }
 
 /** Starts a new broker, and lets time pass until `work` has ended. @throws Error  if either has a defect or hangs */
@@ -124,6 +128,8 @@ export async function openHost (root: string): Promise<Simulate> {
   // Loading takes real time, so the modules that the product loads late must be there from the start.
   await Promise.all([...globSync('src/client/**/*.ts', { cwd: root }), 'src/net/kafka/lazy-routes.ts'].map(load))
   const sdk: typeof Sdk = await load('src/client/index.ts')
+  await import('node:sqlite')
+  const jobs: typeof Jobs = await load('src/jobs/index.ts')
   const { World }: typeof import('../../sim/world.ts') = await load('test/sim/world.ts')
   const { ClientNetwork }: typeof import('../../sim/client-network.ts') = await load('test/sim/client-network.ts')
   const { PeerNetwork }: typeof import('../../sim/peer-network.ts') = await load('test/sim/peer-network.ts')
@@ -162,8 +168,12 @@ export async function openHost (root: string): Promise<Simulate> {
     }
     const host: Host = {
       sdk,
+      jobs,
       warnings,
       forgetWarnings,
+      steadyNetwork: () => {
+        network.lateShare = 0
+      },
       get nowMs () {
         return world.nowMs
       },

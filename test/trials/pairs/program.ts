@@ -88,6 +88,10 @@ export interface Program {
 export const reads = ({ topics }: Group, topic: TopicName): boolean =>
   topics.includes(topic) || (topics.includes('pattern') && pattern.test(topic))
 
+export const isWellFormed = ({ groups, steps }: Program): boolean =>
+  groups.every(({ topics }) => topics.length > 0) &&
+  steps.every(step => !('group' in step) || step.group < groups.length)
+
 /** Returns the value as one short line. */
 export const shown = (value: unknown): string => JSON.stringify(value).replaceAll('"', '').replace(/[,:]/g, '$& ')
 

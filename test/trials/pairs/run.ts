@@ -2,7 +2,7 @@
  * The test of pairs: programs that combine the SDK's features run in virtual time, and a model of the manual judges them.
  *
  * `npm run trial pairs -- [--count N] [--from SEED] [--seed N,…] [--without FEATURE,…] [--commit REVISION] [--trace] [--shrink N]
- * [--json]`
+ * [--json] [--jobs]`
  *
  * `--commit` runs the SDK and the broker of another commit. `--shrink` says how many failing programs of each rule are
  * shortened. `--trace` prints what happened in a program, and `--json` prints one line for each broken rule.
@@ -16,6 +16,10 @@
  * its seed, the broken rule and a shortened program. Every change runs 40 programs, and the nightly tier checks that
  * the model finds six known faults of version 0.4.0.
  *
+ * With `--jobs`, the programs combine the rate and the hold of fairness keys with the other limits, delays, priorities,
+ * retries, flows, pauses, kicks, cancellations and debounces, on the broker, in memory and in SQLite. No job may start
+ * too early, and none may wait without a reason.
+ *
  * A new option needs a field in `program.ts`, a draw in `draw.ts` and its rule in `model/`. Take the rule from the
  * manual, not from the code. The programs have one broker, and no crashes or network faults.
  */
@@ -23,11 +27,14 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { drawProgram } from './draw.ts'
 import { Execution, newHistory } from './execution.ts'
-import type { Finding, History } from './history.ts'
+import type { Finding } from './history.ts'
 import { openHost } from './host.ts'
+import { JobExecution } from './jobs/execution.ts'
+import { JobModel } from './jobs/model.ts'
+import { drawJobProgram, type JobProgram, jobProgramLines } from './jobs/program.ts'
 import { GroupModel } from './model/group-model.ts'
 import { TopicModel } from './model/topic-model.ts'
-import { type Program, programLines } from './program.ts'
+import { isWellFormed, type Program, programLines } from './program.ts'
 import { shrink } from './shrink.ts'
 
 const { values } = parseArgs({
@@ -38,6 +45,7 @@ const { values } = parseArgs({
     without: { type: 'string', default: '' },
     commit: { type: 'string' },
     shrink: { type: 'string', default: '1' },
+    jobs: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false }
   }
@@ -51,30 +59,53 @@ const simulate = await openHost(
     : (await import('../../support/earlier-commit.ts')).checkOut(values.commit)
 )
 
-async function judge (seed: number, program: Program): Promise<{ history: History, findings: Finding[] }> {
+interface Verdict {
+  readonly findings: readonly Finding[]
+  readonly lines: readonly string[]
+  readonly sends: number
+  readonly calls: number
+}
+
+interface ProgramKind<P> {
+  readonly draw: (seed: number) => P
+  readonly judge: (seed: number, program: P) => Promise<Verdict>
+  readonly linesOf: (program: P) => string[]
+  readonly isWellFormed?: (program: P) => boolean
+}
+
+const unended = ({ message }: Error): Finding[] => [{ rule: 'ProgramEnds', text: message }]
+
+async function judgeMessages (seed: number, program: Program): Promise<Verdict> {
   let history = newHistory(program, [])
   const groupModels = (): GroupModel[] => history.groups.map(group => new GroupModel(history, group))
-  try {
-    await simulate(seed, async host => {
-      history = newHistory(program, host.warnings)
-      await new Execution(host, program, history).run(() => groupModels().some(({ owed }) => owed.length > 0))
-    })
-  } catch (error) {
-    return { history, findings: [{ rule: 'ProgramEnds', text: (error as Error).message }] }
-  }
-  const models = [...history.topics.map(topic => new TopicModel(topic)), ...groupModels()]
-  return { history, findings: models.flatMap(({ findings }) => findings) }
+  const models = () => [...history.topics.map(topic => new TopicModel(topic)), ...groupModels()]
+  const findings = await simulate(seed, async host => {
+    history = newHistory(program, host.warnings)
+    await new Execution(host, program, history).run(() => groupModels().some(({ owed }) => owed.length > 0))
+  }).then(() => models().flatMap(({ findings }) => findings), unended)
+  const calls = history.groups.flatMap(({ events }) => events).filter(({ is }) => is === 'handling').length
+  return { findings, lines: history.lines, sends: history.sends.length, calls }
+}
+
+async function judgeJobs (seed: number, program: JobProgram): Promise<Verdict> {
+  const model = new JobModel()
+  const lines: string[] = []
+  const findings = await simulate(seed, async host => await new JobExecution(host, program, model, lines).run())
+    .then(() => model.findings, unended)
+  return { findings, lines, sends: model.jobs.length, calls: model.jobs.reduce((sum, { calls }) => sum + calls, 0) }
 }
 
 const totals = { failed: 0, sends: 0, calls: 0 }
 const failures = new Map<string, number>()
-for (const seed of seeds) {
-  const drawn = drawProgram(seed, values.without.split(','))
-  const { history, findings } = await judge(seed, drawn)
-  totals.sends += history.sends.length
-  totals.calls += history.groups.flatMap(({ events }) => events).filter(({ is }) => is === 'handling').length
+
+async function run<P> (seed: number, { draw, judge, linesOf, isWellFormed }: ProgramKind<P>): Promise<void> {
+  const drawn = draw(seed)
+  const verdict = await judge(seed, drawn)
+  const { findings } = verdict
+  totals.sends += verdict.sends
+  totals.calls += verdict.calls
   if (findings.length > 0) totals.failed++
-  else if (values.trace) console.log([...programLines(drawn), ...history.lines].join('\n'))
+  else if (values.trace) console.log([...linesOf(drawn), ...verdict.lines].join('\n'))
   // The first finding of a model often causes its others, but not those of another model.
   for (
     const finding of findings.slice(0, values.json ? Infinity : 1).filter((one, i) =>
@@ -84,17 +115,23 @@ for (const seed of seeds) {
     const { rule } = finding
     failures.set(rule, (failures.get(rule) ?? 0) + 1)
     const shrinks = failures.get(rule)! <= Number(values.shrink)
-    const fails = async (program: Program): Promise<boolean> =>
+    const fails = async (program: P): Promise<boolean> =>
       (await judge(seed, program)).findings.some(one => one.rule === rule)
-    const program = shrinks ? await shrink(drawn, fails) : drawn
-    const last = shrinks ? await judge(seed, program) : { history, findings }
+    const program = shrinks ? await shrink(drawn, fails, isWellFormed) : drawn
+    const last = shrinks ? await judge(seed, program) : verdict
     const { text } = last.findings.find(one => one.rule === rule)!
     if (values.json) console.log(JSON.stringify({ seed, rule, text, program }))
     else {
-      const lines = [...shrinks || values.trace ? programLines(program) : [], ...values.trace ? last.history.lines : []]
+      const lines = [...shrinks || values.trace ? linesOf(program) : [], ...values.trace ? last.lines : []]
       console.log([`seed ${seed} breaks ${rule}: ${text}`, ...lines].join('\n    '))
     }
   }
+}
+
+const draw = (seed: number): Program => drawProgram(seed, values.without.split(','))
+for (const seed of seeds) {
+  if (values.jobs) await run(seed, { draw: drawJobProgram, judge: judgeJobs, linesOf: jobProgramLines })
+  else await run(seed, { draw, judge: judgeMessages, linesOf: programLines, isWellFormed })
 }
 if (!values.json) {
   console.log(

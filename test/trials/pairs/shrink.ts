@@ -1,5 +1,4 @@
 /** Shortens a failing program, by leaving out one step, option or list element after another while it still fails. */
-import type { Program } from './program.ts'
 
 /** A program is malformed without these. */
 const required = ['do', 'kind', 'topic', 'topics', 'groups', 'steps', 'messages', 'customers', 'group', 'ms', 'index']
@@ -21,11 +20,11 @@ function* smaller (value: any): Generator<any> {
   }
 }
 
-const isWellFormed = ({ groups, steps }: Program): boolean =>
-  groups.every(({ topics }) => topics.length > 0) &&
-  steps.every(step => !('group' in step) || step.group < groups.length)
-
-export async function shrink (program: Program, fails: (program: Program) => Promise<boolean>): Promise<Program> {
+export async function shrink<Program> (
+  program: Program,
+  fails: (program: Program) => Promise<boolean>,
+  isWellFormed = (_: Program) => true
+): Promise<Program> {
   for (let runs = 0, index = 0, hasShrunk = false; runs < runsMax;) {
     const candidate: Program | undefined = smaller(program).drop(index).next().value
     if (candidate === undefined) {

@@ -9,6 +9,7 @@ import { fillDisks } from './full-disks.ts'
 import { killLeaders } from './kills.ts'
 import { killAmongDebounces } from '../flows/debounce.ts'
 import { killAmongFlows } from '../flows/kills.ts'
+import { paceKeys } from '../jobs/key-rates.ts'
 import { killAmongWorkers } from '../jobs/kills.ts'
 import { shareAmongTenants } from '../jobs/tenants.ts'
 import { killLeadersOfGroups } from '../ordered/kills.ts'
@@ -90,6 +91,11 @@ export const delayedCases: Readonly<Record<string, DelayedCase>> = {
     needs: 'three brokers',
     follows: 'jobs-kills',
     show: shareAmongTenants
+  },
+  'jobs-key-rates': {
+    about: 'kill -9 of the job leader while many keys wait for their rate, beside a held key and a very large one',
+    needs: 'three brokers',
+    show: paceKeys
   },
   'ordered-releases': {
     about: 'kill -9 of any broker while the slots of ordered messages are released',
