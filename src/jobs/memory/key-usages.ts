@@ -1,4 +1,5 @@
 /** How much of their rates the fairness keys have used, in memory. The records outlive the jobs of their topics. */
+import { ChurnMap } from '../../base/collections/churn-map.ts'
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import type { KeyUsage, KeyUsages } from '../storage/key-rates.ts'
 
@@ -10,7 +11,7 @@ interface Entry extends HeapItem {
 type OnChange = (topic: string, key: string, added: number) => void
 
 export class MemoryKeyUsages implements KeyUsages {
-  readonly #byTopic = new Map<string, Map<string, Entry>>()
+  readonly #byTopic = new Map<string, ChurnMap<string, Entry>>()
   readonly #byDue = new Heap<Entry>()
   readonly #onChange: OnChange
 
@@ -31,7 +32,7 @@ export class MemoryKeyUsages implements KeyUsages {
   }
 
   set (topic: string, key: string, usage: KeyUsage | undefined): void {
-    const entries = this.#byTopic.get(topic) ?? new Map<string, Entry>()
+    const entries = this.#byTopic.get(topic) ?? new ChurnMap<string, Entry>()
     const [before, sizeBefore] = [entries.get(key), entries.size]
     if (before !== undefined) this.#byDue.remove(before)
     if (usage === undefined) entries.delete(key)

@@ -1,4 +1,5 @@
 /** The jobs of one topic in memory, ordered by state and by fairness key. */
+import { ChurnMap } from '../../base/collections/churn-map.ts'
 import { Heap, type HeapItem, isBefore } from '../../base/collections/heap.ts'
 import type { Lane } from '../storage/fair-claim.ts'
 import type { JobNode, NodeState } from '../storage/flow-rules.ts'
@@ -63,7 +64,7 @@ interface KeyLane extends HeapItem {
 
 /** The round-robin state of a topic's fairness keys. It is created for the first job that has such a key. */
 interface Keys {
-  readonly lanes: Map<string, KeyLane>
+  readonly lanes: ChurnMap<string, KeyLane>
   readonly order: Heap<KeyLane>
   /** The lanes of the keys that are held or throttled. */
   readonly waiting: Heap<KeyLane>
@@ -213,7 +214,7 @@ export class MemoryTopic {
 
   #placeInLane (row: Row, key: string, change: 1 | -1): void {
     const keys = this.#keys ??= {
-      lanes: new Map(),
+      lanes: new ChurnMap(),
       order: new Heap(),
       waiting: new Heap(),
       reserved: new Map(),
