@@ -28,6 +28,8 @@ export function everydayGroup (smoke: boolean, share = 1): Group {
   const requests = { ...events, producerSettings: { 'batch.size': 600, 'max.request.size': 1500 } }
   const warming = { ...requests, consumers: 1, messages: size(10_000) }
   const restarts = [['restart', 'SIGTERM'], ['kill', 'SIGKILL']] as const
+  // A pass over the small backlog has few fetches, so a restarted broker needs many passes to compile its code.
+  const warmUpTurns = Math.ceil(48 / small.passes)
   const rows = [
     // The paced rows come first, because a broker whose load has swung keeps its partitions on several threads.
     ...codecs.map(codec => sendsRow(`keyed-${codec}`, packed(codec, keyed))),
@@ -38,7 +40,7 @@ export function everydayGroup (smoke: boolean, share = 1): Group {
     // These rows come last, because a restart undoes the warm-up.
     ...restarts.flatMap(([name, signal]) => [
       backlogRow(name, { ...large, restart: { signal, restMs } }),
-      backlogRow(`${name}-small`, { ...small, restart: { signal, restMs } })
+      { ...backlogRow(`${name}-small`, { ...small, restart: { signal, restMs } }), warmUpTurns }
     ])
   ]
   const warmUp = mixedRow('warm-up', [warming, ...codecs.map(codec => packed(codec, warming))])

@@ -22,6 +22,11 @@ export interface Backlog extends EverydayLoad {
 }
 
 const counted = { countsMessages: true, warmUpTurns: 2 }
+/**
+ * Partitions follow a TLS connection to its thread. Each thread compiles its own code, so only the measured connection
+ * is sure to warm the right one.
+ */
+const securedWarmUpMessages = 1_200_000
 let topics = 0
 
 /** Returns the clients of a new topic, which is deleted when they close. */
@@ -73,7 +78,7 @@ export function sendsRow (name: string, load: EverydayLoad): Row {
 export function securedRow (name: string, load: EverydayLoad, warmUp: EverydayLoad, restMs: number): Row {
   return {
     ...sendsRow(name, load),
-    warmUpTurns: 4,
+    warmUpTurns: Math.ceil(securedWarmUpMessages / load.messages),
     open: async plain => {
       const target = await plain.secured!()
       if (target.root !== undefined) await sleep(restMs)
