@@ -12,8 +12,8 @@ import { startProgramTimer } from '../timers.ts'
 type SignalName = 'signal' | 'cutoff' | 'abandoned' | 'interrupted'
 type Members = Record<string | symbol, unknown>
 
-/** Takes the place of a signal in the argument of {@link Attempt.contextOf}. */
-export const lazySignal = Symbol('AbortSignal') as never
+/** Takes the place of a signal in the argument of {@link Attempt.contextOf}. Only `console.log` sees it. */
+export const lazySignal = { [Symbol.for('nodejs.util.inspect.custom')]: () => '[AbortSignal]' } as never
 
 export abstract class Attempt {
   /** Set after a failure, because the handler may still be running. The promise settles when the handler ends. */

@@ -3,6 +3,7 @@
 import { getEventListeners } from 'node:events'
 import { mock } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { inspect } from 'node:util'
 import t, { type Test } from 'tap'
 import type { MessageContext } from '../../../src/client/attempts/contexts.ts'
 import { type GroupListeners, MessageAttempt, runnerOf } from '../../../src/client/attempts/message-attempt.ts'
@@ -81,6 +82,10 @@ for (const [name, copy] of Object.entries(copies)) {
     t.equal(copy(context).cutoff, attempt.signalOf('cutoff'))
   })
 }
+
+t.test('a printed context shows its unread signals as signals', async t => {
+  t.match(inspect(start(t).context), /cutoff: \[AbortSignal\]/)
+})
 
 t.test('postpone without a delay waits for the back-off, and warns', async t => {
   const { attempt, context, warnings } = start(t)
