@@ -98,9 +98,11 @@ export class AttemptRunner<Subject> {
   }
 
   /** Call it when the dead letter or the burial is stored. The listener holds up no other work. */
-  gaveUp (error: unknown, subject: Subject): void {
+  gaveUp (reason: unknown, subject: Subject): void {
     const { worker, onGiveUp, onError, expired } = this.#options
     if (onGiveUp === undefined) return
+    // After crashes, consumers have only a text, which dead letters and diagnostics channels get as it is.
+    const error = typeof reason === 'string' ? new Error(reason) : reason
     const told = new Promise(resolve => resolve(onGiveUp(error, subject))).catch(cause => {
       onError(new RingMQError('LISTENER_FAILED', `onGiveUp of ${worker} threw: ${textOf(cause)}`, { cause }), subject)
     })

@@ -118,6 +118,12 @@ t.test('failures cause one warning a minute', async t => {
   t.match(warnings(), [/\(3 failures since the last warning\): Error: fourth/])
 })
 
+t.test('onGiveUp gets an Error when crashes have left only a text', async t => {
+  const given: unknown[] = []
+  start(t, error => given.push(error)).runner.gaveUp('consumers crashed', message)
+  t.same(given.map(String), ['Error: consumers crashed'])
+})
+
 t.test('an onGiveUp that fails is reported, and leaves no listener', async t => {
   const { runner, errors, expiry } = start(t, error => Promise.reject(error))
   runner.gaveUp(new Error('oops'), message)
