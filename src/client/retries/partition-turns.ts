@@ -11,6 +11,8 @@ export interface TurnTaker<Partition> {
   /** Whether every worker is busy, and further messages may be queued. */
   readonly isBusy: () => boolean
   readonly withWork: () => Partition[]
+  /** The size of all that is fetched or queued. */
+  readonly heldBytes: () => number
   /** Is called with the partitions that have begun or ceased to give way. */
   readonly onChange: (partitions: Iterable<Partition>) => void
 }
@@ -18,6 +20,8 @@ export interface TurnTaker<Partition> {
 const tickMs = 250
 /** A consumer that keeps up has no rounds, because pausing a partition delays its next fetch. */
 const ticksBeforeRound = 2
+/** A partition that gives way keeps what was fetched, outside the feed's own limit. */
+export const roundBytesMax = 96 * 2 ** 20
 
 export class PartitionTurns<Partition> {
   readonly #taker: TurnTaker<Partition>
@@ -25,6 +29,7 @@ export class PartitionTurns<Partition> {
   /** Undefined between rounds. */
   #givingWay: Set<Partition> | undefined
   #ticks = 0
+  #heldBytes = 0
 
   /** Must be followed by {@link close}. */
   constructor (taker: TurnTaker<Partition>) {
@@ -35,6 +40,11 @@ export class PartitionTurns<Partition> {
     return this.#givingWay !== undefined
   }
 
+  /** Whether the consumer should take a batch although no worker is idle. */
+  get takesMore (): boolean {
+    return this.isInRound && this.#heldBytes < roundBytesMax && this.#taker.isBusy()
+  }
+
   givesWay (partition: Partition): boolean {
     return this.#givingWay?.has(partition) === true
   }
@@ -43,7 +53,7 @@ export class PartitionTurns<Partition> {
   took (partitions: readonly Partition[], isFull: boolean): void {
     if (this.#givingWay !== undefined) {
       for (const partition of partitions) this.#givingWay.add(partition)
-      this.#taker.onChange(partitions)
+      this.#report(partitions)
     } else if (isFull) this.#review()
     else this.#ticks = 0
   }
@@ -70,6 +80,11 @@ export class PartitionTurns<Partition> {
   #change (givingWay: Set<Partition> | undefined): void {
     const changed = new Set(this.#givingWay).symmetricDifference(new Set(givingWay))
     this.#givingWay = givingWay
+    this.#report(changed)
+  }
+
+  #report (changed: Iterable<Partition>): void {
+    this.#heldBytes = this.#taker.heldBytes()
     this.#taker.onChange(changed)
   }
 }

@@ -110,6 +110,7 @@ export class RetryingWork implements ReadingWork {
     this.#turns = new PartitionTurns({
       isBusy: () => this.#isBusy,
       withWork: () => [...this.#ready, this.#lastStarted!],
+      heldBytes: () => [...reading.feed.sources, ...this.#backlogs.values()].reduce((sum, one) => sum + one.bytes, 0),
       onChange: backlogs => {
         // A released partition may have been assigned again, with a new backlog.
         for (const backlog of backlogs) if (!backlog.handlers.isReleased) this.#pace(backlog)
@@ -150,7 +151,7 @@ export class RetryingWork implements ReadingWork {
     if (next.some(position => this.#isFull(this.#backlogOf(position)))) this.#commits.startWithin(0)
     this.#dispatch()
     this.#turns.took(entered, messages.length >= this.#options.messagesMax)
-    const takesMore = (): boolean => this.#wantsMore || (this.#turns.isInRound && this.#isBusy)
+    const takesMore = (): boolean => this.#wantsMore || this.#turns.takesMore
     await this.#until(() => this.#commits.failure !== undefined || takesMore(), this.#reading.over)
     if (this.#commits.failure !== undefined) throw this.#commits.failure.error
   }
