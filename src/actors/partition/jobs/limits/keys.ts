@@ -10,6 +10,7 @@
  * operation takes logarithmic time however many of them there are.
  */
 import { assert } from '../../../../base/assert.ts'
+import { ChurnMap } from '../../../../base/collections/churn-map.ts'
 import { resized } from '../../../../base/collections/columns.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import type { IndexHeap } from '../../../../base/collections/index-heap.ts'
@@ -128,7 +129,7 @@ export interface KeysOptions {
 /** A tube's ready jobs, grouped by fairness key. It replaces the tube's plain heap, and has the same methods. */
 export class Keys {
   readonly #options: KeysOptions
-  readonly #byName = new Map<string, Key>()
+  readonly #byName = new ChurnMap<string, Key>()
   /** The placeholder key that is shared by all jobs without a fairness key. */
   readonly #keyless: Key
   /** The fairness keys with ready jobs. A key is in `#full` while it is at a limit, otherwise in `#open`. */
@@ -169,7 +170,7 @@ export class Keys {
   }
 
   has (name: string): boolean {
-    return this.#byName.has(name)
+    return this.#byName.get(name) !== undefined
   }
 
   /** Returns the limit that a job's fairness key is at, if any. -1 stands for the first job that waits for one. */
