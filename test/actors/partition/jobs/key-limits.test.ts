@@ -29,6 +29,21 @@ t.test('the leader fails after a key has used its burst and finished its last jo
   t.equal(await started(jobs), 'ab')
 })
 
+t.test('after a failover, a key has one job and then none, long before its burst is back', async t => {
+  const jobs = await open(t, { keysMax: 1 }, three)
+  await jobs.call(limitsRequest({ ...rate, keyBurst: 100 }))
+  await jobs.failOver()
+  await put(jobs, 'a')
+  await jobs.cluster.run(intervalMs)
+  const [{ id, token }] = await jobs.claim()
+  await jobs.finish(id, token, 'deleted')
+  t.equal((await put(jobs, 'b')).errorCode, ErrorCode.POLICY_VIOLATION)
+  await jobs.cluster.run(2 * intervalMs)
+  t.match(await jobs.tubes('default'), [{ keys: 0 }])
+  await put(jobs, 'aaaa')
+  t.equal(await started(jobs), 'aa', 'the forgotten key has had three starts in three intervals')
+})
+
 t.test('a commit takes several intervals while workers wait', async t => {
   const keyPerMs = 100
   const jobs = await open(t, {}, three)

@@ -17,6 +17,7 @@ import type { IndexHeap } from '../../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../../base/collections/numbered.ts'
 import { charged, converted, isSameRate, type KeyRate, opensAt, refunded } from '../../../../base/timing/key-rate.ts'
 import type { KeyCounts } from '../messages.ts'
+import { UnknownKeys } from './unknown-keys.ts'
 
 export type KeyLimit = 'keyConcurrency' | 'keyRate' | 'keyHold'
 
@@ -34,7 +35,7 @@ export interface KeyTimer extends HeapItem {
 
 /**
  * One fairness key (tenant) of one tube, which takes about 750 bytes. It exists while it has unfinished jobs, and then
- * until its allowance is whole. Otherwise a program that awaits each job would escape the key's rate.
+ * until it has the allowance of a new key. Otherwise a program that awaits each job would escape the key's rate.
  */
 class Key implements HeapItem {
   readonly name: string
@@ -137,8 +138,7 @@ export class Keys {
   readonly #full = new Heap<Key>()
   #runningMax = Infinity
   #rate: KeyRate | undefined
-  /** The `wholeAt` of a new key. An earlier leader may have started jobs of keys that this one has never seen. */
-  #unknownWholeAt = -Infinity
+  readonly #unknown = new UnknownKeys()
   #count: number
   #turns = 0
   #lastServed: Key
@@ -276,8 +276,8 @@ export class Keys {
     const chargedAt = this.#startOf(key)
     return () => {
       const now = this.#options.now()
-      // A key whose allowance is whole may have been removed.
-      if (this.#rate !== rate || key.wholeAt <= now) return
+      const isRemoved = this.#isUnused(key) && key.timer === undefined
+      if (this.#rate !== rate || key.wholeAt <= now || isRemoved) return
       key.wholeAt = refunded(key.wholeAt, rate, now - chargedAt)
       this.#time(key)
     }
@@ -328,7 +328,7 @@ export class Keys {
    */
   #create (name: string): Key {
     const key = this.#options.rowKeys.create(name, this.#options.newHeap())
-    key.wholeAt = this.#unknownWholeAt
+    key.wholeAt = this.#unknown.wholeAt(this.#options.now())
     this.#byName.set(name, key)
     this.#toEnd(key)
     this.#toEnd(this.#lastServed)
@@ -345,7 +345,8 @@ export class Keys {
   }
 
   #changeAllowances (change: (wholeAt: number) => number): void {
-    this.#unknownWholeAt = change(this.#unknownWholeAt)
+    const now = this.#options.now()
+    this.#unknown.set(change(this.#unknown.wholeAt(now)), this.#rate, now)
     for (const key of [this.#keyless, ...this.#byName.values()]) {
       key.wholeAt = change(key.wholeAt)
       this.#time(key)
@@ -364,7 +365,7 @@ export class Keys {
   }
 
   #dueOf (key: Key): number {
-    return this.#isUnused(key) ? key.wholeAt : this.#opensAt(key)
+    return this.#isUnused(key) ? this.#unknown.forgetAt(key.wholeAt) : this.#opensAt(key)
   }
 
   /** Throttles, opens or removes a key, as its allowance now demands, and sets its timer. */

@@ -214,7 +214,7 @@ export class NewJobs {
     const { tables, jobLimits: { keysMax, debounceIdsMax } } = this.#options
     if (newKeys > 0 && tables.tubes.keyCount + this.#keys + newKeys > keysMax) {
       return `at most ${keysMax} keys may have unfinished jobs: let workers catch up, or use fewer keys; ` +
-        'under a keyRate, a key also counts until it may start a full burst again'
+        'under a keyRate, a key also counts until it has earned back its recent starts'
     }
     const isFull = tables.debounces.count >= debounceIdsMax &&
       jobs.some(({ tube, debounceId }) => debounceId !== undefined && !tables.debounces.has(tube, debounceId))
