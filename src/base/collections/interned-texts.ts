@@ -1,3 +1,5 @@
+import { ChurnMap } from './churn-map.ts'
+
 interface Interned {
   readonly text: string
   readonly number: number
@@ -7,7 +9,7 @@ interface Interned {
 
 /** A reference-counted pool that gives each distinct string a small number above 0. Freed numbers are reused (LIFO). */
 export class InternedTexts {
-  readonly #byText = new Map<string, Interned>()
+  readonly #byText = new ChurnMap<string, Interned>()
   #byNumber: Array<Interned | undefined> = [undefined]
   #free: number[] = []
   #bytes = 0
