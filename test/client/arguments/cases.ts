@@ -170,7 +170,7 @@ export const clientCases: Cases<ClientScene> = {
   ),
   'DeadLetters.redrive': steps(deadLetter, letters(() => [{ key: bytes('key') }])),
   'DeadLetters.drop': steps(deadLetter, letters(() => [{ ids: ['0-0'] }])),
-  'RetryContext.postpone': steps(sendOne(), async ({ call, subject, other, topic }) => {
+  'MessageContext.postpone': steps(sendOne(), async ({ call, subject, other, topic }) => {
     const done = new AbortController()
     await subject.retryingConsumer({ group: 'shop', topics: [topic] }).forEach(
       (_message, context) => call(context, new Date(laterMs)).then(() => done.abort()),
@@ -337,14 +337,14 @@ export const jobCases: Cases<JobScene> = {
   }, readJobs),
   'Task.setSchedule': steps(task(topic => [topic, value(), yearly(), options()]), readRun),
   'Task.cancel': steps(putOne, task(() => [{ idempotencyKey: 'id' }])),
-  'TaskContext.postpone': async ({ call, task, other, topic }) => {
+  'JobContext.postpone': async ({ call, task, other, topic }) => {
     await other.put(topic, '')
     const { promise: postponed, resolve } = Promise.withResolvers()
     await using worker = task({ handler: (_value, context) => call(context, new Date(laterMs)).then(resolve, resolve) })
     worker.start()
     return [await postponed, await other.stats(topic)]
   },
-  'TaskContext.progress': async ({ call, task, other, topic }) => {
+  'JobContext.progress': async ({ call, task, other, topic }) => {
     const id = await other.put(topic, '', options())
     const { promise: seen, resolve } = Promise.withResolvers()
     await using worker = task({ handler: (_value, context) => call(context, value()).then(() => seen) })
@@ -384,5 +384,5 @@ export const storeNothing: Readonly<Record<string, readonly string[]>> = {
   JobQueue: ['holds', 'reserve', 'reserveBatch', 'search', 'peekNext', 'peekBatch', 'waitFor', 'getSchedule'],
   BrokerClock: ['advance'],
   Task: ['waitFor', 'on', 'off'],
-  TaskContext: ['results']
+  JobContext: ['results']
 }
