@@ -8,6 +8,13 @@ import type { Rounds } from './rounds.ts'
 export const resultsFile = join(projectRoot, 'docs/reference/performance.json')
 export const roundsMin = 5
 
+/** The published rows of `npm run bench compare` that compress, flood one broker, or read old data. */
+export const everydayRows = [
+  ...['lz4', 'snappy', 'zstd', 'gzip'].map(codec => `keyed-${codec}`),
+  ...['changelog-lz4', 'changelog-zstd', 'write', 'tls-write'],
+  ...['read-wide', 'restart', 'restart-small', 'kill', 'kill-small']
+]
+
 interface Part {
   readonly command: string
   readonly commit: string

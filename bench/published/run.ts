@@ -11,14 +11,18 @@ import { availableParallelism } from 'node:os'
 import { basename, join } from 'node:path'
 import { projectRoot } from '../../test/support/folders.ts'
 import { benchOptions, currentCommit, machine, settleDisk } from '../harness.ts'
-import { resultsFile, roundsMin, savePart } from './results.ts'
+import { everydayRows, resultsFile, roundsMin, savePart } from './results.ts'
 import { readRounds, roundsVariable } from './rounds.ts'
+
+const besideKafka = everydayRows.map(row => `${row}/this/kafka`).join()
 
 /** The arguments of `npm run bench` for each part. */
 const commands: Readonly<Record<string, string>> = {
   requests: 'peers 1x1 64x1 --servers kafka,redis,ringmq --rows one-record,one-record-synced,latency --share 0.4',
   batches: 'compare --rows java-batches/this/kafka,java-fetches/this/kafka',
   replicas: 'compare --rows ordinary/this/kafka,flood/this/kafka --warm-up 100 --warm-up-seconds 240',
+  everyday: `compare --rows ${besideKafka} --share 0.5 --warm-up-seconds 110 --row-warm-up-seconds 20`,
+  production: 'compare --rows production/this/kafka --warm-up 100 --warm-up-seconds 600',
   start: 'startup --rows startup --servers ringmq,kafka',
   jobs: 'jobs --rows cycle --share 0.5',
   delayed: 'delayed --rows lateness-10k --share 0.5',

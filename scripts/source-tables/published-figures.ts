@@ -1,5 +1,5 @@
 /** The tables of the page on performance and of the README, from the rounds that `npm run bench published` saved. */
-import { cellOf, readParts, resultsFile } from '../../bench/published/results.ts'
+import { cellOf, everydayRows, readParts, resultsFile } from '../../bench/published/results.ts'
 import { keyOf } from '../../bench/published/rounds.ts'
 import { markdownTable, type Tables } from '../marked-tables.ts'
 
@@ -53,6 +53,12 @@ export const performanceTables: Tables = {
     ['RingMQ', 'Kafka'],
     compared('1,000 messages a second', 'ordinary', { cpu: messages.cpu, ...latency }),
     compared('as fast as possible', 'flood', messages)
+  ),
+  everyday: table(
+    ['RingMQ', 'Kafka'],
+    ...[...everydayRows, 'production'].map(row =>
+      compared(`\`${row}\``, row, row.endsWith('write') ? messages : { cpu: messages.cpu })
+    )
   ),
   jobs: table(
     ['RingMQ', 'beanstalkd', 'BullMQ'],
