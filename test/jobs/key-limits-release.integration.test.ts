@@ -44,7 +44,7 @@ t.test('an older broker gets a key rate, and a hold in one batch with a result',
   const broker = await BrokerProcess.start({ dataDir: t.testdir(), root: openRelease().root })
   t.teardown(async () => await broker.kill())
   await using queue = await queueAt(library, broker.address)
-  const refusal = (name: string): object => ({ code: 'NOT_SUPPORTED', message: `${name} needs feature level 17` })
+  const refusal = (name: string) => ({ code: 'NOT_SUPPORTED', message: `${name} needs feature level 17` })
   await t.rejects(queue.setLimits('mail', rate), refusal('keyRate'))
   await queue.setLimits('mail', { concurrency: 5 })
 

@@ -103,17 +103,19 @@ function callsWithObjects (): string[] {
   const types = new PublicTypes(modules)
   try {
     const inherited = types.describe('GroupConsumer').calls.map(({ signature }) => signature)
-    return [...types.exports.keys()].filter(name => !isCalledBack.test(name) && !narrower.includes(name)).flatMap(name => {
-      const { calls, properties, doc } = types.describe(name)
-      const own = calls.filter(({ signature }) => name === 'GroupConsumer' || !inherited.includes(signature))
-      const isContext = name.endsWith('Context') && !doc.tags.some(([tag]) => tag === 'prefer')
-      return [
-        ...own.filter(({ title, signature }) => title.startsWith(`${name}.`) && !plain.test(signature))
-          .map(({ title }) => title.split('(')[0]!),
-        ...properties.filter(({ type }) => isContext && type.includes('(') && !plain.test(type.replace(/^\(</, '')))
-          .map(property => `${name}.${property.name}`)
-      ]
-    })
+    return [...types.exports.keys()].filter(name => !isCalledBack.test(name) && !narrower.includes(name)).flatMap(
+      name => {
+        const { calls, properties, doc } = types.describe(name)
+        const own = calls.filter(({ signature }) => name === 'GroupConsumer' || !inherited.includes(signature))
+        const isContext = name.endsWith('Context') && !doc.tags.some(([tag]) => tag === 'prefer')
+        return [
+          ...own.filter(({ title, signature }) => title.startsWith(`${name}.`) && !plain.test(signature))
+            .map(({ title }) => title.split('(')[0]!),
+          ...properties.filter(({ type }) => isContext && type.includes('(') && !plain.test(type.replace(/^\(</, '')))
+            .map(property => `${name}.${property.name}`)
+        ]
+      }
+    )
   } finally {
     types.close()
   }

@@ -134,7 +134,7 @@ export function keyLimits (check: Check): void {
 
   check('a queue validates and passes the options of keys', async (t, storage) => {
     await using queue = await new JobQueue({ storage: opened(storage) }).start()
-    const invalid = (message: RegExp): object => ({ code: 'INVALID_ARGUMENT', message })
+    const invalid = (message: RegExp) => ({ code: 'INVALID_ARGUMENT', message })
     await t.rejects(queue.setLimits('a', { keyBurst: 2 }), invalid(/need a keyRate/))
     await t.rejects(queue.setLimits('a', { keyPer: '1m' }), invalid(/need a keyRate/))
     await t.rejects(queue.setLimits('a', { keyRate: 59, keyPer: '1h' }), invalid(/one job a minute/))

@@ -1,5 +1,5 @@
 /** Carries out a program of jobs with the library's public calls, and tells the model what happens. */
-import type { JobQueue, Task, TaskContext } from '../../../../src/jobs/index.ts'
+import type { JobContext, JobQueue, Task } from '../../../../src/jobs/index.ts'
 import type { Host } from '../host.ts'
 import { shown } from '../program.ts'
 import { type JobModel, ModelJob } from './model.ts'
@@ -126,7 +126,7 @@ export class JobExecution {
     return jobs.at(-1)!
   }
 
-  async #handle (job: ModelJob, { job: { attempts }, postpone }: TaskContext): Promise<void> {
+  async #handle (job: ModelJob, { job: { attempts }, postpone }: JobContext): Promise<void> {
     const host = this.#host
     const reaction = job.plan.reactions?.[job.calls]
     job.calls++
