@@ -53,7 +53,10 @@ t.test('an older broker gets a key rate, and a hold in one batch with a result',
     topic: 'mail',
     concurrency: 2,
     onError: error => errors.push(error),
-    handler: (text, { postpone }) => text === 'held' ? void postpone('1h', { holdKey: true }) : 'sent'
+    handler: (text, { postpone }) => {
+      if (text === 'held') postpone('1h', { holdKey: true })
+      return 'sent'
+    }
   })
   const [held, other] = [await task.put('held', { key: 'anna' }), await task.put('other', { keep: '1h' })]
   task.start()

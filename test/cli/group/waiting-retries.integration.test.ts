@@ -48,7 +48,7 @@ async function untilCounted (group: string, waiting: number, notDue = waiting): 
 
 t.test('failed and postponed messages wait in the retry topic, and the lag stays 0', async t => {
   await using consumer = client.retryingConsumer({ group: 'aside', topics: ['mail'], backOff: '1h' })
-  void consumer.forEach(({ partition }, { postpone }) => {
+  consumer.forEach(({ partition }, { postpone }) => {
     if (partition === 0) return postpone('1h')
     throw new Error('the server is down')
   })
@@ -76,7 +76,7 @@ t.test('the alert ends with the retry topic', async t => {
 t.test('one message of each partition waits in place', async t => {
   const options = { group: 'ordered', topics: ['mail'], backOff: '1h', retry: { mode: 'wait' } } as const
   await using consumer = client.retryingConsumer(options)
-  void consumer.forEach((_, { postpone }) => postpone('1h'))
+  consumer.forEach((_, { postpone }) => postpone('1h'))
   await untilCounted('ordered', partitions)
   t.match(await admin.getRetryInfo('ordered'), { waiting: partitions, nextDue: null })
 })

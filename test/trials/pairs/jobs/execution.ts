@@ -39,8 +39,9 @@ export class JobExecution {
     // The first put creates the broker's queue.
     await queue.put('other', '')
     let hasSteps = true
+    const goesOn = (): boolean => model.findings.length === 0 && (hasSteps || model.hasWork)
     const watch = async (): Promise<void> => {
-      for (; model.findings.length === 0 && (hasSteps || model.hasWork); await host.sleep(lookMs)) {
+      for (; goesOn(); await host.sleep(lookMs)) {
         model.look(host.nowMs)
       }
     }
