@@ -48,6 +48,9 @@ export async function bench ({ config, credentials, cluster }: Session, work: Wo
   }))
   const comparison = ratios && { ratio: ratios[median]!, ratioRange: rangeOf(ratios) }
   noteFlushes(results, options)
+  for (const { broker, messagesPerSecond } of results) {
+    if (messagesPerSecond === 0) printNote(`note: no request to ${broker} ended during the run; raise --duration`)
+  }
   if (flags.json === true) return printJson({ ...describeOptions(options), results, ...comparison })
   console.log(workloadText(options))
   if (work !== 'jobs') {
