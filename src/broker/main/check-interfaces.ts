@@ -31,7 +31,8 @@ interface Check {
 /** Fails if the interface does not behave as the broker expects. It may also wait for ever. */
 type Run = (ended: AbortSignal) => void | Promise<void>
 
-const checkMsMax = 5000
+/** A container that is starved of CPU at its start must not lose the fast paths for as long as it runs. */
+const checkMsMax = 20_000
 
 const asksForCertificates = (config: BrokerConfig): boolean => listenersOf(config).some(each => each.certificate)
 const tlsChecks = async () => await import('../../net/tls/internals-checks.ts')
