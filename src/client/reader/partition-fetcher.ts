@@ -153,6 +153,7 @@ export class PartitionFetcher {
   /** The partitions that have reached a damaged batch, and until when each error may wait for other partitions. */
   readonly #damaged = new Map<Source, { readonly error: BrokerError, readonly dueMs: number }>()
   readonly #followers: FollowerReads | undefined
+  #accepts: ((partition: AssignedPartition) => boolean) | undefined
   #isFinding = false
   #reportedAtMs = -Infinity
   /** The fetched batches that the caller has not consumed yet, in order of arrival. */
@@ -248,6 +249,17 @@ export class PartitionFetcher {
     if (source.broker !== undefined) this.#readFrom(source.broker)
   }
 
+  /** Treats all other partitions as paused, until it is called with undefined. Their own pauses are not affected. */
+  restrictTo (accepts: ((partition: AssignedPartition) => boolean) | undefined): void {
+    this.#accepts = accepts
+    this.#wake()
+    for (const broker of this.#brokers.values()) this.#readFrom(broker)
+  }
+
+  #flows (source: Source): boolean {
+    return !source.isPaused && this.#accepts?.(source) !== false
+  }
+
   /**
    * Returns the oldest chunk of an unpaused partition, if any. The chunk stays buffered until it is dropped.
    * @throws the error that ended fetching, or that of a damaged batch
@@ -255,7 +267,9 @@ export class PartitionFetcher {
   first (): Chunk | undefined {
     if (this.#failure !== undefined) throw this.#failure.error
     const oldest = this.#chunks[0]
-    const chunk = oldest?.source.isPaused === true ? this.#chunks.find(({ source }) => !source.isPaused) : oldest
+    const chunk = oldest === undefined || this.#flows(oldest.source)
+      ? oldest
+      : this.#chunks.find(({ source }) => this.#flows(source))
     if (this.#damaged.size > 0) this.#throwDueDamage(chunk === undefined)
     return chunk
   }
@@ -263,8 +277,8 @@ export class PartitionFetcher {
   #throwDueDamage (isDrained: boolean): void {
     const hasCaughtUp = isDrained &&
       this.sources.every(source => source.isAtEnd || source.failingSinceMs !== undefined || !this.#isWanted(source))
-    for (const [{ isPaused, bytes }, { error, dueMs }] of this.#damaged) {
-      if (!isPaused && bytes === 0 && (hasCaughtUp || systemClock.monotonicMs() >= dueMs)) throw error
+    for (const [source, { error, dueMs }] of this.#damaged) {
+      if (this.#flows(source) && source.bytes === 0 && (hasCaughtUp || systemClock.monotonicMs() >= dueMs)) throw error
     }
   }
 
@@ -463,8 +477,8 @@ export class PartitionFetcher {
   }
 
   #isWanted (source: Source): boolean {
-    const { isPaused, next, end } = source
-    return !isPaused && (next === undefined || next < end) && !this.#damaged.has(source)
+    const { next, end } = source
+    return this.#flows(source) && (next === undefined || next < end) && !this.#damaged.has(source)
   }
 
   async #fetch (broker: Broker, wanted: readonly Source[]): Promise<void> {

@@ -3,7 +3,8 @@
  *
  * The consumer takes a batch from its feed only when a worker is idle, and the feed delivers in the order of arrival.
  * So when the workers have been busy for a while, a *round* begins: the partitions that have work queued give way, and
- * the consumer takes a batch of each other one. The round ends when a worker is idle.
+ * the consumer takes a batch of each other one. The round ends when a worker is idle. While the consumer holds too
+ * many bytes, only the retry topics take part.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
 
@@ -13,6 +14,10 @@ export interface TurnTaker<Partition> {
   readonly withWork: () => Partition[]
   /** The size of all that is fetched or queued. */
   readonly heldBytes: () => number
+  /** The part of `heldBytes` that is from retry topics. */
+  readonly retryBytes: () => number
+  readonly hasQueuedRetries: () => boolean
+  readonly restrictToRetries: (isOn: boolean) => void
   /** Is called with the partitions that have begun or ceased to give way. */
   readonly onChange: (partitions: Iterable<Partition>) => void
 }
@@ -20,8 +25,8 @@ export interface TurnTaker<Partition> {
 const tickMs = 250
 /** A consumer that keeps up has no rounds, because pausing a partition delays its next fetch. */
 const ticksBeforeRound = 2
-/** A partition that gives way keeps what was fetched, outside the feed's own limit. */
-export const roundBytesMax = 96 * 2 ** 20
+/** A partition that gives way keeps what was fetched, outside the feed's own limit. Tests lower these bounds. */
+export const roundBytesMax = { all: 96 * 2 ** 20, retries: 32 * 2 ** 20 }
 
 export class PartitionTurns<Partition> {
   readonly #taker: TurnTaker<Partition>
@@ -29,7 +34,8 @@ export class PartitionTurns<Partition> {
   /** Undefined between rounds. */
   #givingWay: Set<Partition> | undefined
   #ticks = 0
-  #heldBytes = 0
+  #isAtBound = false
+  #hasRoom = true
 
   /** Must be followed by {@link close}. */
   constructor (taker: TurnTaker<Partition>) {
@@ -42,7 +48,7 @@ export class PartitionTurns<Partition> {
 
   /** Whether the consumer should take a batch although no worker is idle. */
   get takesMore (): boolean {
-    return this.isInRound && this.#heldBytes < roundBytesMax && this.#taker.isBusy()
+    return this.isInRound && this.#hasRoom && this.#taker.isBusy()
   }
 
   givesWay (partition: Partition): boolean {
@@ -84,7 +90,12 @@ export class PartitionTurns<Partition> {
   }
 
   #report (changed: Iterable<Partition>): void {
-    this.#heldBytes = this.#taker.heldBytes()
-    this.#taker.onChange(changed)
+    const taker = this.#taker
+    const isAtBound = this.isInRound && taker.heldBytes() >= roundBytesMax.all
+    if (isAtBound !== this.#isAtBound) taker.restrictToRetries(isAtBound)
+    this.#isAtBound = isAtBound
+    // Fetched retries may fill their bound alone, and then only taking them makes room.
+    this.#hasRoom = !isAtBound || taker.retryBytes() < roundBytesMax.retries || !taker.hasQueuedRetries()
+    taker.onChange(changed)
   }
 }

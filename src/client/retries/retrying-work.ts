@@ -36,6 +36,7 @@ import type { PartitionControl } from '../consumer/partition-control.ts'
 import { PartitionHandlers } from '../consumer/partition-handlers.ts'
 import type { WaitingRetry } from '../consumer/waiting-retries.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
+import type { Source } from '../reader/partition-fetcher.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { programSleep, untilAborted } from '../timers.ts'
 import { BacklogCommits, type BacklogCommitsOptions, gatherMs } from './backlog-commits.ts'
@@ -107,10 +108,15 @@ export class RetryingWork implements ReadingWork {
       for (const backlog of backlogs) this.#pace(backlog)
       this.#dispatch()
     })
+    const isRetry = ({ topic }: AssignedPartition): boolean => options.names.get(topic)?.retries === topic
+    const held = (): Array<Source | PartitionBacklog> => [...reading.feed.sources, ...this.#backlogs.values()]
     this.#turns = new PartitionTurns({
       isBusy: () => this.#isBusy,
       withWork: () => [...this.#ready, this.#lastStarted!],
-      heldBytes: () => [...reading.feed.sources, ...this.#backlogs.values()].reduce((sum, one) => sum + one.bytes, 0),
+      heldBytes: () => held().reduce((sum, one) => sum + one.bytes, 0),
+      retryBytes: () => held().filter(isRetry).reduce((sum, one) => sum + one.bytes, 0),
+      hasQueuedRetries: () => this.#backlogs.values().some(one => isRetry(one) && one.messages.length > 0),
+      restrictToRetries: isOn => reading.feed.restrictTo(isOn ? isRetry : undefined),
       onChange: backlogs => {
         // A released partition may have been assigned again, with a new backlog.
         for (const backlog of backlogs) if (!backlog.handlers.isReleased) this.#pace(backlog)
