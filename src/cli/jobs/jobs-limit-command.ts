@@ -18,6 +18,11 @@ const unlimited: TubeLimits = {
   attemptsMax: 0,
   isStrict: false
 }
+const allowedRates = {
+  '--rate': 'jobs per period of up to a day, such as 100/1s or 1/10m; or 0 for no limit',
+  '--key-rate': 'at least one job a minute over a period of up to a day, such as 100/1m or 60/1h; or 0 for no limit. ' +
+    'For a daily quota, postpone a job with holdKey, or use: jobs release --hold-key'
+}
 
 export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: string): Promise<void> {
   checkTubes([name])
@@ -49,7 +54,7 @@ const changesOf = (
   ...concurrency !== undefined && { concurrency: parseLimit('--concurrency', concurrency) },
   ...keyConcurrency !== undefined && { keyConcurrency: parseLimit('--key-concurrency', keyConcurrency) },
   // A new rate resets the burst, because the old burst was chosen for the old rate.
-  ...rate !== undefined && { ...parseRate('--rate', rate, '1/10m'), burst: 0 },
+  ...rate !== undefined && { ...parseRate('--rate', rate), burst: 0 },
   ...burst !== undefined && { burst: parseLimit('--burst', burst) },
   ...keyRate !== undefined && { ...parseKeyRate(keyRate), keyBurst: 0 },
   ...keyBurst !== undefined && { keyBurst: parseLimit('--key-burst', keyBurst) },
@@ -63,17 +68,17 @@ function parseLimit (flag: string, text: string, max: number = jobBounds.limitMa
 }
 
 function parseKeyRate (text: string): Pick<TubeLimits, 'keyRate' | 'keyPerMs'> {
-  const { rate, perMs } = parseRate('--key-rate', text, '60/1h')
+  const { rate, perMs } = parseRate('--key-rate', text)
   return perMs <= rate * keyIntervalMsMax
     ? { keyRate: rate, keyPerMs: perMs }
-    : reject('--key-rate', text, 'at least one job a minute, such as 100/1m or 60/1h; or 0 for no limit')
+    : reject('--key-rate', text, allowedRates['--key-rate'])
 }
 
-function parseRate (flag: string, text: string, example: string): Pick<TubeLimits, 'rate' | 'perMs'> {
+function parseRate (flag: keyof typeof allowedRates, text: string): Pick<TubeLimits, 'rate' | 'perMs'> {
   if (text === '0') return { rate: 0, perMs: 0 }
   const [, count, period] = /^([1-9]\d*)\/(.+)$/.exec(text) ?? []
   const perMs = period === undefined ? 0 : parseSpan(flag, /^[a-z]+$/.test(period) ? `1${period}` : period)
   return perMs >= 1 && perMs <= jobBounds.ratePeriodMsMax
     ? { rate: parseLimit(flag, count!), perMs }
-    : reject(flag, text, `jobs per period of up to a day, such as 100/1s or ${example}; or 0 for no limit`)
+    : reject(flag, text, allowedRates[flag])
 }

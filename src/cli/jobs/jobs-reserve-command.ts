@@ -2,6 +2,7 @@
 import { cryptoRandom, uint53 } from '../../base/prng.ts'
 import { type ClaimedJob, JobClient, type JobToFinish } from '../../client/jobs/job-client.ts'
 import { JobLease } from '../../client/jobs/job-lease.ts'
+import { holdAsText } from '../../client/jobs/tube-limits.ts'
 import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -85,11 +86,16 @@ export async function reserveJobs (
   }
   if (stop.code !== undefined) throw new CliError('stopped', stop.code)
   if (!hasCome && countMax > 0) {
-    throw new CliError(
-      waitMs === 0 ? 'no job is ready' : `no job was ready within ${spanAsText(waitMs)}`,
-      exitCode.timedOut
-    )
+    const noneReady = waitMs === 0 ? 'no job is ready' : `no job was ready within ${spanAsText(waitMs)}`
+    throw new CliError(await whyKeysWait(client, tubes) ?? noneReady, exitCode.timedOut)
   }
+}
+
+/** Names a hold or a key rate for which ready jobs wait. A failed lookup must not change the command's exit code. */
+async function whyKeysWait (client: JobClient, names: readonly string[]): Promise<string | undefined> {
+  const tubes = await client.tubes(names.length === 1 ? names[0] : '').catch(() => [])
+  const tube = tubes.find(({ name, heldBy }) => (heldBy === 'keyHold' || heldBy === 'keyRate') && names.includes(name))
+  return tube && `the ready jobs of tube ${tube.name} wait because ${holdAsText(tube)!}`
 }
 
 /** Returns a random token from 1 to 2^53 - 1, which identifies one reservation of jobs. */

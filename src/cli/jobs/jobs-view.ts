@@ -145,11 +145,11 @@ export function jobAsText (job: SeenJob, nowMs: number): string[] {
 const linesOf = (body: Uint8Array): string[] =>
   body.length === 0 ? [] : bufferOf(body).toString().replace(/\n$/, '').split('\n').map(line => `  ${line}`)
 
-function stateAsText ({ state, remainingMs, outcome, unfinishedChildren, children }: SeenJob): string {
+function stateAsText ({ state, remainingMs, holdsKey, outcome, unfinishedChildren, children }: SeenJob): string {
   switch (state) {
     case 'delayed':
     case 'reserved':
-      return `${state} for ${spanAsText(remainingMs)}`
+      return `${state} for ${spanAsText(remainingMs)}${holdsKey ? ', holds its key' : ''}`
     case 'blocked':
       if (children === 0) return 'blocked by a running job with its debounce id'
       return `blocked by ${unfinishedChildren} of ${children === 1 ? '1 child' : `${children} children`}`
@@ -184,6 +184,7 @@ export function seenAsJson (job: SeenJob): object {
     ...job.resultDropped && { result: undefined },
     state,
     remainingMs,
+    holdsKey: job.holdsKey || undefined,
     created: new Date(createdMs),
     keepMs: job.keepMs || undefined,
     keepFailedMs: job.keepFailedMs || undefined,

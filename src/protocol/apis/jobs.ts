@@ -234,7 +234,9 @@ export const jobFind = defineApi({
       /** The idempotency key. It is sent only with the body. */
       ownId: string().tagged(17),
       /** Whether the job is buried, and had a debounce id before. */
-      wasDebounced: bool().tagged(18)
+      wasDebounced: bool().tagged(18),
+      /** Whether the job is delayed, and keeps the other jobs of its key from starting. */
+      holdsKey: bool().tagged(19)
     }).or([]),
     /** The cursor with which the next request continues the search, or empty if the search is complete. */
     cursor: string().tagged(0)

@@ -347,6 +347,9 @@ t.test('a key gets a rate and a hold', async t => {
   const limit = async (...flags: string[]) => await run('limit', 'keyed', ...flags)
   t.match(await limit('--key-burst', '2'), { stderr: /--key-burst needs --key-rate/ })
   t.match(await limit('--key-rate', '1/2m'), { stderr: /at least one job a minute/ })
+  for (const rate of ['5', '500/1d']) {
+    t.match(await limit('--key-rate', rate), { code: 2, stderr: /one job a minute.*daily quota.*--hold-key/ })
+  }
   await limit('--key-rate', '1/1m')
   await limit('--key-burst', '2')
   t.match(await limit('--attempts', '3'), { stdout: /limited to: key rate 1\/1m, key burst 2, attempts 3\n/ })
@@ -357,6 +360,21 @@ t.test('a key gets a rate and a hold', async t => {
   t.match(await run(...release), { stderr: /--hold-key needs --delay/ })
   await run(...release, '--delay', '1h')
   t.match(await run('stats', 'keyed'), { stdout: /│ key hold / })
+  for (const tubes of [['keyed'], ['unused', 'keyed']]) {
+    t.match(await run('reserve', ...tubes, '--wait-timeout', '0'), {
+      code: 6,
+      stderr: /the ready jobs of tube keyed wait because a postponed job holds their key/
+    })
+  }
+  t.match(await run('reserve', 'unused', 'unused-too', '--wait-timeout', '0'), { stderr: 'ringmq: no job is ready\n' })
+
+  const holdsKey = async (job: unknown) => JSON.parse((await run('peek', String(job), '--json')).stdout).holdsKey
+  t.match(await run('peek', 'keyed', '--state', 'delayed'), { stdout: /│ delayed for [^│]+, holds its key │/ })
+  t.equal(await holdsKey(id), true)
+  const later = await put('keyed', 'c', '--key', 'anna', '--delay', '1h')
+  t.equal(await holdsKey(later), undefined, 'a delay alone holds nothing')
+  await run('kick', '--id', String(id), String(later))
+  t.equal(await holdsKey(id), undefined, 'a kick ends the hold')
 })
 
 t.test('a change of one limit keeps what another operator has changed since the command read the limits', async t => {

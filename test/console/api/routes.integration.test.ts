@@ -378,8 +378,10 @@ t.test('a key gets a hold, and a rate that outlasts a script that sets other lim
   for (const body of ['a', 'b']) await ok('POST /tubes/keyed/jobs?key=anna', body)
   const [{ id, token }] = (await ok('POST /tubes/keyed/reserve?wait=30s')).items
   t.equal((await api(`POST /jobs/${id}/release?token=${token}&holdKey=true`)).status, 400)
+  t.equal((await ok(`GET /jobs/${id}`)).holdsKey, undefined)
   await ok(`POST /jobs/${id}/release?token=${token}&holdKey=true&delay=1h`)
   t.has(await ok('GET /tubes/keyed'), { limits: null, heldBy: 'keyHold' })
+  t.has((await ok('GET /tubes/keyed/jobs?state=delayed')).items, [{ id, holdsKey: true }])
 })
 
 t.test('a flow runs within limits, and its results are read', async t => {

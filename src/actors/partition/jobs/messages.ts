@@ -165,6 +165,8 @@ const isSeenJob = shapeOf({
   /** The idempotency key. It is sent only on request. */
   ownId: optional(isText),
   wasDebounced: optional(isBoolean),
+  /** Present only while the job holds its key, which needs feature level 17. */
+  holdsKey: optional(isBoolean),
   keepFailedMs: optional(isCount),
   /** The progress that the worker reported, sent only on request. The buffer is reused; copy the bytes to keep them. */
   progress: optional(isBytes),

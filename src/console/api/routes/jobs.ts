@@ -191,12 +191,13 @@ const textsOf = ({ key, runKey, trace }: ClaimedJob): Pick<schemas.Job, 'key' | 
 })
 
 function showJob (job: SeenJob, showing: Showing): schemas.Job {
-  const { delayMs, body, progress, ...facts } = job
+  const { delayMs, body, progress, holdsKey, ...facts } = job
   const isDone = job.state === 'done'
   return {
     ...facts,
     ...textsOf(job),
     dueMs: job.state === 'delayed' ? Math.round(systemClock.wallMs() + job.remainingMs) : null,
+    ...holdsKey && { holdsKey },
     lastError: job.lastError || null,
     stack: job.stack || null,
     ownId: job.ownId || null,

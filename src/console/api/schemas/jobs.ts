@@ -142,6 +142,7 @@ export const job = v.object({
   createdMs: v.number(),
   remainingMs: doc(v.number(), 'The time until the job is due, or until its reservation or its result expires.'),
   dueMs: doc(v.nullable(v.number()), 'When a delayed job becomes ready; null in other states.'),
+  holdsKey: v.optional(doc(v.boolean(), 'True if the job is delayed and holds its key; otherwise absent.')),
   reserves: v.number(),
   timeouts: doc(v.number(), "Like `releases`, `buries` and `kicks`, counted since the election of the queue's leader."),
   releases: v.number(),

@@ -132,6 +132,8 @@ function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): V
       },
       items.some(job => job.key !== null) &&
       { title: 'Key', width: 110, isMinor: true, value: job => job.key ?? '' },
+      items.some(job => job.holdsKey) &&
+      { title: 'Holds key', width: 100, isMinor: true, value: job => job.holdsKey ? 'yes' : '' },
       {
         title: isDone ? 'Result' : 'Body',
         cell: job =>

@@ -87,6 +87,7 @@ function Details ({ job }: { job: Job }): VNode {
         ...runFacts(job),
         'Idempotency key': job.ownId !== job.runKey && job.ownId,
         'Fairness key': job.key,
+        'Holds its key': job.holdsKey === true && 'Until it is due, kicked or cancelled',
         'Debounce id': job.debounceId,
         Parent: parent !== null && <a href={hrefWith({ job: parent })}>Job {parent}</a>,
         'If a child fails': job.children > 0 && (job.onChildFailure === 'run' ? 'Runs anyway' : 'Waits for a kick'),

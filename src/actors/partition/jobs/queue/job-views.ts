@@ -266,6 +266,7 @@ export class JobViews {
       remainingMs: Math.max(0, leftMs),
       ...history,
       ...this.#optionsOf(row),
+      ...state === 'delayed' && rows.optional.number(row, 'holdsKey') === 1 && { holdsKey: true },
       lastError: statuses.lastErrorOf(row),
       progress: progress.of(row)
     }
