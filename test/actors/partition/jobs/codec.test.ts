@@ -137,6 +137,7 @@ const messages: readonly Hot[] = [
     stack: to === 'buried' ? 'at größer' : undefined,
     retry: to === 'deleted' ? undefined : retry,
     isUnstarted: to === 'ready',
+    holdKey: to === 'ready',
     mayBeLate: to === 'ready',
     postponements: to === 'ready' ? 4 : undefined,
     isLate: to === 'deleted',
