@@ -1,14 +1,14 @@
-// own process: it lowers the bound of all retrying consumers
 /** A retrying consumer that may read no further ahead still gives its due retries their turn. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { roundBytesMax } from '../../../src/client/retries/partition-turns.ts'
 import { openBroker } from '../../broker/kit.ts'
+import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { Stage } from '../share/kit.ts'
 
 t.setTimeout(300_000)
-roundBytesMax.all = 1
+override(t, roundBytesMax, { all: 1 })
 
 const broker = await openBroker(t)
 /** It is one batch, and takes a minute unless the retry overtakes it. */
