@@ -48,9 +48,7 @@ export async function bench ({ config, credentials, cluster }: Session, work: Wo
   }))
   const comparison = ratios && { ratio: ratios[median]!, ratioRange: rangeOf(ratios) }
   noteFlushes(results, options)
-  for (const { broker, messagesPerSecond } of results) {
-    if (messagesPerSecond === 0) printNote(`note: no request to ${broker} ended during the run; raise --duration`)
-  }
+  if (isTooShort(options)) printNote('note: the run is too short for one request on each connection; raise --duration')
   if (flags.json === true) return printJson({ ...describeOptions(options), results, ...comparison })
   console.log(workloadText(options))
   if (work !== 'jobs') {
@@ -85,6 +83,9 @@ function noteFlushes (results: ReadonlyArray<{ broker: string, flush: string | n
     printNote('note: the brokers differ in durability; to make them equal, pass --flush os or --flush always')
   }
 }
+
+const isTooShort = ({ load: { rate, connections, batch }, durationMs }: BenchOptions): boolean =>
+  rate > 0 && rate * durationMs / 1000 < connections * batch
 
 /** Whether the run fell clearly short of --rate. A few missing requests per connection may be mere chance. */
 function missesRate (reached: number, { load: { rate, connections, batch }, durationMs }: BenchOptions): boolean {

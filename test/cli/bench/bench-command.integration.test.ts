@@ -95,10 +95,8 @@ t.test('a broker with many threads takes requests that are larger than their sha
   t.same([code, stderr], [0, ''])
 })
 
-t.test('a run without a finished request says so', async t => {
-  const { stdout, stderr } = await run('bench produce --rate 1 --batch 1000 --duration 1s --json')
-  // The first request leaves at a random moment, which is within one run of a thousand.
-  t.equal(/no request .* ended/.test(stderr), JSON.parse(stdout).results[0].messagesPerSecond === 0)
+t.test('a run that is too short for its rate says so', async t => {
+  t.match(await run('bench produce --rate 10 --batch 1000 --duration 1s'), { code: 0, stderr: /too short for one/ })
 })
 
 t.test('a rate that was missed is reported', async t => {
