@@ -155,7 +155,8 @@ async function run (
         if (passedMs >= spanMs || before.messages + counted.messages >= messagesEnd) return [counted, passedMs]
       }
     }
-    await firstMessage(counts, signal)
+    // At a slow rate, the first request may be due only long after the run should have ended.
+    if (load.rate === 0 || 1000 * load.batch / load.rate <= durationMs) await firstMessage(counts, signal)
     await pass(0, warmUpMs, messagesMax / 2)
     const cpuBefore = await cpu?.()
     observer?.start()
