@@ -123,7 +123,7 @@ const safe = [
   ...[['retryingConsumer', 'forEach'], ['retryingConsumer', 'run'], ['shareConsumer', 'run']].flatMap((
     [name, start]
   ) => [
-    `client.${name}(ofGroup).${start}((_, context) => is<mq.RetryContext>()(context))`,
+    `client.${name}(ofGroup).${start}((_, context) => is<mq.MessageContext>()(context))`,
     `client.${name}(ofGroup).${start}((_, { postpone }: mq.RetryContext) => postpone('1s'))`,
     `client.${name}(ofGroup).${start}(skipTombstones((_, { postpone }) => postpone('1s')))`
   ]),
