@@ -49,9 +49,7 @@ export function GroupList (): VNode {
               numberColumn('Members', group => group.members, { width: 92, isMinor: true }),
               numberColumn('Arriving', group => group.inRate, { width: 92, format: rate, isMinor: true }),
               numberColumn('Offsets read', group => group.outRate, { width: 116, format: rate, isMinor: true }),
-              ...lagColumns<GroupSummary>(),
-              items.some(group => group.failures.retries > 0) &&
-              numberColumn('Retries', group => group.failures.retries, { width: 84, isMinor: true })
+              ...lagColumns<GroupSummary>()
             ]} />}
       </Loaded>
     </Card>
