@@ -65,11 +65,6 @@ export class FinishedOffsets {
     this.#ranges.set(name, ranges)
   }
 
-  /** Forgets all finished messages, so that they are redelivered. */
-  clear (): void {
-    this.#ranges.clear()
-  }
-
   /** Returns `next` with metadata that lists the finished messages after its offset, and forgets earlier ones. */
   listedIn (next: NextOffset): NextOffset {
     const name = partitionName(next)

@@ -65,7 +65,8 @@ export class ReadingPass {
     this.#parts = parts
     // Fetches get their own connections, so that long polls do not block other requests.
     const cluster = this.#cluster = parts.cluster.apart(fetchTimeoutMs)
-    const feedOptions = { isolation, onLoss: onError, onOutage: onError, topicIds, rack: cluster.rack }
+    const onLoss = (error: unknown): void => onError(error)
+    const feedOptions = { isolation, onLoss, onOutage: onError, topicIds, rack: cluster.rack }
     const feed = new MessageFeed(cluster, [], { ...feedOptions, clusterId: parts.clusterId }, offsets.finished)
     const context = {
       signal: AbortSignal.any([until, this.#failed.signal]),

@@ -27,11 +27,11 @@ export class MessageFeed extends PartitionFetcher {
     const { onLoss } = options
     super(cluster, starts, {
       ...options,
-      onLoss: onLoss && (error => {
+      onLoss: onLoss && ((error, partitions) => {
         // Forget which offsets are finished. A partition that has lost its tail, for example in a power failure, gives
         // those offsets to new messages, which must not be skipped.
-        finished.clear()
-        onLoss(error)
+        for (const partition of partitions) finished.forget(partition)
+        onLoss(error, partitions)
       })
     })
     this.#finished = finished

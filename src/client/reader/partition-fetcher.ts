@@ -100,7 +100,7 @@ export interface FetcherOptions {
    * message. It is also called when a topic was deleted, and the other topics continue. Without this callback, either
    * event is fatal.
    */
-  readonly onLoss?: ((error: RingMQError) => void) | undefined
+  readonly onLoss?: ((error: RingMQError, partitions: readonly AssignedPartition[]) => void) | undefined
   /**
    * Called once per `timeoutMs` while a partition cannot be read because brokers are unavailable, and fetching
    * continues. Without this callback, an outage that outlasts the timeout is fatal.
@@ -377,7 +377,8 @@ export class PartitionFetcher {
     else if (!this.#absent.has(topic)) {
       this.#absent.add(topic)
       this.#options.onLoss?.(
-        new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${topic} any more`)
+        new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${topic} any more`),
+        this.sources.filter(source => source.topic === topic)
       )
     }
   }
@@ -611,7 +612,7 @@ export class PartitionFetcher {
   #skipGap (source: Source, offset: number): void {
     const error = offsetGone(source, offset)
     if (this.#options.onLoss === undefined) throw error
-    this.#options.onLoss(error)
+    this.#options.onLoss(error, [source])
     source.next = undefined
   }
 

@@ -66,7 +66,7 @@ export class PartitionBacklog implements AssignedPartition {
   add (message: ConsumedMessage, isGivenUp: boolean): TakenMessage {
     if (message.offset <= this.#lastOffset) {
       this.#isRewound = true
-      this.#finished.clear()
+      this.#finished.forget(this)
     }
     const taken = {
       message,

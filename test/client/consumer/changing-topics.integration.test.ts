@@ -1,5 +1,7 @@
 /** Topics that grow or are recreated while programs hold offsets or routes for them. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import { apis } from '../../../src/protocol/apis.ts'
 import { firstCountIn, withFirstCounts } from '../../../src/client/consumer/first-partitions.ts'
 import type { RingMQ } from '../../../src/index.ts'
 import type { RawClient } from '../../support/raw-client.ts'
@@ -57,6 +59,30 @@ t.test('the partition count leaves the other metadata of an offset where earlier
     'starts=1 ringmq-partitions=3 ringmq-done=0:1,1'
   ])
   t.same(stamped.map(firstCountIn), [3, 3, 3, 3])
+})
+
+t.test("the deletion of a topic does not repeat another topic's finished messages", async t => {
+  const { client, raw } = await openNumbers(t)
+  await client.admin().createTopic({ name: 'letters', partitions: 1 })
+  await put(raw, ['slow', 'quick'])
+  const [seen, told]: [string[], unknown[]] = [[], []]
+  const first = client.retryingConsumer({
+    ...group,
+    topics: ['numbers', 'letters'],
+    onError: error => told.push(error)
+  })
+  const running = first.forEach(async ({ value }, { signal }) => {
+    seen.push(String(value))
+    if (String(value) === 'slow') await sleep(600_000, undefined, { signal })
+  }, { concurrency: 2 })
+  const query = { groupId: group.group, topics: [{ name: 'numbers', partitionIndexes: [0] }] }
+  const committed = async () => (await raw.call(apis.offsetFetch, 7, query)).topics[0]!.partitions[0]!.metadata ?? ''
+  await until(async () => (await committed()).includes('ringmq-done'))
+  await client.admin().deleteTopic('letters')
+  await until(() => told.some(error => /no topic letters/.test(String(error))))
+  await Promise.all([first.close(), running])
+  t.match(await committed(), 'ringmq-done=0:1,1')
+  t.same(seen.filter(value => value === 'quick'), ['quick'])
 })
 
 t.test('commitOffset drops an offset of the old topic after the consumer has joined again', async t => {
