@@ -297,11 +297,18 @@ export class FramePool {
     return this.#fits(bytes + addedBytes, bytesMax, this.#watch?.isOverloaded === true ? 2 * this.#sharers : 1)
   }
 
-  /** Evicts the waiters with the largest requests, until the others keep no more than they may. */
+  /** The waiters of the highest rank are evicted first: those that have used up their share, and then the largest. */
+  #evictionRank (wantedBytes: number): number {
+    return wantedBytes + (this.#whole === undefined ? 0 : pooledBytesMax)
+  }
+
+  /** Evicts waiters by their rank, until the others keep no more than they may. */
   shed (): void {
     const kept = this.#kept
-    const waits = [...kept.pools].flatMap(pool => Array.from(pool.#waits, ([waiter, wait]) => ({ pool, waiter, wait })))
-    for (const { pool, waiter } of waits.sort((a, b) => b.wait.wantedBytes - a.wait.wantedBytes)) {
+    const waits = [...kept.pools].flatMap(pool =>
+      Array.from(pool.#waits, ([waiter, wait]) => ({ pool, waiter, rank: pool.#evictionRank(wait.wantedBytes) }))
+    )
+    for (const { pool, waiter } of waits.sort((a, b) => b.rank - a.rank)) {
       if (this.#mayKeep(0)) return
       if (!pool.#waits.has(waiter)) continue
       pool.#remove(waiter)
@@ -309,13 +316,13 @@ export class FramePool {
     }
   }
 
-  /** Frees `keptBytes` for a waiter by evicting those with larger requests. Returns false if there are too few. */
+  /** Frees `keptBytes` for a waiter by evicting those of a higher rank. Returns false if there are too few. */
   #evictFor (wantedBytes: number, keptBytes: number): boolean {
     if (this.#watch === undefined) return false
-    const size = classBytes(wantedBytes)
+    const rank = this.#evictionRank(classBytes(wantedBytes))
     for (const pool of this.#kept.pools) {
       for (const [waiter, wait] of pool.#waits) {
-        if (wait.wantedBytes <= size) continue
+        if (pool.#evictionRank(wait.wantedBytes) <= rank) continue
         pool.#remove(waiter)
         waiter.evict?.()
         if ((keptBytes -= wait.keptBytes) <= 0) return true

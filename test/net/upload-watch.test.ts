@@ -120,6 +120,21 @@ t.test("a user that exhausts its share does not end another's stalled upload", a
   t.equal(other!.state, 'open')
 })
 
+t.test("a user's flood of small requests does not displace another's larger one when memory runs short", async t => {
+  const { kit, pool, check } = open()
+  const share = pool.share(poolBytes / 2)
+  const addFlood = (): Sender[] => Array.from({ length: 100 }, () => new Sender(share, 100 * kib).send(shared.length))
+  const flood = addFlood()
+  kit.board.publishBytes('brink', 60 * mib)
+  kit.measure(500 * mib)
+  const other = new Sender(pool.share(poolBytes / 2), 300 * kib).send()
+  t.equal(other.state, 'open')
+  flood.push(...addFlood())
+  check(1)
+  for (const sender of flood) sender.send()
+  t.equal(other.send().state, 'served')
+})
+
 t.test('beside a flood, a small request is served at once, and a middling one may wait', async t => {
   const { pool, stall } = open()
   const flood = stall(poolBytes / mib + poolBytes / shared.length + 1)
