@@ -2,6 +2,7 @@
 /** Garbage is collected early only while the process is short of memory. */
 import { setImmediate } from 'node:timers/promises'
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
+import { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { encodeInPlace } from '../../src/base/encoding/msgpack.ts'
 import { DelayedBatch } from '../../src/pending/delayed-batch.ts'
@@ -82,6 +83,31 @@ t.test('at the brink, only a full broker collects a little garbage in one go fro
     t.equal(trims, 1 + recovering)
   }
   t.ok(live.length > liveMib)
+})
+
+t.test('threads shrink their heaps in turn, and one that has died meanwhile blocks nobody for good', async t => {
+  const board = MemoryBoard.create(2)
+  const module = import.meta.resolve('../../src/runtime/memory-board.ts')
+  async function beside (forMs: number): Promise<Worker> {
+    const source = `import('${module}').then(({ MemoryBoard }) => {
+      const board = new MemoryBoard(process.getBuiltinModule('worker_threads').workerData)
+      board.shrinkAlone(() => {
+        board.count('pressures')
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${forMs})
+        board.count('collections')
+      }, 0)
+    })`
+    board.publish('pressures', 0)
+    const worker = new Worker(source, { eval: true, workerData: board.buffer })
+    await until(() => board.fact('pressures') === 1)
+    return worker
+  }
+  t.plan(3)
+  await beside(300)
+  board.shrinkAlone(() => t.equal(board.fact('collections'), 1, 'the other thread has finished'), 60_000)
+  await (await beside(Infinity)).terminate()
+  board.shrinkAlone(() => t.pass('the wait ends'), 10)
+  t.equal(board.fact('shrinking'), 0)
 })
 
 t.test('a cursor does not keep the batch that it has read', async t => {

@@ -82,6 +82,7 @@ export function watchMemory (board: MemoryBoard, { rows, logger, consoleProcess 
     rows.reduce((sum, row) => sum + row.at(metrics.connections, 0) + row.at(metrics.jobConnections, 0), 0)
   let kernel = { sockets: 0, other: 0, atMs: -Infinity }
   let brinkMs = -Infinity
+  let isRestrained = false
   let timer: NodeJS.Timeout
   board.publishBytes('brink', brinkBytesOf(limitBytes - budgetBytes))
 
@@ -97,7 +98,9 @@ export function watchMemory (board: MemoryBoard, { rows, logger, consoleProcess 
     if (judge.isCollecting) limitGarbage()
     if (board.leftBytes < board.bytes('brink') && judge.fullness !== 'room') brinkMs = nowMs
     const isRecovering = nowMs - brinkMs < recoveryMs
-    if (Number(isRecovering) !== board.fact('recovering')) restrainEngine(isRecovering)
+    // What V8 has begun cannot be stopped, so restraining it only at the brink would be too late for a sudden flood.
+    const restrains = isRecovering || (judge.fullness !== 'room' && board.leftBytes < 2 * board.bytes('brink'))
+    if (restrains !== isRestrained) restrainEngine(isRestrained = restrains)
     board.publish('recovering', Number(isRecovering))
     if (board.leftBytes < board.bytes('brink') * 3 / 4) consoleProcess?.evict()
     show(consoleBytes)

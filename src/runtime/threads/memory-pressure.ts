@@ -11,6 +11,8 @@ import { beginCollection, collectGarbage, shrinkHeap } from './start-garbage.ts'
 const garbageBytesMax = { early: 16 * 2 ** 20, atBrink: 6 * 2 ** 20 }
 /** Collecting more live objects in one go could stop the thread for long enough to cause an election. */
 const liveHeapBytesMax = 64 * 2 ** 20
+/** A heap grows by about 8 MiB while it is compacted, so threads take turns. A longer wait could cause an election. */
+const shrinkWaitMsMax = 400
 
 export class MemoryPressure {
   /** The thread's heap and buffers at the last check. */
@@ -63,7 +65,7 @@ export class MemoryPressure {
     // Collections in steps mostly keep the pages that they free, which a full broker needs for the next burst.
     const needsPages = isAtBrink && board.fact('recovering') !== 0
     if (isEarly && this.#liveHeapBytes < (isUrgent ? 4 : needsPages ? 2 : 1) * liveHeapBytesMax) {
-      if (isAtBrink) shrinkHeap()
+      if (isAtBrink) board.shrinkAlone(shrinkHeap, shrinkWaitMsMax)
       else collectGarbage()
       this.#collected(this.#ended)
     }
