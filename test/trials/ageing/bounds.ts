@@ -14,7 +14,7 @@ export async function checkYear (t: Test, brokers: number): Promise<void> {
   t.strictSame(waiting.found.toSorted(), waiting.stored.toSorted(), 'what has waited all year arrives once')
   t.equal(idleWrites, 0, 'idle groups write nothing while their members poll')
 
-  for (const { number, missing, files, diskBytes, descriptors, memoryBytes, start } of weeks) {
+  for (const { number, missing, files, diskBytes, journalBytes, descriptors, memoryBytes, start } of weeks) {
     const aliveBytes = Math.max(...weeks.slice(Math.max(0, number - lagWeeks), number).map(week => week.aliveBytes))
     const atMost = (what: string, found: number, bound: number): void => {
       t.ok(found <= bound, `week ${number}: ${what}`, { found, bound })
@@ -22,6 +22,7 @@ export async function checkYear (t: Test, brokers: number): Promise<void> {
     atMost('messages that did not arrive', missing, 0)
     atMost('files', files, 8 * partitionCount)
     atMost('bytes on disk', diskBytes, 4 * aliveBytes + 256 * KiB * partitionCount)
+    atMost('bytes of the journal', journalBytes, 32 * MiB)
     atMost('descriptors', descriptors, 3 * partitionCount)
     atMost('memory', memoryBytes, weeks[0]!.memoryBytes + brokers * (4 * aliveBytes + 16 * MiB))
     atMost('virtual milliseconds of a start', start.ms, 1000)

@@ -13,8 +13,9 @@ export interface Week {
   readonly number: number
   readonly aliveBytes: number
   readonly files: number
-  /** With deleted files that are still open. */
+  /** With deleted files that are still open, but without the journal, whose size does not follow the data. */
   readonly diskBytes: number
+  readonly journalBytes: number
   readonly descriptors: number
   /** Heap and buffers of the whole process, without compiled code and the simulated disks. */
   readonly memoryBytes: number
@@ -63,8 +64,12 @@ export function liveYear (brokers: number): Year {
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
 const sum = (numbers: Iterable<number>): number => Iterator.from(numbers).reduce((total, number) => total + number, 0)
+const journalBytesIn = (sizes: ReadonlyMap<string, number>): number =>
+  sum(sizes.entries().map(([path, bytes]) => path.includes('/meta/journal-') ? bytes : 0))
 
-function measure ({ brokers }: Machines): Pick<Week, 'files' | 'diskBytes' | 'descriptors' | 'memoryBytes'> {
+function measure (
+  { brokers }: Machines
+): Pick<Week, 'files' | 'diskBytes' | 'journalBytes' | 'descriptors' | 'memoryBytes'> {
   const disks = brokers.map(({ disk: { sizes, descriptors } }) => ({ sizes, open: [...descriptors] }))
   const highest = (of: (disk: typeof disks[number]) => number): number => Math.max(...disks.map(of))
   // A simulated disk would keep removed files in memory, because a power loss could bring them back.
@@ -84,8 +89,9 @@ function measure ({ brokers }: Machines): Pick<Week, 'files' | 'diskBytes' | 'de
   return {
     files: highest(({ sizes }) => sizes.size),
     diskBytes: highest(({ sizes, open }) =>
-      sum(sizes.values()) + sum(open.map(({ path, bytes }) => sizes.has(path) ? 0 : bytes))
+      sum(sizes.values()) - journalBytesIn(sizes) + sum(open.map(({ path, bytes }) => sizes.has(path) ? 0 : bytes))
     ),
+    journalBytes: highest(({ sizes }) => journalBytesIn(sizes)),
     descriptors: highest(({ open }) => open.length),
     memoryBytes: heapUsed + arrayBuffers - codeBytes - diskMemoryBytes
   }
