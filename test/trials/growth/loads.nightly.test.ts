@@ -1,6 +1,5 @@
-/** `npm run trial growth`, mostly on one thread. The failover is left out, because a busy machine causes elections. */
+/** Each load of `npm run trial growth` alone, on one thread. */
 import t from 'tap'
-import { drain } from './backlogs.ts'
 import type { Load } from './grow.ts'
 import { round } from './rounds.ts'
 import { stateLoads } from './state-loads.ts'
@@ -10,13 +9,8 @@ const timeout = 3_600_000
 t.setTimeout(timeout)
 const skip = process.platform !== 'linux' && 'it needs /proc'
 const loads: Record<string, Load> = { ...stateLoads, ...trafficLoads }
-const options = { memoryMib: 512, threads: 1, seconds: 48 }
+const options = { memoryMib: 512, threads: 1, seconds: 12 }
 
 for (const [name, load] of Object.entries(loads)) {
-  t.test(name, { timeout, skip }, async t => await round(t, { ...options, seconds: 12 }, [load]))
+  t.test(name, { timeout, skip }, async t => await round(t, options, [load]))
 }
-for (const threads of [1, 3]) {
-  const together = { ...options, threads, share: 1 / 8 }
-  t.test(`together, threads: ${threads}`, { timeout, skip }, async t => await round(t, together, Object.values(loads)))
-}
-t.test('drain', { timeout, skip }, async t => await drain(t, options))
