@@ -14,6 +14,8 @@ const memberId = 'AAAAAAAAAAAAAAAAAAAAAg'
 /** The name of the group, and of its topic. */
 const shared = ({ topic }: Facts): string => `${topic}-shared`
 const limits = { maxWaitMs: 500, maxRecords: 4, batchSize: 4 }
+/** For a fetch that must return records, which can take long on a busy machine. */
+const patient = { maxWaitMs: timeoutMs }
 /** For a request that changes records, and so cannot be repeated in each version. */
 const once = { versions: [2, 2] } as const
 
@@ -111,7 +113,7 @@ const recordProbes = [
       facts => acknowledging(facts, [[0, 0, renew]], { isRenewAck: true, maxWaitMs: 0, maxBytes: 0, maxRecords: 0 }),
       once
     ],
-    'acknowledgements and the rest': [facts => acknowledging(facts, [[0, 1, accept, reject]]), once],
+    'acknowledgements and the rest': [facts => acknowledging(facts, [[0, 1, accept, reject]], patient), once],
     'nothing new': facts => request(facts, { topics: [] })
   }),
   ...of('shareAcknowledge', {
@@ -129,7 +131,7 @@ const recordProbes = [
     'an accepted record': facts => acknowledging(facts, [[4, 4, accept]])
   }),
   ...of('shareFetch', {
-    'a redelivery': [facts => request(facts), once],
+    'a redelivery': [facts => request(facts, patient), once],
     'a wrong epoch': facts => request(facts, { shareSessionEpoch: 9999 }),
     'an unknown partition': facts =>
       request(facts, { topics: [{ topicId: facts.topicId, partitions: [{ index: 9 }] }] }),
