@@ -18,3 +18,12 @@ t.test('an offset from a term without entries keeps its metadata, and one beyond
     [[0, 9, 3, 'fits'], [1, 9, -1, 'empty term'], [3, 9, -1, '']]
   )
 })
+
+t.test('a list of finished messages is dropped if it reaches beyond the log', async t => {
+  const table = new GroupTable()
+  const offsets = [[0, 5, -1, 'ringmq-done=5:1,3'], [1, 5, -1, 'ringmq-done=5:1,5']] as const
+  table.apply({ kind: 'offsets', id: 'g', at: 0, topics: [['t' as TopicId, offsets]] })
+  rewriteGroups(table, () => log, 0)
+  const { partitions } = table.groups.get('g')!.offsets.fetch(null)[0]!
+  t.strictSame(partitions.map(({ offset, metadata }) => [offset, metadata]), [[5, 'ringmq-done=5:1,3'], [5, '']])
+})

@@ -9,28 +9,23 @@
  *
  * If the list is lost, truncated or ignored (as other clients do), the only effect is that messages are redelivered.
  */
+import { finishedRangesOf, type Range } from '../../domain/finished-list.ts'
 import type { AssignedPartition } from './assignment.ts'
 import type { NextOffset } from './consumed-message.ts'
-
-/** A range of offsets from `start` up to, but not including, `end`. */
-interface Range {
-  readonly start: number
-  end: number
-}
 
 /**
  * The length at which the list of finished messages is cut off. Brokers accept 4,096 bytes of offset metadata, and a
  * retrying consumer needs some of them to detect crashes (see `start-marks.ts`).
  */
 const listBytesMax = 4000
-const listPattern = /(?:^| )ringmq-done=(\d{1,16}):([\d,]+)$/
 
 export const partitionName = ({ topic, partition }: AssignedPartition): string => `${topic}/${partition}`
-export const finishedListOf = ({ metadata = '' }: NextOffset): string | undefined => listPattern.exec(metadata)?.[2]
 
 export class FinishedOffsets {
   /** The finished ranges of each partition, unsorted. */
   readonly #ranges = new Map<string, Range[]>()
+  /** How far each partition had been fetched when it lost messages. */
+  readonly #lostEnds = new Map<string, number>()
 
   constructor (committed: Iterable<NextOffset> = []) {
     for (const next of committed) this.restore(next)
@@ -38,14 +33,27 @@ export class FinishedOffsets {
 
   /** Adopts the list in a committed offset's metadata. */
   restore (next: NextOffset): void {
-    const [, base, lengths] = listPattern.exec(next.metadata ?? '') ?? []
-    // The metadata lists the finished messages after offset `base`. If a tool has since moved the committed offset,
-    // ignore the list, so that those messages are read again.
-    if (Number(base) === next.offset) this.#ranges.set(partitionName(next), rangesOf(next.offset, lengths!))
+    const ranges = finishedRangesOf(next)
+    if (ranges.length > 0) this.#ranges.set(partitionName(next), ranges)
   }
 
   forget (partition: AssignedPartition): void {
     this.#ranges.delete(partitionName(partition))
+    this.#lostEnds.delete(partitionName(partition))
+  }
+
+  /**
+   * Stops listing the messages before `end`. A partition that has lost its tail, for example in a power failure, gives
+   * their offsets to new messages, which must not be skipped.
+   */
+  noteLoss (partition: AssignedPartition, end: number): void {
+    const name = partitionName(partition)
+    this.#ranges.delete(name)
+    this.#lostEnds.set(name, Math.max(end, this.#lostEnds.get(name) ?? 0))
+  }
+
+  canList (message: NextOffset): boolean {
+    return this.#lostEnds.size === 0 || message.offset >= (this.#lostEnds.get(partitionName(message)) ?? 0)
   }
 
   get isEmpty (): boolean {
@@ -59,6 +67,7 @@ export class FinishedOffsets {
 
   /** Marks as finished the offsets from `start` through `message`, which must include no unfinished message. */
   add (message: NextOffset, start = message.offset): void {
+    if (!this.canList(message)) return
     const name = partitionName(message)
     const ranges = this.#ranges.get(name) ?? []
     ranges.push({ start, end: message.offset + 1 })
@@ -83,17 +92,6 @@ export class FinishedOffsets {
     }
     return { ...next, metadata: `${next.metadata ?? ''} ringmq-done=${next.offset}:${lengths.slice(1)}`.trimStart() }
   }
-}
-
-function rangesOf (base: number, text: string): Range[] {
-  const lengths = text.split(',').map(Number)
-  const ranges: Range[] = []
-  for (let i = 0, at = base; i + 1 < lengths.length; i += 2) {
-    const start = at + lengths[i]!
-    at = start + lengths[i + 1]!
-    ranges.push({ start, end: at })
-  }
-  return ranges
 }
 
 /** Returns the ranges sorted and merged, without the offsets below `from`. */

@@ -10,6 +10,7 @@
  * A `pause` or `seek` ends the pass, and the next one starts without rejoining the group. So no separate code is needed
  * to withdraw messages from a batch. Work that runs one handler at a time gives up partitions in the same way.
  */
+import { finishedEndOf } from '../../domain/finished-list.ts'
 import { setMaxListeners } from 'node:events'
 import type { Cluster } from '../cluster/cluster.ts'
 import { BrokerError } from '../errors/broker-error.ts'
@@ -184,7 +185,12 @@ export class ReadingPass {
       offsets.start(start, start.next)
     }
     control.recreated.reach(found.flatMap(({ next }) => next ?? []))
-    for (const source of feed.addAll(found.map(start => ({ ...start, from: start.next?.offset })))) {
+    const places = found.map(({ next, ...start }) => ({
+      ...start,
+      from: next?.offset,
+      reached: next && finishedEndOf(next)
+    }))
+    for (const source of feed.addAll(places)) {
       if (!control.isPaused(source)) continue
       this.#paused.add(source)
       feed.pause(source)

@@ -27,11 +27,9 @@ export class MessageFeed extends PartitionFetcher {
     const { onLoss } = options
     super(cluster, starts, {
       ...options,
-      onLoss: onLoss && ((error, partitions) => {
-        // Forget which offsets are finished. A partition that has lost its tail, for example in a power failure, gives
-        // those offsets to new messages, which must not be skipped.
-        for (const partition of partitions) finished.forget(partition)
-        onLoss(error, partitions)
+      onLoss: onLoss && ((error, sources) => {
+        for (const source of sources) finished.noteLoss(source, source.next ?? 0)
+        onLoss(error, sources)
       })
     })
     this.#finished = finished

@@ -37,6 +37,8 @@ export interface PartitionStart extends AssignedPartition {
   readonly from?: number | undefined
   /** The exclusive end offset. By default the fetcher keeps following the partition. */
   readonly end?: number | undefined
+  /** An offset beyond `from` that an earlier reader has reached. A log that ends before it counts as a loss. */
+  readonly reached?: number | undefined
 }
 
 /** The fetch state of one partition. */
@@ -46,6 +48,8 @@ export interface Source extends AssignedPartition {
   position: number | undefined
   /** The offset of the next fetch, or undefined until the start offset is looked up. */
   next: number | undefined
+  /** See {@link PartitionStart.reached}. It is undefined once it has been checked. */
+  reached: number | undefined
   isPaused: boolean
   /** The total size of the partition's buffered chunks. */
   bytes: number
@@ -100,7 +104,7 @@ export interface FetcherOptions {
    * message. It is also called when a topic was deleted, and the other topics continue. Without this callback, either
    * event is fatal.
    */
-  readonly onLoss?: ((error: RingMQError, partitions: readonly AssignedPartition[]) => void) | undefined
+  readonly onLoss?: ((error: RingMQError, sources: readonly Source[]) => void) | undefined
   /**
    * Called once per `timeoutMs` while a partition cannot be read because brokers are unavailable, and fetching
    * continues. Without this callback, an outage that outlasts the timeout is fatal.
@@ -211,13 +215,14 @@ export class PartitionFetcher {
   }
 
   #add (start: PartitionStart): Source {
-    const { topic, partition, from, end = Infinity } = start
+    const { topic, partition, from, reached, end = Infinity } = start
     const source = {
       topic,
       partition,
       end,
       position: from,
       next: from,
+      reached,
       isPaused: false,
       bytes: 0,
       broker: undefined,
@@ -456,7 +461,7 @@ export class PartitionFetcher {
     broker.isRequested = true
     try {
       for (let wanted = this.#fetchableOf(broker); wanted.length > 0; wanted = this.#fetchableOf(broker)) {
-        if (wanted.some(({ next }) => next === undefined)) wanted = await this.#locate(broker, wanted)
+        if (wanted.some(needsLookup)) wanted = await this.#locate(broker, wanted)
         if (wanted.length > 0) await this.#fetch(broker, wanted)
         if (this.#damaged.size > 0) this.#wake()
         if (this.#followers !== undefined) { for (const other of this.#brokers.values()) this.#readFrom(other) }
@@ -616,24 +621,30 @@ export class PartitionFetcher {
     source.next = undefined
   }
 
-  /** Looks up the missing start offsets in one shared request, and returns the partitions that can now be fetched. */
+  /** Looks up or checks the start offsets in shared requests, and returns the partitions that can now be fetched. */
   async #locate (broker: Broker, sources: readonly Source[]): Promise<Source[]> {
     await Promise.all(
-      sources.filter(({ next }) => next === undefined).map(async source => {
-        const { topic, partition } = source
+      sources.filter(needsLookup).map(async source => {
+        const { topic, partition, reached } = source
+        const offsetAt = async (time: number): Promise<number> =>
+          (await this.#cluster.offsetsAt(this.#topics.get(topic)!, [partition], time)).get(partition)!
         try {
-          source.next = (await this.#cluster.offsetsAt(this.#topics.get(topic)!, [partition], firstOffset)).get(
-            partition
-          )
+          if (reached !== undefined && await offsetAt(endOffset) < reached) {
+            this.#options.onLoss?.(offsetGone(source, reached), [source])
+          }
+          source.reached = undefined
+          source.next ??= await offsetAt(firstOffset)
           source.position ??= source.next
         } catch (error) {
           this.#handleFailure(broker, [source], error)
         }
       })
     )
-    return sources.filter(source => source.broker === broker && source.next !== undefined)
+    return sources.filter(source => source.broker === broker && !needsLookup(source))
   }
 }
+
+const needsLookup = ({ next, reached }: Source): boolean => next === undefined || reached !== undefined
 
 export const offsetGone = ({ topic, partition }: AssignedPartition, offset: number): BrokerError =>
   new BrokerError(

@@ -2,8 +2,9 @@
  * Stores failed messages and commits the offsets after them in one transaction. On a cluster without transactions the
  * offsets are committed second, so a crash in between stores the messages twice.
  */
+import { finishedListOf } from '../../domain/finished-list.ts'
 import type { MessageRunner } from '../attempts/message-attempt.ts'
-import { finishedListOf, partitionName } from '../consumer/finished-offsets.ts'
+import { partitionName } from '../consumer/finished-offsets.ts'
 import type { RawSend } from '../producer/message-to-send.ts'
 import type { GroupMember } from '../consumer/group-member.ts'
 import type { Generation } from '../consumer/membership/generation.ts'

@@ -52,8 +52,6 @@ export class PartitionBacklog implements AssignedPartition {
   isHeld = false
   readonly #finished: FinishedOffsets
   #lastOffset = -1
-  /** Whether offsets went backwards because the log lost its tail, so that two messages may share an offset. */
-  #isRewound = false
 
   constructor ({ topic, partition }: AssignedPartition, finished: FinishedOffsets, handlers: PartitionHandlers) {
     this.handlers = handlers
@@ -64,10 +62,6 @@ export class PartitionBacklog implements AssignedPartition {
   }
 
   add (message: ConsumedMessage, isGivenUp: boolean): TakenMessage {
-    if (message.offset <= this.#lastOffset) {
-      this.#isRewound = true
-      this.#finished.forget(this)
-    }
     const taken = {
       message,
       backlog: this,
@@ -97,7 +91,7 @@ export class PartitionBacklog implements AssignedPartition {
     for (const taken of this.messages) {
       const { message, start, isDone, failure } = taken
       const before = open.at(-1)
-      if (!isDone || (before !== undefined && (this.#isRewound || (runs >= runsMax && !isEnding)))) {
+      if (!isDone || (before !== undefined && (!this.#finished.canList(message) || (runs >= runsMax && !isEnding)))) {
         // `runs` counts the ranges of finished messages that the commit must list. Count every gap between offsets as
         // one, because the partition's previous consumer may have finished the messages in it.
         if (before !== undefined && before.message.offset + 1 < message.offset) runs++
@@ -111,7 +105,6 @@ export class PartitionBacklog implements AssignedPartition {
       hasLaterFailures ||= before !== undefined
     }
     this.messages = open
-    if (open.length === 0) this.#isRewound = false
     const { topic, partition } = this
     const next = { topic, partition, offset: open[0]?.message.offset ?? this.end }
     // Nothing else tells the console of a retry in place.

@@ -5,6 +5,7 @@ import { noBytes } from '../../actors/coordinator/groups/member.ts'
 import { clippedState } from '../../actors/partition/share/saved-state.ts'
 import type { LogBounds } from '../../backup/manifest.ts'
 import type { TopicId } from '../../base/ids.ts'
+import { finishedEndOf } from '../../domain/finished-list.ts'
 
 /** Returns undefined for a partition that is restored empty. */
 type BoundsOf = (topicId: TopicId, partition: number) => Pick<LogBounds, 'end' | 'visibleEnd' | 'lastTerm'> | undefined
@@ -28,7 +29,7 @@ export function rewriteGroups (table: GroupTable, boundsOf: BoundsOf, at: number
   }
 }
 
-/** Lowers the offsets that lie beyond their logs, because their groups would skip the next messages. */
+/** Removes the progress that lies beyond the logs, because the groups would skip the next messages. */
 function fitOffsets (offsets: CommittedOffsets, boundsOf: BoundsOf): void {
   for (const [topicId, at, rows, notes] of offsets.save()) {
     const metadata = new Map(notes)
@@ -36,10 +37,11 @@ function fitOffsets (offsets: CommittedOffsets, boundsOf: BoundsOf): void {
     for (let end = rows.length; end > 0; end -= 3) {
       const [partition, offset, leaderEpoch] = rows.slice(end - 3, end) as [number, number, number]
       const log = boundsOf(topicId, partition)
+      const reached = finishedEndOf({ offset, metadata: metadata.get(partition) }) ?? offset
       if (log === undefined) offsets.delete(topicId, [partition])
-      else if (offset > log.end || leaderEpoch > log.lastTerm) {
+      else if (reached > log.end || leaderEpoch > log.lastTerm) {
         // The epoch of a valid offset can be newer than the log, because a leader need not write in its term.
-        const note = offset > log.end ? '' : metadata.get(partition) ?? ''
+        const note = reached > log.end ? '' : metadata.get(partition) ?? ''
         offsets.commit(topicId, [[partition, Math.min(offset, log.visibleEnd), -1, note]], at)
       }
     }

@@ -62,21 +62,24 @@ t.test('with manual commits, a failure goes back to the last seek or commit, whi
   t.same(seen, ['2', '3', '2', '3', '4', '5', '5'])
 })
 
-t.test('no message is skipped as finished in a partition that has lost its end, and uses offsets again', async t => {
-  const { client, raw } = await openNumbers(t)
-  await put(raw, numbers(2))
-  const partitions = [{ index: 0, committedOffset: 3, committedMetadata: 'ringmq-done=3:1,2' }]
-  const request = { groupId: group.group, memberId: '', topics: [{ name: 'numbers', partitions }] }
-  await client.admin().getGroupInfo(group.group) // waits for the coordinator
-  await raw.call(offsetCommit, 8, request)
-  t.same(await committedBy(raw), [3])
-  const seen: string[] = []
-  for await (const { value } of client.consumer(group)) {
-    if (seen.push(String(value)) === 2) await put(raw, numbers(5, 2))
-    if (String(value) === '6') break
-  }
-  t.same(seen, numbers(7))
-})
+for (const offset of [1, 3]) {
+  t.test(`no new message is skipped as finished after offset ${offset} of a partition that has lost its end`, async t => {
+    const { client, raw } = await openNumbers(t)
+    await put(raw, numbers(2))
+    const partitions = [{ index: 0, committedOffset: offset, committedMetadata: `ringmq-done=${offset}:1,2` }]
+    const request = { groupId: group.group, memberId: '', topics: [{ name: 'numbers', partitions }] }
+    await client.admin().getGroupInfo(group.group) // waits for the coordinator
+    await raw.call(offsetCommit, 8, request)
+    t.same(await committedBy(raw), [offset])
+    const seen: string[] = []
+    for await (const { value } of client.consumer(group)) {
+      seen.push(String(value))
+      if (String(value) === '1') await put(raw, numbers(5, 2))
+      if (String(value) === '6') break
+    }
+    t.same(seen, offset === 1 ? numbers(6, 1) : numbers(7))
+  })
+}
 
 t.test('a pause outlasts a rebalance, and one partition can be resumed alone', async t => {
   const { broker, client, raw } = await openNumbers(t, 2)

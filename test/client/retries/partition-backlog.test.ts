@@ -38,3 +38,20 @@ t.test('a message is not settled beyond the end of a full list that an earlier o
   backlog.settle(false)
   t.ok(backlog.messages.includes(last), 'no commit could show whether its failure was stored')
 })
+
+t.test('after a loss, only the offsets that no lost message had are listed', async t => {
+  const partition = { topic: 'orders', partition: 0 }
+  const finished = new FinishedOffsets()
+  const backlog = new PartitionBacklog(partition, finished, handlers)
+  function commitAfter (...offsets: number[]): string | undefined {
+    for (const offset of offsets) {
+      backlog.add({ ...partition, offset, timestamp: 0, key: null, value: null, headers: {} }, false).isDone =
+        offset > 0
+    }
+    return finished.listedIn(backlog.settle(true).next).metadata
+  }
+  t.equal(commitAfter(0, 1), 'ringmq-done=0:1,1')
+  finished.noteLoss(partition, 3)
+  t.equal(commitAfter(2), undefined, 'this message was fetched before the loss')
+  t.equal(commitAfter(0, 1, 2, 3), 'ringmq-done=0:3,1')
+})
