@@ -60,6 +60,8 @@ export interface PoolWatch {
 }
 
 interface Wait {
+  /** The pool that was asked first, which stands for the waiter's user. */
+  readonly user: FramePool
   readonly wantedBytes: number
   readonly keptBytes: number
 }
@@ -68,6 +70,8 @@ interface Wait {
 interface Kept {
   readonly bytesMax: number
   bytes: number
+  /** The part of `bytes` for each user that has any. */
+  readonly byUser: Map<FramePool, number>
   /**
    * One waiting connection may already have received much of a large request. It is recorded here and left
    * out of `bytes`, because it alone would use up the limit of all connections.
@@ -110,7 +114,7 @@ export class FramePool {
   constructor (bytesMax: number, idleBytesMax = idleBytesMaxDefault) {
     this.#bytesMax = bytesMax
     this.#idleBytesMax = idleBytesMax
-    this.#kept = { bytesMax, bytes: 0, oversized: undefined, pools: new Set() }
+    this.#kept = { bytesMax, bytes: 0, byUser: new Map(), oversized: undefined, pools: new Set() }
   }
 
   /** Returns a pool that lends at most `bytesMax` of this pool's buffers at a time, or one larger buffer. */
@@ -272,24 +276,30 @@ export class FramePool {
    * @param keptBytes the bytes of the request that the waiter has already received, and keeps in memory meanwhile
    * @returns false if the waiters already keep too many bytes, so that the request must be dropped
    */
-  wait (waiter: FrameWaiter, wantedBytes: number, keptBytes: number): boolean {
+  wait (waiter: FrameWaiter, wantedBytes: number, keptBytes: number, user: FramePool = this): boolean {
     if (wantedBytes > pooledBytesMax && this.#large !== undefined) {
-      return this.#large.wait(waiter, wantedBytes, keptBytes)
+      return this.#large.wait(waiter, wantedBytes, keptBytes, user)
     }
-    if (this.#whole !== undefined && this.#mayLend(wantedBytes)) return this.#whole.wait(waiter, wantedBytes, keptBytes)
+    if (this.#whole !== undefined && this.#mayLend(wantedBytes)) {
+      return this.#whole.wait(waiter, wantedBytes, keptBytes, user)
+    }
     const kept = this.#kept
     const isOversized = keptBytes > Math.min(kept.bytesMax, oversizedBytes) && kept.oversized === undefined
     const counted = isOversized ? 0 : keptBytes
-    if (counted > 0 && !this.#mayKeep(counted) && !this.#evictFor(wantedBytes, counted)) {
-      return false
-    }
+    const wait = { user, wantedBytes, keptBytes: counted }
+    if (counted > 0 && !this.#mayKeep(counted) && !this.#evictFor(wait)) return false
     assert(!this.#waits.has(waiter), 'a connection waits for one request at a time')
     if (isOversized) kept.oversized = waiter
-    kept.bytes += counted
-    this.#waits.set(waiter, { wantedBytes, keptBytes: counted })
+    this.#countKept(user, counted)
+    this.#waits.set(waiter, wait)
     kept.pools.add(this)
     this.#watch?.awaited()
     return true
+  }
+
+  #countKept (user: FramePool, addedBytes: number): void {
+    this.#kept.bytes += addedBytes
+    if (addTo(this.#kept.byUser, user, addedBytes) === 0) this.#kept.byUser.delete(user)
   }
 
   #mayKeep (addedBytes: number): boolean {
@@ -297,18 +307,15 @@ export class FramePool {
     return this.#fits(bytes + addedBytes, bytesMax, this.#watch?.isOverloaded === true ? 2 * this.#sharers : 1)
   }
 
-  /** The waiters of the highest rank are evicted first: those that have used up their share, and then the largest. */
-  #evictionRank (wantedBytes: number): number {
-    return wantedBytes + (this.#whole === undefined ? 0 : pooledBytesMax)
-  }
-
-  /** Evicts waiters by their rank, until the others keep no more than they may. */
+  /** Evicts the largest requests of the users that keep most, until the other waiters keep no more than they may. */
   shed (): void {
     const kept = this.#kept
-    const waits = [...kept.pools].flatMap(pool =>
-      Array.from(pool.#waits, ([waiter, wait]) => ({ pool, waiter, rank: pool.#evictionRank(wait.wantedBytes) }))
-    )
-    for (const { pool, waiter } of waits.sort((a, b) => b.rank - a.rank)) {
+    const waits = [...kept.pools].flatMap(pool => Array.from(pool.#waits, ([waiter, wait]) => ({ pool, waiter, wait })))
+    // A waiter's rank is what its user keeps for it and for all smaller requests.
+    const sums = new Map<FramePool, number>()
+    const ranked = waits.sort((a, b) => b.wait.wantedBytes - a.wait.wantedBytes).reverse()
+      .map(({ pool, waiter, wait }) => ({ pool, waiter, rank: addTo(sums, wait.user, wait.keptBytes) }))
+    for (const { pool, waiter } of ranked.sort((a, b) => a.rank - b.rank).reverse()) {
       if (this.#mayKeep(0)) return
       if (!pool.#waits.has(waiter)) continue
       pool.#remove(waiter)
@@ -316,13 +323,19 @@ export class FramePool {
     }
   }
 
-  /** Frees `keptBytes` for a waiter by evicting those of a higher rank. Returns false if there are too few. */
-  #evictFor (wantedBytes: number, keptBytes: number): boolean {
+  /**
+   * Makes room for a waiter at the expense of the user that keeps most. If that is its own, it evicts only larger
+   * requests, and spares the users that keep less. Returns false if there are too few.
+   */
+  #evictFor ({ user, wantedBytes, keptBytes }: Wait): boolean {
     if (this.#watch === undefined) return false
-    const rank = this.#evictionRank(classBytes(wantedBytes))
+    const { byUser } = this.#kept
+    const [size, ownBytes] = [classBytes(wantedBytes), byUser.get(user) ?? 0]
+    const [most] = byUser.entries().reduce((a, b) => b[1] > a[1] ? b : a, [user, ownBytes + keptBytes])
+    const isSpared = (other: FramePool): boolean => other !== user && (byUser.get(other) ?? 0) < ownBytes
     for (const pool of this.#kept.pools) {
       for (const [waiter, wait] of pool.#waits) {
-        if (pool.#evictionRank(wait.wantedBytes) <= rank) continue
+        if (most === user ? wait.wantedBytes <= size || isSpared(wait.user) : wait.user !== most) continue
         pool.#remove(waiter)
         waiter.evict?.()
         if ((keptBytes -= wait.keptBytes) <= 0) return true
@@ -343,7 +356,8 @@ export class FramePool {
   #remove (waiter: FrameWaiter): void {
     if (this.#first() === waiter) this.#passes = 0
     if (this.#kept.oversized === waiter) this.#kept.oversized = undefined
-    this.#kept.bytes -= this.#waits.get(waiter)?.keptBytes ?? 0
+    const wait = this.#waits.get(waiter)
+    if (wait !== undefined) this.#countKept(wait.user, -wait.keptBytes)
     this.#waits.delete(waiter)
     if (this.#waits.size === 0) this.#kept.pools.delete(this)
   }
@@ -374,6 +388,13 @@ export class FramePool {
   #fits (bytes: number, bytesMax: number, sharers = 1): boolean {
     return bytes <= bytesMax / 4 / sharers || (bytes <= bytesMax && this.#watch?.isShort !== true)
   }
+}
+
+/** Returns the new sum. */
+function addTo (sums: Map<FramePool, number>, user: FramePool, bytes: number): number {
+  const sum = (sums.get(user) ?? 0) + bytes
+  sums.set(user, sum)
+  return sum
 }
 
 function classBytes (bytes: number): number {

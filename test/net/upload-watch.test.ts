@@ -135,6 +135,21 @@ t.test("a user's flood of small requests does not displace another's larger one 
   t.equal(other.send().state, 'served')
 })
 
+for (const floodBytes of [100 * kib, batchBytes]) {
+  t.test(`a flood of ${floodBytes} bytes that has got no buffer does not displace quiet users`, async t => {
+    const { kit, pool, check, stall } = open()
+    const [first, second, third, flooder] = Array.from({ length: 4 }, () => pool.share(poolBytes / 2))
+    for (const user of [first, second]) stall(2, user)
+    const quiet = [first, third].map(user => new Sender(user!, 300 * kib).send())
+    const flood = Array.from({ length: 200 }, () => new Sender(flooder!, floodBytes).send())
+    kit.board.publishBytes('brink', 60 * mib)
+    kit.measure(500 * mib)
+    check(1)
+    t.equal(countOf(quiet, 'open'), quiet.length)
+    t.equal(countOf(flood, 'open'), poolBytes / 8 / shared.length - quiet.length)
+  })
+}
+
 t.test('beside a flood, a small request is served at once, and a middling one may wait', async t => {
   const { pool, stall } = open()
   const flood = stall(poolBytes / mib + poolBytes / shared.length + 1)
