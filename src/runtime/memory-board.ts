@@ -2,7 +2,6 @@
  * The shared memory through which a broker's threads keep to one budget. The main thread writes the facts about the
  * process, and each other thread writes its own cells.
  */
-import { systemClock } from '../base/clock.ts'
 import { realTimers } from '../base/host/real-timers.ts'
 
 /** A full broker refuses new state. It is critical once half of its reserve is gone too. */
@@ -26,12 +25,20 @@ const facts = {
   /** With less than this left, threads collect at once and take hardly any input. */
   brink: 10,
   /** Whether the broker was at the brink a moment ago. */
-  recovering: 11,
-  /** Whether a thread is shrinking its heap. */
-  shrinking: 12
+  recovering: 11
 } as const
 /** `live` is the size of a thread's heap and buffers, and `collections` the latest request that it has fulfilled. */
-const cells = { claimed: 0, expected: 1, ticket: 2, live: 3, heapPercent: 4, collections: 5, writing: 6 } as const
+const cells = {
+  claimed: 0,
+  expected: 1,
+  ticket: 2,
+  live: 3,
+  heapPercent: 4,
+  collections: 5,
+  writing: 6,
+  /** Whether the thread is shrinking its heap. */
+  shrinking: 7
+} as const
 /** A row fills a cache line. */
 const rowWords = 16
 /** Sizes are stored in KiB, so that they fit into the words on which atomic operations need no allocation. */
@@ -106,20 +113,6 @@ export class MemoryBoard {
   /** What the budget leaves. It is negative above the budget. */
   get spareBytes (): number {
     return this.bytes('budget') - this.bytes('used') - this.totalBytes('expected')
-  }
-
-  /**
-   * Calls `shrink` once no other thread is within this method, and blocks until then. The wait ends after `waitMsMax`,
-   * because that thread may have died.
-   */
-  shrinkAlone (shrink: () => void, waitMsMax: number): void {
-    const endMs = systemClock.monotonicMs() + waitMsMax
-    while (Atomics.exchange(this.#words, facts.shrinking, 1) === 1) {
-      if (Atomics.wait(this.#words, facts.shrinking, 1, endMs - systemClock.monotonicMs()) === 'timed-out') break
-    }
-    shrink()
-    this.publish('shrinking', 0)
-    Atomics.notify(this.#words, facts.shrinking, 1)
   }
 
   /** Wakes the listening threads, which therefore need no fast timers of their own. */

@@ -2,7 +2,6 @@
 /** Garbage is collected early only while the process is short of memory. */
 import { setImmediate } from 'node:timers/promises'
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
-import { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { encodeInPlace } from '../../src/base/encoding/msgpack.ts'
 import { DelayedBatch } from '../../src/pending/delayed-batch.ts'
@@ -85,29 +84,29 @@ t.test('at the brink, only a full broker collects a little garbage in one go fro
   t.ok(live.length > liveMib)
 })
 
-t.test('threads shrink their heaps in turn, and one that has died meanwhile blocks nobody for good', async t => {
-  const board = MemoryBoard.create(2)
-  const module = import.meta.resolve('../../src/runtime/memory-board.ts')
-  async function beside (forMs: number): Promise<Worker> {
-    const source = `import('${module}').then(({ MemoryBoard }) => {
-      const board = new MemoryBoard(process.getBuiltinModule('worker_threads').workerData)
-      board.shrinkAlone(() => {
-        board.count('pressures')
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${forMs})
-        board.count('collections')
-      }, 0)
-    })`
-    board.publish('pressures', 0)
-    const worker = new Worker(source, { eval: true, workerData: board.buffer })
-    await until(() => board.fact('pressures') === 1)
-    return worker
+t.test('while another thread shrinks its heap, a thread does so only for much garbage', async t => {
+  let trims = 0
+  const board = MemoryBoard.create(2, 512 * mib)
+  board.publishBytes('brink', 60 * mib)
+  board.publishBytes('used', 470 * mib)
+  board.publish('recovering', 1)
+  const pressure = new MemoryPressure(board, 0, () => trims++)
+  const live: number[][] = []
+  function shrinksAfter (grownMib: number): boolean {
+    trims = 0
+    live.push(new Array<number>(grownMib * mib / 8).fill(1))
+    for (let i = 0; i < 2; i++) pressure.check(true)
+    return trims > 0
   }
-  t.plan(3)
-  await beside(300)
-  board.shrinkAlone(() => t.equal(board.fact('collections'), 1, 'the other thread has finished'), 60_000)
-  await (await beside(Infinity)).terminate()
-  board.shrinkAlone(() => t.pass('the wait ends'), 10)
-  t.equal(board.fact('shrinking'), 0)
+  collectGarbage()
+  t.ok(shrinksAfter(0))
+  board.set(1, 'shrinking', 1)
+  t.notOk(shrinksAfter(10))
+  t.ok(shrinksAfter(10))
+  t.notOk(shrinksAfter(10))
+  board.clear(1)
+  t.ok(shrinksAfter(0), 'a thread that has died holds up nobody')
+  t.same(board.column('shrinking'), [0, 0])
 })
 
 t.test('a cursor does not keep the batch that it has read', async t => {

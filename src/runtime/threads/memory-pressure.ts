@@ -11,8 +11,6 @@ import { beginCollection, collectGarbage, shrinkHeap } from './start-garbage.ts'
 const garbageBytesMax = { early: 16 * 2 ** 20, atBrink: 6 * 2 ** 20 }
 /** Collecting more live objects in one go could stop the thread for long enough to cause an election. */
 const liveHeapBytesMax = 64 * 2 ** 20
-/** A heap grows by about 8 MiB while it is compacted, so threads take turns. A longer wait could cause an election. */
-const shrinkWaitMsMax = 400
 
 export class MemoryPressure {
   /** The thread's heap and buffers at the last check. */
@@ -65,8 +63,8 @@ export class MemoryPressure {
     // Collections in steps mostly keep the pages that they free, which a full broker needs for the next burst.
     const needsPages = isAtBrink && board.fact('recovering') !== 0
     if (isEarly && this.#liveHeapBytes < (isUrgent ? 4 : needsPages ? 2 : 1) * liveHeapBytesMax) {
-      if (isAtBrink) board.shrinkAlone(shrinkHeap, shrinkWaitMsMax)
-      else collectGarbage()
+      if (!isAtBrink) collectGarbage()
+      else if (!this.#tryShrink(isUrgent)) return
       this.#collected(this.#ended)
     }
     if (asked === this.#ended && (!isEarly || this.#hasCollected)) return
@@ -74,6 +72,16 @@ export class MemoryPressure {
     if (isMidTurn && (!isUrgent || this.#hasCollected)) return
     this.#ends.register({}, asked)
     beginCollection()
+  }
+
+  /** A heap grows by about 8 MiB while it is compacted, so threads take turns unless their garbage is larger still. */
+  #tryShrink (isUrgent: boolean): boolean {
+    const [board, own] = [this.#board, this.#thread]
+    if (own !== undefined) board.set(own, 'shrinking', 1)
+    const shrinks = isUrgent || board.column('shrinking').every((is, thread) => is === 0 || thread === own)
+    if (shrinks) shrinkHeap()
+    if (own !== undefined) board.set(own, 'shrinking', 0)
+    return shrinks
   }
 
   #collected (asked: number): void {
