@@ -28,17 +28,7 @@ const facts = {
   recovering: 11
 } as const
 /** `live` is the size of a thread's heap and buffers, and `collections` the latest request that it has fulfilled. */
-const cells = {
-  claimed: 0,
-  expected: 1,
-  ticket: 2,
-  live: 3,
-  heapPercent: 4,
-  collections: 5,
-  writing: 6,
-  /** Whether the thread is shrinking its heap. */
-  shrinking: 7
-} as const
+const cells = { claimed: 0, expected: 1, ticket: 2, live: 3, heapPercent: 4, collections: 5, writing: 6 } as const
 /** A row fills a cache line. */
 const rowWords = 16
 /** Sizes are stored in KiB, so that they fit into the words on which atomic operations need no allocation. */

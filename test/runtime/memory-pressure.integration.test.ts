@@ -45,6 +45,16 @@ t.test('a ring makes a thread collect although its heap has not grown, and it re
   t.ok(board.totalBytes('live') > 0)
 })
 
+t.test("a collection in one go at the brink fulfils the main thread's request", async t => {
+  const board = MemoryBoard.create(1, 512 * mib)
+  board.publishBytes('brink', 60 * mib)
+  board.publishBytes('used', 470 * mib)
+  const pressure = new MemoryPressure(board, 0, undefined)
+  const asked = board.count('collections')
+  for (let i = 0; i < 2; i++) pressure.check(true)
+  t.equal(board.cell(0, 'collections'), asked)
+})
+
 t.test('a collection at the brink shrinks the young generation, which stays small while V8 is restrained', async t => {
   const youngBytes = (): number => getHeapSpaceStatistics().find(space => space.space_name === 'new_space')!.space_size
   // V8 would learn to put the objects of a literal straight into the old generation.
@@ -82,31 +92,6 @@ t.test('at the brink, only a full broker collects a little garbage in one go fro
     t.equal(trims, 1 + recovering)
   }
   t.ok(live.length > liveMib)
-})
-
-t.test('while another thread shrinks its heap, a thread does so only for much garbage', async t => {
-  let trims = 0
-  const board = MemoryBoard.create(2, 512 * mib)
-  board.publishBytes('brink', 60 * mib)
-  board.publishBytes('used', 470 * mib)
-  board.publish('recovering', 1)
-  const pressure = new MemoryPressure(board, 0, () => trims++)
-  const live: number[][] = []
-  function shrinksAfter (grownMib: number): boolean {
-    trims = 0
-    live.push(new Array<number>(grownMib * mib / 8).fill(1))
-    for (let i = 0; i < 2; i++) pressure.check(true)
-    return trims > 0
-  }
-  collectGarbage()
-  t.ok(shrinksAfter(0))
-  board.set(1, 'shrinking', 1)
-  t.notOk(shrinksAfter(10))
-  t.ok(shrinksAfter(10))
-  t.notOk(shrinksAfter(10))
-  board.clear(1)
-  t.ok(shrinksAfter(0), 'a thread that has died holds up nobody')
-  t.same(board.column('shrinking'), [0, 0])
 })
 
 t.test('a cursor does not keep the batch that it has read', async t => {

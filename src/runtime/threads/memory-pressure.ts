@@ -63,25 +63,16 @@ export class MemoryPressure {
     // Collections in steps mostly keep the pages that they free, which a full broker needs for the next burst.
     const needsPages = isAtBrink && board.fact('recovering') !== 0
     if (isEarly && this.#liveHeapBytes < (isUrgent ? 4 : needsPages ? 2 : 1) * liveHeapBytesMax) {
-      if (!isAtBrink) collectGarbage()
-      else if (!this.#tryShrink(isUrgent)) return
-      this.#collected(this.#ended)
+      if (isAtBrink) shrinkHeap()
+      else collectGarbage()
+      // V8 keeps all young garbage during a collection in steps, so none should follow at the brink.
+      this.#collected(isAtBrink ? asked : this.#ended)
     }
     if (asked === this.#ended && (!isEarly || this.#hasCollected)) return
     // The end of a collection is reported only between turns, so a long turn would begin one after the other.
     if (isMidTurn && (!isUrgent || this.#hasCollected)) return
     this.#ends.register({}, asked)
     beginCollection()
-  }
-
-  /** A heap grows by about 8 MiB while it is compacted, so threads take turns unless their garbage is larger still. */
-  #tryShrink (isUrgent: boolean): boolean {
-    const [board, own] = [this.#board, this.#thread]
-    if (own !== undefined) board.set(own, 'shrinking', 1)
-    const shrinks = isUrgent || board.column('shrinking').every((is, thread) => is === 0 || thread === own)
-    if (shrinks) shrinkHeap()
-    if (own !== undefined) board.set(own, 'shrinking', 0)
-    return shrinks
   }
 
   #collected (asked: number): void {
