@@ -74,15 +74,21 @@ export const kafkaJs: Client = {
   },
 
   async join ({ broker, topic, login }, groupId, reading) {
+    let hasLeft = false
     const consumer = quietKafka(broker, security(login)).consumer({
       groupId,
+      // A consumer that crashes during its `disconnect` would restart for good, and keep this process alive.
+      retry: { retries: 5, restartOnFailure: async () => !hasLeft },
       sessionTimeout: 10_000,
       heartbeatInterval: 500,
       rebalanceTimeout: 20_000,
       maxWaitTimeInMs: 200,
       readUncommitted: reading?.isolation === 'read_uncommitted'
     })
-    const member = new Member(async () => await consumer.disconnect())
+    const member = new Member(async () => {
+      hasLeft = true
+      await consumer.disconnect()
+    })
     consumer.on('consumer.group_join', ({ payload }) => member.assign(payload.memberAssignment[topic] ?? []))
     consumer.on('consumer.commit_offsets', ({ payload }) => {
       for (const { partition, offset } of payload.topics.flatMap(({ partitions }) => partitions)) {
@@ -91,7 +97,7 @@ export const kafkaJs: Client = {
     })
     // After some errors it starts again by itself.
     consumer.on('consumer.crash', ({ payload }) => {
-      if (!payload.restart) member.fail(payload.error)
+      if (!payload.restart && !hasLeft) member.fail(payload.error)
     })
     await consumer.connect()
     await consumer.subscribe({ topic, fromBeginning: reading === undefined })
