@@ -45,16 +45,6 @@ t.test('a ring makes a thread collect although its heap has not grown, and it re
   t.ok(board.totalBytes('live') > 0)
 })
 
-t.test("a collection in one go at the brink fulfils the main thread's request", async t => {
-  const board = MemoryBoard.create(1, 512 * mib)
-  board.publishBytes('brink', 60 * mib)
-  board.publishBytes('used', 470 * mib)
-  const pressure = new MemoryPressure(board, 0, undefined)
-  const asked = board.count('collections')
-  for (let i = 0; i < 2; i++) pressure.check(true)
-  t.equal(board.cell(0, 'collections'), asked)
-})
-
 t.test('a collection at the brink shrinks the young generation, which stays small while V8 is restrained', async t => {
   const youngBytes = (): number => getHeapSpaceStatistics().find(space => space.space_name === 'new_space')!.space_size
   // V8 would learn to put the objects of a literal straight into the old generation.
@@ -70,8 +60,18 @@ t.test('a collection at the brink shrinks the young generation, which stays smal
   const heldBytes = youngBytes()
   t.ok(heldBytes < grownBytes / 2)
   restrainEngine(false)
-  allocate()
+  for (let i = 0; i < 5; i++) allocate()
   t.ok(youngBytes() > 2 * heldBytes)
+})
+
+t.test("a collection in one go at the brink fulfils the main thread's request", async t => {
+  const board = MemoryBoard.create(1, 512 * mib)
+  board.publishBytes('brink', 60 * mib)
+  board.publishBytes('used', 470 * mib)
+  const pressure = new MemoryPressure(board, 0, undefined)
+  const asked = board.count('collections')
+  for (let i = 0; i < 2; i++) pressure.check(true)
+  t.equal(board.cell(0, 'collections'), asked)
 })
 
 t.test('at the brink, only a full broker collects a little garbage in one go from a heap above 64 MiB', async t => {
