@@ -9,7 +9,7 @@
  *
  * If the list is lost, truncated or ignored (as other clients do), the only effect is that messages are redelivered.
  */
-import { finishedRangesOf, type Range } from '../../domain/finished-list.ts'
+import { finishedRangesOf, type Range } from '../../protocol/finished-list.ts'
 import type { AssignedPartition } from './assignment.ts'
 import type { NextOffset } from './consumed-message.ts'
 

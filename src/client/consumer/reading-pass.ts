@@ -10,8 +10,8 @@
  * A `pause` or `seek` ends the pass, and the next one starts without rejoining the group. So no separate code is needed
  * to withdraw messages from a batch. Work that runs one handler at a time gives up partitions in the same way.
  */
-import { finishedEndOf } from '../../domain/finished-list.ts'
 import { setMaxListeners } from 'node:events'
+import { finishedEndOf } from '../../protocol/finished-list.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { MessageFeed } from '../reader/message-feed.ts'
@@ -66,6 +66,7 @@ export class ReadingPass {
     this.#parts = parts
     // Fetches get their own connections, so that long polls do not block other requests.
     const cluster = this.#cluster = parts.cluster.apart(fetchTimeoutMs)
+    // The program's listener must not get the feed's state as a second argument.
     const onLoss = (error: unknown): void => onError(error)
     const feedOptions = { isolation, onLoss, onOutage: onError, topicIds, rack: cluster.rack }
     const feed = new MessageFeed(cluster, [], { ...feedOptions, clusterId: parts.clusterId }, offsets.finished)

@@ -2,7 +2,7 @@
  * Stores failed messages and commits the offsets after them in one transaction. On a cluster without transactions the
  * offsets are committed second, so a crash in between stores the messages twice.
  */
-import { finishedListOf } from '../../domain/finished-list.ts'
+import { finishedListOf } from '../../protocol/finished-list.ts'
 import type { MessageRunner } from '../attempts/message-attempt.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import type { RawSend } from '../producer/message-to-send.ts'

@@ -5,7 +5,7 @@ import { noBytes } from '../../actors/coordinator/groups/member.ts'
 import { clippedState } from '../../actors/partition/share/saved-state.ts'
 import type { LogBounds } from '../../backup/manifest.ts'
 import type { TopicId } from '../../base/ids.ts'
-import { finishedEndOf } from '../../domain/finished-list.ts'
+import { finishedEndOf } from '../../protocol/finished-list.ts'
 
 /** Returns undefined for a partition that is restored empty. */
 type BoundsOf = (topicId: TopicId, partition: number) => Pick<LogBounds, 'end' | 'visibleEnd' | 'lastTerm'> | undefined
