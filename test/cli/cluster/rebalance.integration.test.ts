@@ -72,6 +72,10 @@ t.test('a plan is shown, throttled, cancelled and run', async t => {
   t.match(await run('rebalance --execute --throttle 1MB'), { code: 0, stderr: /there is nothing to throttle/ })
 
   await brokers.stop(1)
+  // If the controller has missed the broker's last message, it could place the only replica there.
+  await until(async () =>
+    (await brokers.status(0)).brokers.some(({ name, state }) => name === 'b1' && state !== 'live')
+  )
   await admin.ensureTopic({ name: 'waiting', replicas: 1 })
   const reason = /waits? for broker \d \(b1\), which is down/
   t.match(await run('move waiting 0 --to b1'), { code: 0, stderr: reason })
