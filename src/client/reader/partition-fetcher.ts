@@ -626,8 +626,12 @@ export class PartitionFetcher {
     await Promise.all(
       sources.filter(needsLookup).map(async source => {
         const { topic, partition, reached } = source
-        const offsetAt = async (time: number): Promise<number> =>
-          (await this.#cluster.offsetsAt(this.#topics.get(topic)!, [partition], time)).get(partition)!
+        const offsetAt = async (time: number): Promise<number> => {
+          // On full disks, a new leader has only a stale end. That may repeat messages, but a wait would stop all.
+          const freshness = time === endOffset ? { acceptsStale: true } : {}
+          const found = await this.#cluster.offsetsAt(this.#topics.get(topic)!, [partition], time, undefined, freshness)
+          return found.get(partition)!
+        }
         try {
           if (reached !== undefined && await offsetAt(endOffset) < reached) {
             this.#options.onLoss?.(offsetGone(source, reached), [source])
