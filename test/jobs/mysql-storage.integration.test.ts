@@ -62,6 +62,12 @@ t.test(usualProduct, options, async t => {
     t.strictSame(jobs.map(({ id }) => id), first)
     t.equal(await lose(storage.finish(jobs[0]!, 'token', { to: 'deleted' })), true)
     t.equal(await lose(storage.finish(jobs[0]!, 'token', { to: 'deleted' })), false)
+    const [, next] = await storage.put([newJob('c', { ttrMs: 1 }), newJob('c')])
+    t.match(
+      await lose(storage.claim(['c'], 1, 'other')),
+      [{ id: next }],
+      'a claim whose jobs have expired takes others'
+    )
 
     await server.database.run('UPDATE receipts_receipts SET expires_ms = 0')
     await open(t, server.url, 'receipts')

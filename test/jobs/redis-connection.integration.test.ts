@@ -17,7 +17,7 @@ import { RedisServer, withoutRedis } from './redis-server.ts'
 t.setTimeout(600_000)
 t.jobs = 8
 
-const options = withoutRedis === undefined ? {} : { skip: withoutRedis }
+const skip = withoutRedis ?? false
 const unavailable = { code: 'UNAVAILABLE', canRetry: true }
 
 async function open (t: Test, options: RedisStorageOptions): Promise<RedisStorage> {
@@ -40,7 +40,7 @@ async function openImpatient (t: Test, options: RedisStorageOptions): Promise<Re
 const canPut = async (storage: RedisStorage): Promise<boolean> =>
   await storage.put([newJob('a')]).then(() => true, () => false)
 
-t.test('after a failover the address leads to the new primary, and so does the storage', options, async t => {
+t.test('after a failover the address leads to the new primary, and so does the storage', { skip }, async t => {
   const [before, after] = await Promise.all([RedisServer.start(t), RedisServer.start(t)])
   const proxy = await OutageProxy.open(t, before.port)
   const storage = await open(t, { url: `redis://${proxy.address}` })
@@ -50,7 +50,7 @@ t.test('after a failover the address leads to the new primary, and so does the s
   t.equal(await after.call('HLEN', 'ringmq:{topic:a}:jobs'), ':1')
 })
 
-t.test('calls for many tubes wait while the address still leads to the old primary', options, async t => {
+t.test('calls for many tubes wait while the address still leads to the old primary', { skip }, async t => {
   const server = await RedisServer.start(t)
   const proxy = await OutageProxy.open(t, server.port)
   const storage = await open(t, { url: `redis://${proxy.address}`, timeout: '2m' })
@@ -63,7 +63,7 @@ t.test('calls for many tubes wait while the address still leads to the old prima
   t.same(await claims, topics.map(() => ({ status: 'fulfilled', value: 1 })))
 })
 
-t.test('however long the timeout, links that ask a silent node for the slots do not pile up', options, async t => {
+t.test('however long the timeout, links that ask a silent node for the slots do not pile up', { skip }, async t => {
   const server = await RedisServer.start(t, { isCluster: true })
   const seed = new OutageProxy(server.port)
   let ended = 0
@@ -80,7 +80,7 @@ t.test('however long the timeout, links that ask a silent node for the slots do 
 })
 
 for (const event of ['goAway', 'goSilent'] as const) {
-  t.test(`a cluster fails in time and recovers, and a failed claim does not run later: ${event}`, options, async t => {
+  t.test(`a cluster fails in time and recovers, and a failed claim does not run later: ${event}`, { skip }, async t => {
     const proxy = await OutageProxy.open(t)
     proxy.targetPort = (await RedisServer.start(t, { isCluster: true, announcedPort: proxy.port })).port
     const storage = await openImpatient(t, { url: `redis://${proxy.address}`, isCluster: true, timeout: '2s' })
@@ -95,7 +95,7 @@ for (const event of ['goAway', 'goSilent'] as const) {
 
 t.test(
   'a cluster gets the password for nodes that the URL does not name, and outlives the node that it names',
-  options,
+  { skip },
   async t => {
     const server = await RedisServer.start(t, { isCluster: true })
     const seed = await OutageProxy.open(t, server.port)
@@ -119,7 +119,7 @@ t.test(
 
 t.test(
   'a server that is in no cluster says so, and one that evicts after a reconnect takes no jobs',
-  options,
+  { skip },
   async t => {
     const [before, after] = await Promise.all([RedisServer.start(t), RedisServer.start(t)])
     await t.rejects(open(t, { url: before.url, isCluster: true }), {
@@ -137,7 +137,7 @@ t.test(
   }
 )
 
-t.test('a wrong password or database fails for good, and no error shows the password', options, async t => {
+t.test('a wrong password or database fails for good, and no error shows the password', { skip }, async t => {
   const server = await RedisServer.start(t)
   await t.rejects(open(t, { url: `${server.url}/16` }), { code: 'STORAGE_FAILED', message: /DB index is out of range/ })
   await (await open(t, { url: `${server.url}/3` })).put([newJob('a')])
@@ -163,7 +163,7 @@ t.test('a wrong password or database fails for good, and no error shows the pass
   t.throws(() => new RedisStorage({ url: `${server.url}/1`, isCluster: true }), { code: 'INVALID_ARGUMENT' })
 })
 
-t.test('ioredis 5.2 works, too', options, async t => {
+t.test('ioredis 5.2 works, too', { skip }, async t => {
   const [one, cluster] = await Promise.all([RedisServer.start(t), RedisServer.start(t, { isCluster: true })])
   const program = `
     import { registerHooks } from 'node:module'
@@ -184,7 +184,7 @@ t.test('ioredis 5.2 works, too', options, async t => {
   t.equal(await cluster.call('EXISTS', 'ringmq:ids'), ':1')
 })
 
-t.test('a response that has arrived while the event loop was blocked counts', options, async t => {
+t.test('a response that has arrived while the event loop was blocked counts', { skip }, async t => {
   const storage = await openImpatient(t, { url: (await RedisServer.start(t)).url, timeout: '1s' })
   const sweeping = storage.sweep(['a'])
   blockEventLoop(1200)

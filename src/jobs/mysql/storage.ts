@@ -342,7 +342,10 @@ export class MySQLStorage implements JobStorage {
     return [...Map.groupBy(next, row => String(row['topic']))].map(([topic, rows]) => [Buffer.from(topic), rows.length])
   }
 
-  /** Reserves jobs in a transaction. If the outcome of its commit stays unknown, they are given back later. */
+  /**
+   * Reserves jobs in a transaction. If the outcome of its commit stays unknown, they are given back later.
+   * @returns undefined if the claim must be repeated
+   */
   async #commitClaim (
     shares: ReadonlyArray<readonly [topic: Buffer, count: number]>,
     token: string
@@ -358,13 +361,13 @@ export class MySQLStorage implements JobStorage {
     })
   }
 
-  /** Returns those jobs of a claim that are still reserved after an outage, and gives them their full TTR again. */
-  async #renew (session: Session, jobs: readonly StoredJob[], token: string): Promise<StoredJob[]> {
+  /** Returns those jobs of a claim that are still reserved after an outage, if any, with their full TTR again. */
+  async #renew (session: Session, jobs: readonly StoredJob[], token: string): Promise<StoredJob[] | undefined> {
     const [isHeld, holder] = heldBy(token)
     const [where, values] = [`WHERE id IN (?) AND ${isHeld}`, [jobs.map(({ id }) => id), ...holder]]
     await session.run(`UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET sort_key = ${now} + ttr_ms ${where}`, values)
     const held = new Set(idsOf(await session.rows(`SELECT id FROM ${this.#jobs} ${where}`, values)))
-    return jobs.filter(({ id }) => held.has(id))
+    return held.size === 0 ? undefined : jobs.filter(({ id }) => held.has(id))
   }
 
   /** If a lost session cannot be ended, its rows stay locked for a minute. Waiting would hold up all calls. */

@@ -12,6 +12,7 @@
  * | a response is lost, and the job ends and frees its idempotency key | the retry gets the stored response |
  * | the first copy arrives after its retry and later calls | its slot has at least its number, so it does not run |
  * | the response to a claim is lost | the retry gets those of the jobs that are still reserved |
+ * | none of those jobs is still reserved | a recall ends that claim, and a new one follows |
  * | a claim times out | it keeps its slot until a *recall* has found its jobs, which are then given back |
  * | the server loses its last writes | the receipts are lost with the changes, and the retries run |
  * | it has then given a put's id to another job of the topic | the put overwrites nothing, and takes a new id |

@@ -18,7 +18,7 @@ import { newJobsOf } from '../schedules/schedule.ts'
 import { RedisSchedules } from './schedules.ts'
 import { Swept } from './scripts.ts'
 import type { Argument } from './request.ts'
-import { RedisTopics, textOf } from './topics.ts'
+import { type Recall, RedisTopics, textOf } from './topics.ts'
 import { flowWords, jobWords, seenJob, storedJob } from './words.ts'
 import { matching } from '../storage/search-step.ts'
 import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage/storage-control.ts'
@@ -62,7 +62,7 @@ export interface RedisStorageOptions {
   readonly timeout?: Duration | undefined
 }
 
-/** Reserving from several topics may take retries, because other workers can take the jobs that were just found. */
+/** A claim is retried if other workers take the jobs that it has just found, or if its lost reservations have ended. */
 const claimTriesMax = 5
 const replicasMax = 100
 
@@ -370,14 +370,29 @@ export class RedisStorage implements JobStorage {
     }
   }
 
-  async #claim (topic: string, count: number, token: string): Promise<StoredJob[]> {
+  async #claim (topic: string, count: number, token: string, triesLeft = claimTriesMax): Promise<StoredJob[]> {
     this.#topics.registry.renew(topic)
     const jobsOf = (found: unknown): StoredJob[] => (found as unknown[][]).map(words => storedJob(topic, words))
-    const onLost = (recall: () => Promise<unknown>): void =>
-      this.#lostClaims.add(recall, async () => {
-        await Promise.all(jobsOf(await recall()).map(job => this.finish(job, token, givenBack)))
-      })
-    const found = await this.#topics.runAt('claim', this.#topics.baseOf(topic), [count, token], onLost) as unknown[][]
+    let recall: Recall | undefined
+    let found: unknown[][]
+    try {
+      found = await this.#topics.runAt('claim', this.#topics.baseOf(topic), [count, token], lost => {
+        recall = lost
+      }) as unknown[][]
+      // A recall in the background could give back a job that the next claim has reserved with the same token.
+      if (recall !== undefined) found = await recall() as unknown[][]
+    } catch (error) {
+      if (recall !== undefined) {
+        this.#lostClaims.add(recall, async () => {
+          await Promise.all(jobsOf(await recall!()).map(job => this.finish(job, token, givenBack)))
+        })
+      }
+      throw error
+    }
+    // A repeated claim returns nothing if its reservations have ended, although jobs may be ready.
+    if (found.length === 0 && recall !== undefined && triesLeft > 1) {
+      return await this.#claim(topic, count, token, triesLeft - 1)
+    }
     for (const { 0: id, 10: key = 0 } of found) if (key !== 0) this.reservedKeys.set(Number(id), String(key))
     return jobsOf(found)
   }

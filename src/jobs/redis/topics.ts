@@ -8,7 +8,7 @@ import type { Argument, Commands, Kind } from './request.ts'
 import type { scripts } from './scripts.ts'
 
 export type ScriptName = keyof typeof scripts
-type Recall = () => Promise<unknown>
+export type Recall = () => Promise<unknown>
 /** ioredis defines a method for each script, and a `…Buffer` variant that returns raw bytes. */
 type Scripts = Record<string, (keys: readonly string[], words: readonly Argument[]) => Promise<unknown>>
 

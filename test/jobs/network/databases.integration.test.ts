@@ -24,7 +24,8 @@ async function startRedis (t: Test, timeout = 120_000) {
   return { server, proxy, storage, direct, queue: await open(t, storage) }
 }
 
-const redis = { skip: withoutRedis ?? false }
+// Concurrent tests must not share their options, in which tap keeps a test's output.
+const skip = withoutRedis ?? false
 const putEach = (queue: JobQueue): Promise<number[]> =>
   Promise.all([
     queue.put('a', 'plain'),
@@ -37,7 +38,7 @@ const stored = ['plain', 'keyed', 'new', 'child']
 const bodiesOf = async (queue: JobQueue): Promise<string[]> =>
   (await queue.peekBatch('a', 'ready', 99)).map(({ body }) => String(body))
 
-t.test('Redis: puts in flight outlast a restart', redis, async t => {
+t.test('Redis: puts in flight outlast a restart', { skip }, async t => {
   const { server, proxy, queue } = await startRedis(t)
   proxy.goSilent()
   const putting = putEach(queue)
@@ -49,7 +50,7 @@ t.test('Redis: puts in flight outlast a restart', redis, async t => {
   t.same(await bodiesOf(queue), stored)
 })
 
-t.test('Redis: repeated puts do not bring back jobs that have ended meanwhile', redis, async t => {
+t.test('Redis: repeated puts do not bring back jobs that have ended meanwhile', { skip }, async t => {
   const { proxy, queue, direct } = await startRedis(t)
   proxy.delay('responses', 1000)
   const putting = putEach(queue)
@@ -61,7 +62,7 @@ t.test('Redis: repeated puts do not bring back jobs that have ended meanwhile', 
   t.same(await bodiesOf(queue), [])
 })
 
-t.test('Redis: a lost claim gets its job, and a late copy takes none', redis, async t => {
+t.test('Redis: a lost claim gets its job, and a late copy takes none', { skip }, async t => {
   const { proxy, storage, direct } = await startRedis(t)
   await direct.put('a', '')
   proxy.dropResponses()
@@ -81,7 +82,30 @@ t.test('Redis: a lost claim gets its job, and a late copy takes none', redis, as
   t.same(await bodiesOf(direct), ['free'])
 })
 
-t.test('Redis: a claim that times out is given back, and a forgotten connection fails no put', redis, async t => {
+for (const topics of [['a'], ['a', 'b']]) {
+  t.test(
+    `Redis: a lost claim of ${topics.join(' and ')} whose job has expired reserves it again`,
+    { skip },
+    async t => {
+      const { server, proxy, storage, direct } = await startRedis(t)
+      await direct.put('a', '', { ttr: '1h' })
+      proxy.onRequest = bytes => {
+        if (bytes.includes('lost-token')) proxy.dropResponses()
+      }
+      const claiming = storage.claim(topics, 1, 'lost-token')
+      await until(async () => (await direct.stats('a')).reserved === 1)
+      proxy.goAway()
+      proxy.onRequest = undefined
+      await server.age('ringmq', 3_600_000)
+      await until(async () => (await direct.stats('a')).ready === 1)
+      proxy.recover()
+      t.match(await claiming, [{ id: 1, attempts: 2 }])
+      t.notOk(await direct.reserve('a', { timeout: '2s' }), 'the new reservation is not given back as the lost one')
+    }
+  )
+}
+
+t.test('Redis: a claim that times out is given back, and a forgotten connection fails no put', { skip }, async t => {
   const { proxy, storage, queue, direct } = await startRedis(t, 9000)
   proxy.forget('drop')
   await queue.put('a', '', { ttr: '1h' })

@@ -15,7 +15,7 @@ import { everyCall, Load, ownTubes, sharedTubes } from './load.ts'
 t.setTimeout(3_600_000)
 t.jobs = 2
 const rounds = Number(process.env.FAULT_ROUNDS ?? 1)
-const options = { skip: withoutRedis ?? false }
+const skip = withoutRedis ?? false
 const keyOf = (tube: string): string => `ringmq:{topic:${tube}}:jobs`
 
 async function open (t: Test, url: string, more?: Partial<RedisStorageOptions>): Promise<JobQueue> {
@@ -33,7 +33,7 @@ async function handOver (cluster: RedisCluster, replica: Member): Promise<void> 
   await cluster.settle()
 }
 
-t.test('Redis Cluster through reshardings and failovers', options, async t => {
+t.test('Redis Cluster through reshardings and failovers', { skip }, async t => {
   const cluster = await RedisCluster.start(t, { replicas: 3, nodeTimeoutMs: 2000 })
   const minReplicas = Number(process.env.MIN_REPLICAS ?? 1)
   const load = await Load.start(
@@ -65,7 +65,7 @@ t.test('Redis Cluster through reshardings and failovers', options, async t => {
   await load.check(t)
 })
 
-t.test('a cluster with one replica', options, async t => {
+t.test('a cluster with one replica', { skip }, async t => {
   const cluster = await RedisCluster.start(t, { replicas: 1 })
   const [first, second, third, replica] = cluster.members as [Member, Member, Member, Member]
   const setPolicy = ({ client }: Member, policy: string) => client.config('SET', 'maxmemory-policy', policy)
