@@ -353,6 +353,17 @@ export class FramePool {
     this.#large?.leave(waiter)
   }
 
+  /** Checks the sums of kept bytes against the waiters of this pool and of those that share its limit. */
+  checkInvariants (): void {
+    const { bytes, byUser, pools } = this.#kept
+    const waits = [...pools].flatMap(pool => [...pool.#waits.values()]).filter(({ keptBytes }) => keptBytes > 0)
+    const sums = new Map<FramePool, number>()
+    for (const { user, keptBytes } of waits) addTo(sums, user, keptBytes)
+    assert(sums.size === byUser.size, 'only the users that keep bytes have a sum')
+    for (const [user, sum] of sums) assert(byUser.get(user) === sum, "a user's sum is that of its waiters")
+    assert(bytes === sums.values().reduce((a, b) => a + b, 0), 'the total is that of all waiters')
+  }
+
   #remove (waiter: FrameWaiter): void {
     if (this.#first() === waiter) this.#passes = 0
     if (this.#kept.oversized === waiter) this.#kept.oversized = undefined

@@ -19,11 +19,13 @@ class Sender {
   readonly cutter: FrameCutter
   state: 'open' | 'served' | 'closed' = 'open'
   isPostponed = false
+  readonly #pool: FramePool
   readonly #frameBytes: number
   #buffer: Uint8Array = shared
   #sentBytes = 0
 
   constructor (pool: FramePool, frameBytes: number) {
+    this.#pool = pool
     this.#frameBytes = frameBytes
     const owner = {
       frame: () => {
@@ -57,6 +59,7 @@ class Sender {
       this.cutter.take(count, this.#buffer)
       this.#buffer = this.cutter.buffer
     }
+    this.#pool.checkInvariants()
     return this
   }
 }
@@ -73,6 +76,7 @@ function open (limitBytes = 512 * mib) {
   })
   const check = (count: number): void => {
     while (count-- > 0) for (const callback of due.splice(0)) callback()
+    pool.checkInvariants()
   }
   const stall = (count: number, from = pool): Sender[] =>
     Array.from({ length: count }, () => new Sender(from, batchBytes).send(shared.length))
