@@ -60,7 +60,7 @@ export class OutageProxy {
   /** The server is gone: open connections and new ones are reset. */
   goAway (): void {
     this.#state = 'away'
-    for (const client of this.#clients) client.resetAndDestroy()
+    for (const client of this.#clients) reset(client)
   }
 
   /** The server is frozen: connections are accepted, and all bytes are dropped in both directions. */
@@ -90,13 +90,13 @@ export class OutageProxy {
   recover ({ keepLost = false } = {}): void {
     this.#state = 'up'
     this.#lateMs = { requests: 0, responses: 0 }
-    if (!keepLost) { for (const client of this.#lost) client.resetAndDestroy() }
+    if (!keepLost) { for (const client of this.#lost) reset(client) }
   }
 
   accept (client: Socket): void {
     this.accepted++
     if (this.#state === 'away') {
-      client.resetAndDestroy()
+      reset(client)
       return
     }
     const server = connect({ host: this.#targetHost, port: this.targetPort, noDelay: true }).on('error', () => {})
@@ -109,7 +109,7 @@ export class OutageProxy {
         client.pause()
         toServer(() => client.resume(), held)
       }
-      if (this.#forgotten.get(client) === 'reset') client.resetAndDestroy()
+      if (this.#forgotten.get(client) === 'reset') reset(client)
       if (this.#forgotten.has(client)) return
       if (this.#state === 'silent') this.#lost.add(client)
       if (this.#state === 'mute' || !this.#lost.has(client)) toServer(() => server.write(bytes))
@@ -132,6 +132,12 @@ export class OutageProxy {
       else toServer(() => server.destroy())
     })
   }
+}
+
+/** Node.js never closes a socket that is reset while its `end` is in flight, and the process then spins at its exit. */
+function reset (socket: Socket): void {
+  if (socket.writableEnded) socket.destroy()
+  else socket.resetAndDestroy()
 }
 
 /** Returns one direction of a connection, in which no step overtakes a delayed one. */
