@@ -309,11 +309,9 @@ export class FramePool {
 
   /** Evicts the largest requests of the users that keep most, until the other waiters keep no more than they may. */
   shed (): void {
-    const kept = this.#kept
-    const waits = [...kept.pools].flatMap(pool => Array.from(pool.#waits, ([waiter, wait]) => ({ pool, waiter, wait })))
     // A waiter's rank is what its user keeps for it and for all smaller requests.
     const sums = new Map<FramePool, number>()
-    const ranked = waits.sort((a, b) => b.wait.wantedBytes - a.wait.wantedBytes).reverse()
+    const ranked = this.#allWaits().sort((a, b) => b.wait.wantedBytes - a.wait.wantedBytes).reverse()
       .map(({ pool, waiter, wait }) => ({ pool, waiter, rank: addTo(sums, wait.user, wait.keptBytes) }))
     for (const { pool, waiter } of ranked.sort((a, b) => a.rank - b.rank).reverse()) {
       if (this.#mayKeep(0)) return
@@ -333,15 +331,26 @@ export class FramePool {
     const [size, ownBytes] = [classBytes(wantedBytes), byUser.get(user) ?? 0]
     const [most] = byUser.entries().reduce((a, b) => b[1] > a[1] ? b : a, [user, ownBytes + keptBytes])
     const isSpared = (other: FramePool): boolean => other !== user && (byUser.get(other) ?? 0) < ownBytes
-    for (const pool of this.#kept.pools) {
-      for (const [waiter, wait] of pool.#waits) {
-        if (most === user ? wait.wantedBytes <= size || isSpared(wait.user) : wait.user !== most) continue
-        pool.#remove(waiter)
-        waiter.evict?.()
-        if ((keptBytes -= wait.keptBytes) <= 0) return true
-      }
+    const candidates = this.#allWaits(wait =>
+      wait.keptBytes > 0 && (most === user ? wait.wantedBytes > size && !isSpared(wait.user) : wait.user === most)
+    )
+    // Those that keep most go first, so that few connections are closed.
+    for (const { pool, waiter, wait } of candidates.sort((a, b) => b.wait.keptBytes - a.wait.keptBytes)) {
+      if (pool.#waits.get(waiter) !== wait) continue
+      pool.#remove(waiter)
+      waiter.evict?.()
+      if ((keptBytes -= wait.keptBytes) <= 0) return true
     }
     return false
+  }
+
+  /** Returns the waiters of this pool and of those that share its limit. */
+  #allWaits (isWanted = (_: Wait) => true): Array<{ pool: FramePool, waiter: FrameWaiter, wait: Wait }> {
+    const found = []
+    for (const pool of this.#kept.pools) {
+      for (const [waiter, wait] of pool.#waits) if (isWanted(wait)) found.push({ pool, waiter, wait })
+    }
+    return found
   }
 
   /** Removes `waiter` from the queue, if it is there, and serves the waiters that it was blocking. */
@@ -353,12 +362,11 @@ export class FramePool {
     this.#large?.leave(waiter)
   }
 
-  /** Checks the sums of kept bytes against the waiters of this pool and of those that share its limit. */
+  /** Checks the sums of kept bytes against the waiters. */
   checkInvariants (): void {
-    const { bytes, byUser, pools } = this.#kept
-    const waits = [...pools].flatMap(pool => [...pool.#waits.values()]).filter(({ keptBytes }) => keptBytes > 0)
+    const { bytes, byUser } = this.#kept
     const sums = new Map<FramePool, number>()
-    for (const { user, keptBytes } of waits) addTo(sums, user, keptBytes)
+    for (const { wait } of this.#allWaits(wait => wait.keptBytes > 0)) addTo(sums, wait.user, wait.keptBytes)
     assert(sums.size === byUser.size, 'only the users that keep bytes have a sum')
     for (const [user, sum] of sums) assert(byUser.get(user) === sum, "a user's sum is that of its waiters")
     assert(bytes === sums.values().reduce((a, b) => a + b, 0), 'the total is that of all waiters')

@@ -139,6 +139,16 @@ t.test("a user's flood of small requests does not displace another's larger one 
   t.equal(other.send().state, 'served')
 })
 
+t.test("a request displaces one of another user's large waiters, and not many small ones", async t => {
+  const { pool, stall } = open()
+  const flooder = pool.share(poolBytes)
+  stall(poolBytes / mib, flooder)
+  const small = Array.from({ length: 50 }, () => new Sender(flooder, batchBytes).send(kib))
+  const large = stall(poolBytes / shared.length - 1, flooder)
+  const other = stall(1, pool.share(poolBytes))
+  t.same([small, large, other].map(senders => countOf(senders, 'closed')), [0, 1, 0])
+})
+
 for (const floodBytes of [100 * kib, batchBytes]) {
   t.test(`a flood of ${floodBytes} bytes that has got no buffer does not displace quiet users`, async t => {
     const { kit, pool, check, stall } = open()
