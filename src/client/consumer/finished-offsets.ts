@@ -24,8 +24,8 @@ export const partitionName = ({ topic, partition }: AssignedPartition): string =
 export class FinishedOffsets {
   /** The finished ranges of each partition, unsorted. */
   readonly #ranges = new Map<string, Range[]>()
-  /** How far each partition had been fetched when it lost messages. */
-  readonly #lostEnds = new Map<string, number>()
+  /** How far each partition had been fetched when it lost messages, and what has been fetched from there since. */
+  readonly #losses = new Map<string, { readonly end: number, readonly refetched: WeakSet<NextOffset> }>()
 
   constructor (committed: Iterable<NextOffset> = []) {
     for (const next of committed) this.restore(next)
@@ -39,21 +39,33 @@ export class FinishedOffsets {
 
   forget (partition: AssignedPartition): void {
     this.#ranges.delete(partitionName(partition))
-    this.#lostEnds.delete(partitionName(partition))
+    this.#losses.delete(partitionName(partition))
   }
 
   /**
-   * Stops listing the messages before `end`. A partition that has lost its tail, for example in a power failure, gives
-   * their offsets to new messages, which must not be skipped.
+   * Stops listing the fetched messages before `end`. A partition that has lost its tail, for example in a power failure,
+   * gives their offsets to new messages, which must not be skipped.
    */
   noteLoss (partition: AssignedPartition, end: number): void {
     const name = partitionName(partition)
     this.#ranges.delete(name)
-    this.#lostEnds.set(name, Math.max(end, this.#lostEnds.get(name) ?? 0))
+    this.#losses.set(name, { end: Math.max(end, this.#losses.get(name)?.end ?? 0), refetched: new WeakSet() })
+  }
+
+  /**
+   * Allows listing a message that was fetched after its partition's latest loss.
+   * @returns false if it is beyond the loss, so that later messages need no such call
+   */
+  noteRefetched (message: NextOffset): boolean {
+    const loss = this.#losses.get(partitionName(message))
+    if (loss === undefined || message.offset >= loss.end) return false
+    loss.refetched.add(message)
+    return true
   }
 
   canList (message: NextOffset): boolean {
-    return this.#lostEnds.size === 0 || message.offset >= (this.#lostEnds.get(partitionName(message)) ?? 0)
+    const loss = this.#losses.size === 0 ? undefined : this.#losses.get(partitionName(message))
+    return loss === undefined || message.offset >= loss.end || loss.refetched.has(message)
   }
 
   get isEmpty (): boolean {

@@ -57,6 +57,8 @@ export class ReadingPass {
   readonly #paused = new WeakSet<Source>()
   /** The partitions whose pause has ended this pass. */
   readonly #newlyPaused = new Set<string>()
+  /** The commits of {@link #dropFinishedList}, which no seek or later owner may overtake. */
+  #listDrops: Promise<unknown> | undefined
   /** The partitions of the batch that is being processed. */
   #inBatch: readonly AssignedPartition[] = []
 
@@ -68,7 +70,8 @@ export class ReadingPass {
     const cluster = this.#cluster = parts.cluster.apart(fetchTimeoutMs)
     // The program's listener must not get the feed's state as a second argument.
     const onLoss = (error: unknown): void => onError(error)
-    const feedOptions = { isolation, onLoss, onOutage: onError, topicIds, rack: cluster.rack }
+    const onShortLog = async (source: Source): Promise<void> => await this.#dropFinishedList(source)
+    const feedOptions = { isolation, onLoss, onShortLog, onOutage: onError, topicIds, rack: cluster.rack }
     const feed = new MessageFeed(cluster, [], { ...feedOptions, clusterId: parts.clusterId }, offsets.finished)
     const context = {
       signal: AbortSignal.any([until, this.#failed.signal]),
@@ -103,7 +106,7 @@ export class ReadingPass {
         // Handlers have run until now, and a throw after a pause must use up no retry.
         control.listeners.delete(this.#followControl)
         this.#finished.abort()
-        await loopsEnded
+        await Promise.all([loopsEnded, this.#listDrops])
       })
     }
     await Promise.all(loops)
@@ -157,7 +160,7 @@ export class ReadingPass {
       await turns.next() // a batch that was just taken from the feed reaches the work first
       await this.#work.release(partitions)
     }
-    await Promise.allSettled([this.#parts.starts.lastCommit])
+    await Promise.allSettled([this.#parts.starts.lastCommit, this.#listDrops])
     if (over.aborted) return // `finish` makes the last commit, and the next pass gives the partitions up
     await this.#parts.handover.giveUp(partitions)
     for (const one of partitions) this.#started.delete(partitionName(one))
@@ -197,6 +200,15 @@ export class ReadingPass {
       feed.pause(source)
     }
     this.#followControl()
+  }
+
+  /** Commits a start again without its list of lost messages, which would seem true again once the log has grown. */
+  async #dropFinishedList (source: Source): Promise<void> {
+    const { feed, offsets, over } = this.#reading
+    if (over.aborted || !feed.sources.includes(source)) return
+    const drop = offsets.advance([{ topic: source.topic, partition: source.partition, offset: source.position! }])
+    this.#listDrops = Promise.allSettled([this.#listDrops, drop])
+    await drop
   }
 
   /** Resumes partitions when the program asks, and ends the pass if it pauses another partition or seeks. */

@@ -28,7 +28,10 @@ export class MessageFeed extends PartitionFetcher {
     super(cluster, starts, {
       ...options,
       onLoss: onLoss && ((error, sources) => {
-        for (const source of sources) finished.noteLoss(source, source.next ?? 0)
+        for (const source of sources) {
+          finished.noteLoss(source, source.next ?? 0)
+          source.loss = error
+        }
         onLoss(error, sources)
       })
     })
@@ -50,6 +53,8 @@ export class MessageFeed extends PartitionFetcher {
       if (done !== true) {
         source.position = value.offset + 1
         const message = messageOf(source, value)
+        const isRefetched = source.loss !== undefined && chunk.loss === source.loss
+        if (isRefetched && !this.#finished.noteRefetched(message)) source.loss = undefined
         if (this.#finished.isEmpty || !this.#finished.has(message)) return message
         continue
       }

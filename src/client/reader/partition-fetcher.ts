@@ -50,6 +50,8 @@ export interface Source extends AssignedPartition {
   next: number | undefined
   /** See {@link PartitionStart.reached}. It is undefined once it has been checked. */
   reached: number | undefined
+  /** The latest loss, until a consumer has got as far again. */
+  loss: RingMQError | undefined
   isPaused: boolean
   /** The total size of the partition's buffered chunks. */
   bytes: number
@@ -93,6 +95,8 @@ export interface Chunk {
   readonly isAtEnd: boolean
   /** The time from when the reader was last at the partition's end ({@link Source.atEndMs}) to this chunk's arrival. */
   readonly behindMs: number
+  /** The {@link Source.loss} when the chunk was fetched. */
+  readonly loss: RingMQError | undefined
 }
 
 export interface FetcherOptions {
@@ -105,6 +109,8 @@ export interface FetcherOptions {
    * event is fatal.
    */
   readonly onLoss?: ((error: RingMQError, sources: readonly Source[]) => void) | undefined
+  /** Called after `onLoss` if a log ends before {@link PartitionStart.reached}. The first fetch waits for it. */
+  readonly onShortLog?: (source: Source) => Promise<void>
   /**
    * Called once per `timeoutMs` while a partition cannot be read because brokers are unavailable, and fetching
    * continues. Without this callback, an outage that outlasts the timeout is fatal.
@@ -223,6 +229,7 @@ export class PartitionFetcher {
       position: from,
       next: from,
       reached,
+      loss: undefined,
       isPaused: false,
       bytes: 0,
       broker: undefined,
@@ -597,6 +604,7 @@ export class PartitionFetcher {
       bytes,
       isAtEnd,
       behindMs: systemClock.wallMs() - atEndMs,
+      loss: source.loss,
       messages: messagesIn(
         { partition: source.partition, offset, end: source.end, bytes },
         damage => this.#reportDamage(source, damage),
@@ -635,6 +643,7 @@ export class PartitionFetcher {
         try {
           if (reached !== undefined && await offsetAt(endOffset) < reached) {
             this.#options.onLoss?.(offsetGone(source, reached), [source])
+            await this.#options.onShortLog?.(source)
           }
           source.reached = undefined
           source.next ??= await offsetAt(firstOffset)

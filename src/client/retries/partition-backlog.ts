@@ -65,7 +65,7 @@ export class PartitionBacklog implements AssignedPartition {
     const taken = {
       message,
       backlog: this,
-      start: this.#lastOffset + 1,
+      start: Math.min(this.#lastOffset + 1, message.offset), // offsets go back after a loss
       isGivenUp,
       isDone: false,
       failure: undefined,

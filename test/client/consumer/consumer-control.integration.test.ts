@@ -1,5 +1,5 @@
 /** Tests pause, resume, seek and deserializers on a running consumer. */
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { until } from '../../support/until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
@@ -62,15 +62,49 @@ t.test('with manual commits, a failure goes back to the last seek or commit, whi
   t.same(seen, ['2', '3', '2', '3', '4', '5', '5'])
 })
 
+/** The log has only `values`, but the group has committed `offset`, and has finished the two messages after it. */
+async function openAfterLoss (t: Test, values: string[], offset: number) {
+  const { client, raw } = await openNumbers(t)
+  await put(raw, values)
+  const partitions = [{ index: 0, committedOffset: offset, committedMetadata: `ringmq-done=${offset}:1,2` }]
+  await client.admin().getGroupInfo(group.group) // waits for the coordinator
+  await raw.call(offsetCommit, 8, { groupId: group.group, memberId: '', topics: [{ name: 'numbers', partitions }] })
+  t.same(await committedBy(raw), [offset])
+  return { client, raw }
+}
+
+t.test('a consumer that has found a loss leaves no list of lost messages to its successor', async t => {
+  const { client, raw } = await openAfterLoss(t, numbers(2), 2)
+  const reported = Promise.withResolvers<unknown>()
+  const first = client.consumer({ ...group, onError: reported.resolve })
+  const running = first.forEach(() => {})
+  t.match(await reported.promise, { code: 'OFFSET_OUT_OF_RANGE' })
+  await Promise.all([first.close(), running])
+  await put(raw, numbers(5, 2))
+  const seen: string[] = []
+  for await (const { value } of client.consumer(group)) {
+    seen.push(String(value))
+    if (String(value) === '6') break
+  }
+  t.same(seen, numbers(5, 2))
+})
+
+t.test('after a loss, one slow message does not stop the other keys of a retrying consumer', async t => {
+  const count = 200
+  const { client } = await openAfterLoss(t, numbers(count).map(key => `${key}:`), 5000)
+  const [seen, allSeen] = [new Set<number>(), Promise.withResolvers<void>()]
+  const consumer = client.retryingConsumer({ ...group, maxMessages: 20, onError () {} })
+  const running = consumer.run(async ({ offset }) => {
+    if (seen.add(offset).size === count) allSeen.resolve()
+    if (offset === 50) await allSeen.promise
+  }, { concurrency: 4 })
+  await t.resolves(until(() => seen.size === count).finally(allSeen.resolve))
+  await Promise.all([consumer.close(), running])
+})
+
 for (const offset of [1, 3]) {
   t.test(`no new message is skipped as finished after offset ${offset} of a partition that has lost its end`, async t => {
-    const { client, raw } = await openNumbers(t)
-    await put(raw, numbers(2))
-    const partitions = [{ index: 0, committedOffset: offset, committedMetadata: `ringmq-done=${offset}:1,2` }]
-    const request = { groupId: group.group, memberId: '', topics: [{ name: 'numbers', partitions }] }
-    await client.admin().getGroupInfo(group.group) // waits for the coordinator
-    await raw.call(offsetCommit, 8, request)
-    t.same(await committedBy(raw), [offset])
+    const { client, raw } = await openAfterLoss(t, numbers(2), offset)
     const seen: string[] = []
     for await (const { value } of client.consumer(group)) {
       seen.push(String(value))
