@@ -59,6 +59,15 @@ t.test('a cancellation takes steps only where it may, and never leaves a child r
 
 const claim = (model: Model): number => model.claim('a', 1, 't', undefined, false).length
 
+t.test('a buried child may show as blocked only while its flow is being cancelled', async t => {
+  const bury = (model: Model): string => model.finish(model.held('t'), { to: 'buried', error: 'e' })
+  const peek = (model: Model): unknown => (model.peek(model.listed('a', 'buried')[0]) as { state?: string }).state
+  const buried: Line[] = [[1, 2, put, 2], [3, 4, claim, 1], [5, 6, bury, 'ok'], [9, 10, peek, 'blocked']]
+  t.match(problemOf(buried, { cancelsInSteps: true }), '9-10')
+  const cancel: Line = [7, 8, model => model.cancel(model.find(2), true), true]
+  t.equal(problemOf([...buried, cancel], { cancelsInSteps: true }), undefined)
+})
+
 t.test('a reservation expires only after its TTR', async t => {
   const reserved: Line[] = [[1, 2, model => model.add({ ...leaf, isBrief: true }, 1).id, 1], [3, 4, claim, 1]]
   t.ok(problemOf([...reserved, [5, 6, stats, { ready: 1 }]]))

@@ -340,7 +340,7 @@ export class Model {
   /** Below a cancelled child, a storage may have lost sight of the jobs that still run. */
   #canRun (job: Job): boolean {
     if (this.status(job).state === 'pending') return true
-    if (job.state === 'buried') return this.#causes(job).length > 0 && this.choose([true, false])!
+    if (job.state === 'buried') return false
     return this.#children(job).some(child => this.#canRun(child) && (isOpen(child) || this.choose([true, false])!))
   }
 
@@ -400,6 +400,7 @@ export class Model {
       }
       return job.isResultDropped === true ? { state, isResultDropped: true } : { state, result }
     }
+    if (this.#hidesBurial(job)) return { state: 'pending', error }
     if (state === 'buried' || state === 'failed') return { state, error }
     if (!this.#isFailed(job)) return { state: 'pending', error }
     // An ancestor shows the error of a buried job only "if the storage can tell".
@@ -416,7 +417,13 @@ export class Model {
 
   peek (job: Job | undefined): object | 'none' {
     if (job === undefined || !isOpen(job)) return 'none'
-    return { id: job.id, name: job.plan.name, state: this.stateOf(job), attempts: job.attempts, error: job.error }
+    return {
+      id: job.id,
+      name: job.plan.name,
+      state: this.#hidesBurial(job) ? 'blocked' : this.stateOf(job),
+      attempts: job.attempts,
+      error: job.error
+    }
   }
 
   /** Returns jobs as a list shows them, by id. */
@@ -498,6 +505,11 @@ export class Model {
     const parents = job.parent === -1 ? [] : [this.jobs[job.parent]!]
     return [...parents, ...job.plan.policy === 'fail' ? this.#children(job) : []]
       .filter(({ state, interrupts }) => state === 'cancelled' && (interrupts || job.state !== 'reserved'))
+  }
+
+  /** Between the steps of a cancellation, a buried job may show as blocked, like the others that it will reach. */
+  #hidesBurial (job: Job | undefined): boolean {
+    return job?.state === 'buried' && this.#causes(job).length > 0 && this.choose([true, false])!
   }
 
   #doomed (): Job[] {
