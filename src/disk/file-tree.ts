@@ -52,7 +52,8 @@ export class FileTree<File> {
       if (file !== undefined) {
         this.delete(name)
         this.set(movedPath(name, from, to), file)
-      } else if (this.#folders.has(name)) {
+      }
+      if (this.#folders.has(name)) {
         this.#forgetFolder(name)
         this.makeFolder(movedPath(name, from, to))
       }
