@@ -92,8 +92,10 @@ export class BrokerProcess {
       while (this.address === '') {
         const found = /is ready on (\S+)/.exec(this.#stdout)
         if (found !== null) this.address = found[1]!
-        else if (this.#ended) throw new Error(`the broker ended before it was ready: ${this.output.slice(-3000)}`)
-        else await Promise.race([once(this.#child.stdout!, 'data'), this.exited])
+        else if (this.#ended) {
+          const how = this.#child.killed ? 'killed by the test' : this.#child.signalCode ?? this.#child.exitCode
+          throw new Error(`the broker ended before it was ready (${how}): ${this.output.slice(-3000)}`)
+        } else await Promise.race([once(this.#child.stdout!, 'data'), this.exited])
       }
       return this
     } finally {
