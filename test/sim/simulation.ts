@@ -263,6 +263,9 @@ export class Simulation {
     const healthy = this.#endless?.core ?? brokers
     // A leader shows readers only what its own disk has, though its followers may have committed more.
     world.run(Math.max(...healthy.map(({ faults }) => faults.delayedUntilMs)) + diskCatchUpMs)
+    // Without `raft.check_quorum`, an old leader shows an old end until it hears of its successor.
+    const areCurrent = (): boolean => !healthy.some(({ number }) => this.#watch.hasDeposedLeader(number))
+    if (!areCurrent()) world.run(faultsEndMs + recoveryMsMax, areCurrent)
     for (const { readAll } of parts) readAll()
     const { workflows } = parts[0]!
     workflows?.drain()

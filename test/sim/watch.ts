@@ -170,8 +170,11 @@ export class Watch {
   /** Whether a replica believes to lead, while another one leads in a newer term. */
   isDeposed ({ topicId, partition, broker }: Place): boolean {
     const group = this.#byKey.get(`${topicId}-${partition}`)
-    const replica = group?.replicas.get(broker)
-    return replica?.role === 'leader' && replica.term < Math.max(...group!.leaders.keys())
+    return group !== undefined && isDeposedIn(group, broker)
+  }
+
+  hasDeposedLeader (broker: number): boolean {
+    return this.#byKey.values().some(group => isDeposedIn(group, broker))
   }
 
   statusOf (broker: number): string {
@@ -625,4 +628,9 @@ function purgesTombstone (stored: readonly Entry[], inputs: readonly Entry[]): b
   return inputs.filter(({ isTransactional }) => isTransactional !== true).flatMap(recordsOf).some(({ key, value }) =>
     value === undefined && !keys.has(key)
   )
+}
+
+function isDeposedIn ({ replicas, leaders }: GroupView, broker: number): boolean {
+  const replica = replicas.get(broker)
+  return replica?.role === 'leader' && replica.term < Math.max(...leaders.keys())
 }
