@@ -43,8 +43,8 @@ export class FinishedOffsets {
   }
 
   /**
-   * Stops listing the fetched messages before `end`. A partition that has lost its tail, for example in a power failure,
-   * gives their offsets to new messages, which must not be skipped.
+   * Stops listing the fetched messages before `end`. A partition that has lost its tail, for example in a power
+   * failure, gives their offsets to new messages, which must not be skipped.
    */
   noteLoss (partition: AssignedPartition, end: number): void {
     const name = partitionName(partition)
