@@ -90,7 +90,7 @@ t.test('Redis', { skip: withoutRedis ?? false }, async t => {
     new RedisStorage({ url: `redis://127.0.0.1:${port}`, prefix, timeout })
   slowLinks(t, port, storageAt)
 
-  t.test('a claim that is slow to find nothing leaves no job to its second copy', async t => {
+  t.test('a claim that is slow to find nothing returns the job that its second copy has reserved', async t => {
     const links = [await OutageProxy.open(t, port), await OutageProxy.open(t, port)]
     let [accepted, isSlow] = [0, true]
     const front = await serve(t, socket => {
@@ -107,8 +107,9 @@ t.test('Redis', { skip: withoutRedis ?? false }, async t => {
     await until(async () => (await direct.find(1))!.state === 'reserved')
     isSlow = false
     links[0]!.recover()
-    t.same(await claiming, [])
-    await until(async () => (await direct.find(1))!.state === 'ready')
+    const jobs = await claiming
+    t.same(jobs.map(({ id, attempts }) => ({ id, attempts })), [{ id: 1, attempts: 1 }])
+    t.equal(await direct.finish(jobs[0]!, 'token', { to: 'deleted' }), true, 'the caller holds the reservation')
   })
 })
 
