@@ -23,7 +23,7 @@ export async function post (
     const url = URL.parse(entry.url ?? await readSecret(entry.url_file!))
     if (url === null || !/^https?:$/.test(url.protocol)) return `${entry.url_file} holds no http:// or https:// address`
     const secret = entry.secret_file === undefined ? entry.secret : await readSecret(entry.secret_file)
-    const { request } = url.protocol === 'https:' ? await import('node:https') : await import('node:http')
+    const { request } = url.protocol === 'https:' ? await import('node:https') : process.getBuiltinModule('node:http')
     const headers = { 'content-type': 'application/json', 'user-agent': 'ringmq', ...signed(body, secret, wallMs) }
     const trust = entry.ca_file === undefined
       ? {}

@@ -80,4 +80,7 @@ t.test('a standalone broker with security off', async t => {
   t.same(await admin.listUsers(), [], 'serves a security request')
   t.match((await loaded(security)).flat().join(), /lazy-routes/, 'and loads its handler then')
   for (const sources of await loaded(/^\/src\//)) t.same(sources, [...new Set(sources)], 'loads no module twice')
+
+  t.match(await (await fetch(`http://127.0.0.1:${broker.port}/metrics`)).text(), /^ringmq_build_info/m)
+  t.same(await loaded(/undici|opentelemetry/), [[], [], []], 'a scrape loads no large package')
 })

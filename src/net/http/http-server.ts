@@ -132,7 +132,8 @@ export class HttpServer {
    * listens, so Node does not enforce its timeouts; each stream has its own timer instead.
    */
   async #open (): Promise<http.Server> {
-    const { createServer } = await import('node:http')
+    // An import reads the module's export `WebSocket`, and so loads undici, which stops the thread for 50 ms or more.
+    const { createServer } = process.getBuiltinModule('node:http')
     const onRequest = (expectsContinue: boolean): http.RequestListener => (request, response) => {
       const stream = streamOf(request.socket)
       if (stream.client.meter !== undefined) stream.client.meter.requests++

@@ -2,6 +2,7 @@
  * Renders GET /metrics: the counters of all threads as Prometheus text. This is the only module that uses prom-client.
  * It is loaded with the first page, so a broker that is never scraped does not pay for it.
  */
+import type { Registry as PromRegistry } from 'prom-client'
 import { type Metric, type MetricRow, metricList, metricRows, metrics } from '../../base/metrics/metrics.ts'
 import { residentBytes } from '../../base/metrics/resident-memory.ts'
 import { topicMetricList, topicMetrics } from '../../base/metrics/topic-metrics.ts'
@@ -60,7 +61,9 @@ export async function metricsPage (
   names: LabelNames,
   facts: BrokerFacts
 ): Promise<MetricsPage> {
-  const { Registry } = await import('prom-client')
+  // The package's entry loads 88 modules, which would stop this thread's partitions for a tenth of a second.
+  // @ts-expect-error This file has no types. It is also no public entry, so package.json pins the version.
+  const Registry: new() => PromRegistry = (await import('prom-client/lib/registry.js')).default
   const registry = new Registry()
   const add = (name: string, type: string, help: string, values: readonly Sample[]): void => {
     // prom-client's counters cannot be set to a value, so register a plain object; a name and `get` are enough.

@@ -1,5 +1,5 @@
 /** Streams requests to the console's process, and its responses back. Neither is ever held in memory as a whole. */
-import http from 'node:http'
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
 import net from 'node:net'
 import {
   type Delegation,
@@ -10,6 +10,9 @@ import {
 } from '../../../security/delegation.ts'
 import type { HttpExchange } from '../connection-stream.ts'
 import { type Problem, respondWithProblem } from '../problem.ts'
+
+// An import would also load undici.
+const http = process.getBuiltinModule('node:http')
 
 export const bodyBytesMax = 4 * 1024 * 1024
 /** The time limit for receiving a request's body. It allows for the time that the console's process needs to start. */
@@ -99,7 +102,7 @@ export class Forwarder {
     this.#agent.destroy()
   }
 
-  #headersOf ({ headers }: http.IncomingMessage, delegation: Delegation | undefined): http.OutgoingHttpHeaders {
+  #headersOf ({ headers }: IncomingMessage, delegation: Delegation | undefined): OutgoingHttpHeaders {
     return {
       ...Object.fromEntries(Object.entries(headers).filter(([name]) => !withheld.has(name))),
       // Force chunking, or Node sends a GET or DELETE body unframed and the console reads it as another request.
