@@ -4,7 +4,7 @@
 //
 // The thread blocks for SLOW_TURN_MS in each turn until it has served that time, and forgets what it cannot serve. So
 // it is saturated like a thread with many clients, but has no backlog that would hide the pauses of moves.
-const { isMainThread } = require('node:worker_threads')
+const { getEnvironmentData, isMainThread, setEnvironmentData } = require('node:worker_threads')
 const { patchClass } = require('../../support/patch-class.cjs')
 
 const [appendMs, turnMs] = [Number(process.env.SLOW_APPEND_MS), Number(process.env.SLOW_TURN_MS)]
@@ -12,8 +12,9 @@ const owedMsMax = 100
 /** A real append of this many bytes takes about a millisecond. */
 const bytesPerMs = 50_000
 const never = new Int32Array(new SharedArrayBuffer(4))
-const channel = new BroadcastChannel('slow-appends')
-let isSlow = false
+// The first message of a BroadcastChannel would make every thread load undici, just before the first moves.
+if (isMainThread) setEnvironmentData('slow-appends', new SharedArrayBuffer(4))
+const isSlow = new Int32Array(getEnvironmentData('slow-appends'))
 let owedMs = 0
 
 function serve () {
@@ -25,15 +26,13 @@ function serve () {
 
 /** Returns the size that the append counts as. */
 function slow (bytes) {
-  if (!isSlow || bytes === 0) return bytes
+  if (Atomics.load(isSlow, 0) === 0 || bytes === 0) return bytes
   if (owedMs === 0) setImmediate(serve)
   owedMs = Math.min(owedMs + appendMs, owedMsMax)
   return bytes + appendMs * bytesPerMs
 }
 
-channel.onmessage = () => (isSlow = !isSlow)
-channel.unref()
-if (isMainThread) process.on('SIGUSR2', () => channel.postMessage(null))
+if (isMainThread) process.on('SIGUSR2', () => Atomics.xor(isSlow, 0, 1))
 else {
   patchClass('IdleCores', ({ prototype }) => (prototype.measure = () => 4))
   if (process.env.HAS_BACKOFF === 'false') {
