@@ -13,8 +13,11 @@ export interface Violation {
 
 const statesMax = 100_000
 const shownMax = 8
-/** Many failed calls have too many orders. If the search is undecided, it is repeated with only a few in effect. */
-const failedEffectsTried = [Infinity, 1, 2, 3, 5]
+/** Many failed calls have too many orders. If a short search is undecided, the next let only a few take effect. */
+const searches = [
+  { effectsMax: Infinity, statesMax: 2000 },
+  ...[0, 1, 2, 3, 5, Infinity].map(effectsMax => ({ effectsMax, statesMax }))
+]
 
 /** @param tickMs  the time of the schedules' tick */
 export function check (history: History, freedoms: Freedoms, tickMs = Infinity): Violation | undefined {
@@ -24,15 +27,15 @@ export function check (history: History, freedoms: Freedoms, tickMs = Infinity):
   const indexes = new Map(calls.map((call, index) => [call, index]))
   const visited = new Set<string>()
   let furthest: { call: Call, model: Model } | undefined
-  const failedIn = (calls: readonly Call[]): number => calls.filter(({ effect }) => effect === 'unknown').length
-  let failedLeftMin = 0
+  let search = searches[0]!
 
-  function explains (model: Model, left: readonly Call[], state = String(model)): boolean {
+  /** @param effects  how many more failed calls may take effect */
+  function explains (model: Model, left: readonly Call[], effects: number, state = String(model)): boolean {
     const [due] = left
     if (due === undefined || due.effect === 'unknown') return true
     const begun = left.filter(({ start }) => start < due.end)
-    const key = `${begun.map(call => indexes.get(call)).join()} ${state}`
-    if (visited.has(key) || visited.size === statesMax) return false
+    const key = `${begun.map(call => indexes.get(call)).join()} ${effects} ${state}`
+    if (visited.has(key) || visited.size === search.statesMax) return false
     visited.add(key)
     if (due.effect === 'certain' && due.seen !== undefined && due.end > (furthest?.call.end ?? 0)) {
       furthest = { call: due, model }
@@ -43,7 +46,7 @@ export function check (history: History, freedoms: Freedoms, tickMs = Infinity):
     for (const call of enabled.filter(({ isRead }) => isRead)) {
       for (const next of successors(model, call)) {
         // A read that fits now and teaches nothing cannot fit better later.
-        if (String(next) === state) return explains(model, without(call), state)
+        if (String(next) === state) return explains(model, without(call), effects, state)
         reads.push({ next, call })
       }
     }
@@ -51,23 +54,23 @@ export function check (history: History, freedoms: Freedoms, tickMs = Infinity):
       enabled.some(call =>
         !call.isRead && call.effect === effect && successors(model, call).some(next => {
           const nextState = String(next)
-          return (effect === 'certain' || nextState !== state) && explains(next, without(call), nextState)
+          if (effect === 'certain') return explains(next, without(call), effects, nextState)
+          return nextState !== state && explains(next, without(call), effects - 1, nextState)
         })
       )
-    return reads.some(({ next, call }) => explains(next, without(call))) ||
-      (due.effect === 'optional' && explains(model, without(due), state)) ||
+    return reads.some(({ next, call }) => explains(next, without(call), effects)) ||
+      (due.effect === 'optional' && explains(model, without(due), effects, state)) ||
       takes('certain') ||
-      outcomes(model, next => next.advance(due.endMs, tickMs)).some(({ next }) => explains(next, left)) ||
-      (failedIn(left) > failedLeftMin && takes('unknown')) || takes('optional')
+      outcomes(model, next => next.advance(due.endMs, tickMs)).some(({ next }) => explains(next, left, effects)) ||
+      (effects > 0 && (takes('unknown') || takes('optional')))
   }
 
   let isUndecided = false
-  for (const effectsMax of failedEffectsTried) {
+  for (search of searches) {
     visited.clear()
-    failedLeftMin = failedIn(calls) - effectsMax
-    if (explains(new Model(freedoms), calls)) return undefined
-    isUndecided ||= visited.size === statesMax
-    if (!isUndecided || failedIn(calls) === 0) break
+    if (explains(new Model(freedoms), calls, search.effectsMax)) return undefined
+    isUndecided = search.effectsMax < Infinity || visited.size === search.statesMax
+    if (!isUndecided) break
   }
   const { call, model } = furthest!
   const expected = new Set(outcomes(model, call.step).take(shownMax).map(({ result }) => shown(result)))
