@@ -15,7 +15,7 @@
 import type { ActorId } from '../base/ids.ts'
 import { calmLoadMax, calmSecondsMin } from '../net/kafka/moves/thread-load.ts'
 import type { LoadBoard, ThreadFigures } from '../runtime/threads/load-board.ts'
-import { runInLanes } from './lanes.ts'
+import { type Pacing, runInLanes } from './lanes.ts'
 import { backoffAfterSpreading, calmMsOf, largeSizeMin, planPacking, planSpreading, threadsNeeded } from './packing.ts'
 import { movesAtOnceMax, planShedding, targetLoadMax, workMin } from './shedding.ts'
 
@@ -59,6 +59,7 @@ export interface BalancerOptions {
   readonly board: LoadBoard
   /** The size up to which partitions are packed on a thread. Without it, they are not packed. */
   readonly sizeMax?: number | undefined
+  readonly pacing?: Pacing | undefined
   now(): number
   /** @param moves  the partitions that this overloaded thread gives away: each one's new thread, by name */
   onShed(utilization: number, moves: Record<string, number>): void
@@ -291,7 +292,7 @@ export class Balancer {
   }
 
   async #carryOut (plan: Plan, reason: MoveReason): Promise<void> {
-    const { now } = this.#options
+    const { now, pacing } = this.#options
     const endsAt = now() + planAgeMsMax
     const movesOf = (isLarge: boolean): IteratorObject<Promise<void>> =>
       plan.entries()
@@ -299,7 +300,7 @@ export class Balancer {
         // While it waited for its turn, a partition may have left, stopped or begun work that a move would lose.
         .filter(([resident]) => this.#residents.get(resident.partition.id) === resident && resident.partition.canMove())
         .map(async ([resident, to]) => await this.#move(resident, to, reason))
-    await Promise.all([Array.fromAsync(movesOf(true)), runInLanes(movesOf(false), plan.size, now)])
+    await Promise.all([Array.fromAsync(movesOf(true)), runInLanes(movesOf(false), plan.size, now, pacing)])
   }
 
   async #move ({ partition }: Resident, to: number, reason: MoveReason): Promise<void> {

@@ -280,8 +280,8 @@ class Reactor {
       metrics: this.#metrics,
       logger: this.#logger
     })
-    this.#load = new ThreadLoad(ports.idleCores, ports.starvedShare, ports.usableCores)
-    this.#balancer = openBalancer(context, clock, this.#logger)
+    this.#load = new ThreadLoad(ports.idleCores, ports.watchStarvation?.(), ports.usableCores)
+    this.#balancer = openBalancer(context, ports, this.#logger)
     this.#bulk = new BulkWatch(ports.openBatchPolicy)
     this.#archive = new ArchiveLoader({
       init,

@@ -1,6 +1,5 @@
 /** Connects a thread's balancer to its partitions, the supervisor, the metrics and the log. */
 import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
-import type { Clock } from '../../base/clock.ts'
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
@@ -10,6 +9,7 @@ import { Balancer, type MovablePartition } from '../../balance/balancer.ts'
 import { LoadBoard } from '../../runtime/threads/load-board.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import { packedSizeMax } from '../main/capacity.ts'
+import type { ReactorPorts } from '../reactor/reactor-ports.ts'
 
 /** Whether the broker packs its partitions. Clients of thread addresses expect every thread to have some. */
 export const isPacking = ({ config, threads }: ReactorInit): boolean =>
@@ -32,7 +32,7 @@ export function reportActiveThreads (active: number, init: ReactorInit, row: Met
 
 export function openBalancer (
   { init, thread, threads }: ThreadContext<ReactorInit>,
-  clock: Clock,
+  { clock, sleep, watchStarvation }: ReactorPorts,
   logger: Logger
 ): Balancer {
   return new Balancer({
@@ -41,6 +41,7 @@ export function openBalancer (
     board: new LoadBoard(init.loadBoard, threads),
     sizeMax: isPacking(init) ? packedSizeMax(heapBytesMax()) : undefined,
     now: () => clock.monotonicMs(),
+    pacing: watchStarvation && { starvedShare: watchStarvation(), sleep },
     onShed: (utilization, moves) =>
       logger.info(
         { utilization: Number(utilization.toFixed(2)), moves },

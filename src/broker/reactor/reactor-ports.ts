@@ -115,8 +115,8 @@ export interface ReactorPorts {
   utilization(): number
   /** Returns how many of the cores available to this process were idle, on average, since the last call. */
   idleCores(): number
-  /** Returns the share of the time since the last call in which this thread waited for a core. */
-  readonly starvedShare?: () => number
+  /** Returns a function that tells for which share of the time since its last call this thread waited for a core. */
+  readonly watchStarvation?: () => () => number
   readonly usableCores?: () => number
 }
 
@@ -212,7 +212,7 @@ export function nodePorts (context: ThreadContext<ReactorInit>, clock: Clock = s
     openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,
     idleCores: () => idleCores.measure(),
     usableCores,
-    starvedShare: watchStarvation(() => systemClock.monotonicMs()),
+    watchStarvation: () => watchStarvation(() => systemClock.monotonicMs()),
     utilization: () => {
       const { utilization } = performance.eventLoopUtilization(last)
       last = performance.eventLoopUtilization()
