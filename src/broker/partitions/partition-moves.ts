@@ -1,15 +1,16 @@
 /** Connects a thread's balancer to its partitions, the supervisor, the metrics and the log. */
 import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { ActorSpec, ThreadContext } from '../../runtime/program.ts'
 import { partitionName, type ReactorInit } from '../actor-specs.ts'
 import { Balancer, type MovablePartition } from '../../balance/balancer.ts'
+import type { Pacing } from '../../balance/lanes.ts'
 import { LoadBoard } from '../../runtime/threads/load-board.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import { packedSizeMax } from '../main/capacity.ts'
-import type { ReactorPorts } from '../reactor/reactor-ports.ts'
 
 /** Whether the broker packs its partitions. Clients of thread addresses expect every thread to have some. */
 export const isPacking = ({ config, threads }: ReactorInit): boolean =>
@@ -30,9 +31,14 @@ export function reportActiveThreads (active: number, init: ReactorInit, row: Met
   logger.info({ active, before }, `partitions are active on ${active} of ${init.threads} threads`)
 }
 
+interface BalancerPorts extends Pick<Pacing, 'sleep'> {
+  readonly clock: Clock
+  readonly watchStarvation?: () => Pacing['starvedShare']
+}
+
 export function openBalancer (
   { init, thread, threads }: ThreadContext<ReactorInit>,
-  { clock, sleep, watchStarvation }: ReactorPorts,
+  { clock, sleep, watchStarvation }: BalancerPorts,
   logger: Logger
 ): Balancer {
   return new Balancer({
