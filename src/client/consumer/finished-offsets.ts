@@ -63,6 +63,11 @@ export class FinishedOffsets {
     return true
   }
 
+  /** Whether the offset has been fetched before a loss, so that an earlier commit may already lie beyond it. */
+  isReused (message: NextOffset): boolean {
+    return message.offset < (this.#losses.get(partitionName(message))?.end ?? 0)
+  }
+
   canList (message: NextOffset): boolean {
     const loss = this.#losses.size === 0 ? undefined : this.#losses.get(partitionName(message))
     return loss === undefined || message.offset >= loss.end || loss.refetched.has(message)

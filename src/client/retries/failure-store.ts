@@ -26,6 +26,11 @@ export interface Progress {
    * retry must check the list of finished messages in the commit's metadata, and not just the committed offset.
    */
   readonly hasLaterFailures: boolean
+  /**
+   * Whether the partition has lost its tail, so that a commit from before may cover some failed messages. The group's
+   * offsets then do not show whether those were stored, and a retry stores them at the risk of a duplicate.
+   */
+  readonly hasReusedOffsets: boolean
 }
 
 /**
@@ -67,7 +72,9 @@ export class FailureStore {
     const failures = progress.flatMap(({ failures }) => failures)
     if (failures.length === 0) return await member.commit(generation, next)
     try {
-      await this.#put(failures, next, generation, member, isAgain)
+      const isStored = isAgain && !progress.some(({ hasReusedOffsets }) => hasReusedOffsets) &&
+        await isCommitted(next, generation, member)
+      if (!isStored) await this.#put(failures, next, generation, member, isAgain)
     } catch (error) {
       if (!(error instanceof InputDeletedError)) throw error
       // The transaction was aborted. Only the deleted topic's progress may be lost with it.
@@ -85,10 +92,7 @@ export class FailureStore {
     member: GroupMember,
     isAgain: boolean
   ): Promise<void> {
-    if (isAgain) {
-      if (await isCommitted(next, generation, member)) return
-      await reopenRetryTopics(this.#router, [...new Set(failures.map(({ names }) => names))])
-    }
+    if (isAgain) await reopenRetryTopics(this.#router, [...new Set(failures.map(({ names }) => names))])
     const date = await brokerDateOf(this.#router.cluster)
     const messages = failures.map(failure => messageOf(failure, date))
     for (const message of messages) await raiseSizeLimitFor(this.#router, message)

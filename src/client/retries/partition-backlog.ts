@@ -87,6 +87,7 @@ export class PartitionBacklog implements AssignedPartition {
     const open: TakenMessage[] = []
     const failures: Failure[] = []
     let hasLaterFailures = false
+    let hasReusedOffsets = false
     let runs = 0
     for (const taken of this.messages) {
       const { message, start, isDone, failure } = taken
@@ -103,12 +104,18 @@ export class PartitionBacklog implements AssignedPartition {
       if (failure === undefined) continue
       failures.push(failure)
       hasLaterFailures ||= before !== undefined
+      hasReusedOffsets ||= this.#finished.isReused(message)
     }
     this.messages = open
     const { topic, partition } = this
     const next = { topic, partition, offset: open[0]?.message.offset ?? this.end }
     // Nothing else tells the console of a retry in place.
     const isRetrying = !isEnding && open.some(({ isDone, retry }) => !isDone && retry !== undefined)
-    return { next: isRetrying ? { ...next, metadata: retryingMark } : next, failures, hasLaterFailures }
+    return {
+      next: isRetrying ? { ...next, metadata: retryingMark } : next,
+      failures,
+      hasLaterFailures,
+      hasReusedOffsets
+    }
   }
 }

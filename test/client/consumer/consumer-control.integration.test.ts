@@ -1,8 +1,11 @@
 /** Tests pause, resume, seek and deserializers on a running consumer. */
 import t, { type Test } from 'tap'
+import { RingMQError } from '../../../src/client/errors/error.ts'
+import { TransactionRunner } from '../../../src/client/transactions/transaction-runner.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { until } from '../../support/until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
+import { deadLettersOf } from '../retries/kit.ts'
 
 t.setTimeout(600_000)
 
@@ -100,6 +103,27 @@ t.test('after a loss, one slow message does not stop the other keys of a retryin
   }, { concurrency: 4 })
   await t.resolves(until(() => seen.size === count).finally(allSeen.resolve))
   await Promise.all([consumer.close(), running])
+})
+
+t.test('a commit from before a loss does not pass for the failed commit of a dead letter', async t => {
+  const { client } = await openAfterLoss(t, ['bad'], 10)
+  let failedCommits = 0
+  const givenUp = Promise.withResolvers<unknown>()
+  const consumer = client.retryingConsumer({ ...group, retries: 0, onGiveUp: givenUp.resolve })
+  const running = consumer.run(() => {
+    const transactions = t.capture(TransactionRunner.prototype, 'run', async () => {
+      transactions.restore()
+      failedCommits++
+      throw new RingMQError('UNAVAILABLE', 'the coordinator has moved', { canRetry: true })
+    })
+    throw new Error('refused')
+  })
+  await givenUp.promise
+  await Promise.all([consumer.close(), running])
+  t.equal(failedCommits, 1)
+  const letters = async () => await deadLettersOf(client, group.group, 'numbers')
+  await until(async () => (await letters()).length > 0, 'the dead letter is stored')
+  t.same((await letters()).map(({ value }) => String(value)), ['bad'])
 })
 
 for (const offset of [1, 3]) {
