@@ -1,5 +1,6 @@
 /** Tests pause, resume, seek and deserializers on a running consumer. */
 import t, { type Test } from 'tap'
+import { GroupMember } from '../../../src/client/consumer/group-member.ts'
 import { RingMQError } from '../../../src/client/errors/error.ts'
 import { TransactionRunner } from '../../../src/client/transactions/transaction-runner.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
@@ -107,6 +108,8 @@ t.test('after a loss, one slow message does not stop the other keys of a retryin
 
 t.test('a commit from before a loss does not pass for the failed commit of a dead letter', async t => {
   const { client } = await openAfterLoss(t, ['bad'], 10)
+  // A new consumer would commit its start. The offset must stay at 10, as for one that was running during the loss.
+  t.capture(GroupMember.prototype, 'commit', async () => {})
   let failedCommits = 0
   const givenUp = Promise.withResolvers<unknown>()
   const consumer = client.retryingConsumer({ ...group, retries: 0, onGiveUp: givenUp.resolve })
