@@ -161,6 +161,7 @@ interface State {
 }
 
 interface Step {
+  /** Results are cached by the label, so different acts need different labels. */
   readonly label: string
   readonly site: number
   readonly act: Act
@@ -411,7 +412,7 @@ class Explorer {
             const name = hasEnded ? `${id}, which has ended` : id
             add(`is asked of ${name}`, site => site.ask('query', id, hasEnded), 'query')
             if (message.text.endsWith(' half')) {
-              add(`commits ${name}`, site => site.ask('commit', id, hasEnded), 'decide')
+              add(`commits message ${name}`, site => site.ask('commit', id, hasEnded), 'decide')
               add(`rolls back ${name}`, site => site.ask('roll-back', id, hasEnded), 'decide')
             } else {
               add(`cancels ${name}`, site => site.ask('cancel', id, hasEnded), 'cancel')
