@@ -67,7 +67,7 @@ export const children = (client: Client, id = client.anyId(), run?: TaskRun): Pr
         ...statusOf(child)
       })),
     (model, seen) =>
-      run !== undefined && seen === undefined && model.stateOf(model.find(id)) === 'gone'
+      run !== undefined && seen === undefined && ['gone', 'buried'].includes(model.stateOf(model.find(id)))
         ? 'NOT_RESERVED'
         : model.children(id, seen)
   )
