@@ -64,11 +64,18 @@ export function Dialog (
     dialog.querySelector<HTMLElement>('input, select, textarea')?.focus()
     return () => queueMicrotask(() => opener?.focus({ preventScroll: true }))
   }, [])
+  // After Escape, the event `close` can come so late that it would close the next dialog. `cancel` comes at once.
+  const onDismiss = (event: Event): void => {
+    if (event.target !== element.current) return // a file picker was cancelled, or this dialog is gone
+    event.preventDefault()
+    onClose()
+  }
   return <dialog
     ref={element}
     class={kind}
     aria-labelledby={id}
-    onClose={onClose}
+    onCancel={onDismiss}
+    onClose={onDismiss}
     onMouseDown={event => kind === 'drawer' && event.target === element.current && onClose()}>
     <header>
       <h2 id={id}>{title}</h2>

@@ -428,6 +428,14 @@ const tasks: Record<string, Task> = {
     await until(async () => await hasFocus('Create topic'))
     await keyboard.press('Enter')
     await tab.action.waitFor()
+    const reopen = `(async () => {
+      document.querySelector('dialog').requestClose()
+      for (let left = 10; left > 0; left--) await null
+      document.activeElement.click()
+      await new Promise(resolve => requestAnimationFrame(() => setTimeout(resolve)))
+      return document.querySelector('dialog')?.open
+    })()`
+    t.equal(await tab.page.evaluate(reopen), true, 'a dialog that is reopened at once stays open')
     await keyboard.type('typed\n')
     await tab.page.getByText('No messages yet').waitFor()
     await tab.audit()
