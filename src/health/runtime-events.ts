@@ -1,4 +1,5 @@
 /** Turns the lifecycle events of actors and threads into log lines and counters. */
+import { noteCrash } from '../base/crash-log.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../base/metrics/metrics.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
@@ -6,6 +7,7 @@ import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 export function logRuntimeEvents (logger: Logger, row: MetricRow): OnRuntimeEvent {
   return event => {
     const { kind, ...fields } = event
+    if ('error' in event) noteCrash(`${kind}: ${String(event.error)}`)
     switch (event.kind) {
       case 'actor-running':
         logger.debug(fields, 'actor runs')
