@@ -29,7 +29,7 @@ const clients: readonly Need[] = [...java, 'Go', 'Python', 'kcat']
 
 export const trials: Readonly<Record<string, Program>> = {
   all: {
-    about: 'runs every trial of a release, records the results, and continues where it last stopped',
+    about: 'runs every trial of a release that has not passed on the present files',
     command: 'scripts/trial/all.ts',
     release: []
   },

@@ -1,38 +1,58 @@
 /**
  * Runs test files, and closes with one line: `N passed, N failed` (assertions). Exits with 1 when something failed or
- * was cut, and when there was no test.
+ * was cut, and when there was no test. The failures of a few flaky files do not count: see test/flaky.ts.
  */
 import { availableParallelism } from 'node:os'
 import { useCurrentBuild } from './build/current.mjs'
+import { currentBundle } from './test/bundle/build.ts'
+import { commitPaths, recentChanges } from './test/changes.ts'
 import { costTable, saveCosts } from './test/costs.ts'
 import { failureSummary } from './test/failures.ts'
 import { readFlags } from './test/flags.ts'
+import { excuseFlaky } from './test/flaky.ts'
 import { Inputs, readTree } from './test/inputs.ts'
 import { filesOfShard, planTests } from './test/plan.ts'
 import type { TestProcess } from './test/process.ts'
-import { repeatAlone } from './test/repeats.ts'
-import { changedPaths, keepResults, priorities, readResults, stillPasses } from './test/results.ts'
+import { keepResults, priorities, readResults, stillPasses } from './test/results.ts'
 import { runTests } from './test/run.ts'
+import { shortRunOf } from './test/short-run.ts'
 import { maySkip } from './test/skips.ts'
 import { isSecondStage, testFiles, tierOf } from './test/tiers.ts'
 
 // A slow, busy machine stays within the first two: only what hangs meets them.
-const minutesMax = { file: 20, run: 78, repeats: 3 }
+const minutesMax = { file: 20, run: 72, repeats: 9 }
+/** The short run learns from this many commits which tests change together with a file. */
+const historyCommits = 1000
 
 const kept = readResults()
-const { named, tier, shard, ...flags } = readFlags(kept)
+const { named, tier, shard, short, ...flags } = readFlags(kept)
 const runsTiers = named.length === 0
-const chosen = runsTiers
-  ? filesOfShard(testFiles().filter(file => tier.split(',').includes(tierOf(file))), shard)
-  : named
-if (runsTiers) keepResults({ tier, shard })
+if (runsTiers) keepResults({ tier, shard, short })
 
 const inputs = new Inputs(readTree())
+const changes = recentChanges()
+const latestPaths = changes.slice(0, 2).flat()
+
+function filesOfTiers (): string[] {
+  const all = testFiles().filter(file => tier.split(',').includes(tierOf(file)))
+  if (!short) return all
+  const files = shortRunOf(all, {
+    changes,
+    history: commitPaths(historyCommits),
+    placesOf: file => inputs.placesOf(file),
+    required: new Set([...latestPaths, ...all.filter(file => kept.files[file]?.isOk === false)])
+  })
+  console.log(`The short run leaves out ${all.length - files.length} expensive files, which .ci/run also runs.`)
+  return files
+}
+
+const chosen = runsTiers ? filesOfShard(filesOfTiers(), shard) : named
 const files = chosen.filter(file => !flags.again || !stillPasses(kept.files[file], inputs.digestOf(file)))
 const keptCount = chosen.length - files.length
 if (flags.again) console.log(`${keptCount} of ${chosen.length} files have passed, and their inputs have not changed.`)
 
 useCurrentBuild()
+process.env.TEST_BUNDLE = flags.coverage || flags.sources ? '' : await currentBundle()
 const coverage = flags.coverage ? new (await import('./coverage/collector.ts')).Collector() : undefined
 // Coverage does without the compile cache, which makes every process much slower.
 const minuteMs = flags.coverage ? 180_000 : 60_000
@@ -60,18 +80,23 @@ function onEnd (ended: TestProcess): void {
   }
 }
 
-const units = runsTiers ? planTests(files, { priorityOf: priorities(kept, changedPaths()) }) : files
-const { passed, failed, failures, ...times } = await runTests(units, {
+const units = runsTiers ? planTests(files, { priorityOf: priorities(kept, latestPaths) }) : files
+const result = await runTests(units, {
   ...options,
   jobsMax: flags.jobs ?? 2 * jobs,
   runMsMax: minutesMax.run * minuteMs,
   onEnd
 })
-if (runsTiers && !flags.again) console.log(costTable(times).join('\n'))
+if (runsTiers && !flags.again) console.log(costTable(result).join('\n'))
 if (flags.saveCosts) saveCosts(readResults())
 if (coverage !== undefined) console.log(coverage.finish().join('\n'))
-for (const line of failureSummary(failures)) console.log(line)
-if (runsTiers && !flags.again) await repeatAlone(failedFiles, { ...options, runMsMax: minutesMax.repeats * minuteMs })
+for (const line of failureSummary(result.failures)) console.log(line)
+const flaky = runsTiers ? await excuseFlaky(result, { ...options, runMsMax: minutesMax.repeats * minuteMs }) : []
+if (flaky.length > 0) {
+  console.log(`These files are flaky, which is a fault but leaves the run green: ${flaky.join(' ')}`)
+}
+const { passed } = result
+const failed = flaky.length > 0 ? 0 : result.failed
 if (passed + failed === 0) console.log('No test ran.')
 process.exitCode = failed === 0 && passed + keptCount > 0 ? 0 : 1
 console.log(`${passed} passed, ${failed} failed`)

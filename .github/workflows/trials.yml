@@ -36,13 +36,15 @@ jobs:
       - name: Install the programs that only trials need
         run: |
           apt-get install -qy --no-install-recommends mmdebstrap qemu-system-x86
-      - run: npm run trial all -- --shard ${{ matrix.shard }}/${{ strategy.job-total }} ${{ inputs.short && '--short' || '' }}
+      - run: npm run trial all -- --afresh --shard ${{ matrix.shard }}/${{ strategy.job-total }} ${{ inputs.short && '--short' || '' }}
         # This leaves the job time to keep the results.
         timeout-minutes: 320
       - uses: actions/upload-artifact@v4
         if: always()
         with:
           name: trials-${{ matrix.shard }}-attempt-${{ github.run_attempt }}
-          path: .trials
+          path: |
+            .trials
+            scripts/trial/results.json
           include-hidden-files: true
           retention-days: 90

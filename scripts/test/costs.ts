@@ -9,16 +9,19 @@ const dearestCount = 20
 
 /** The CPU times are committed, because machines that used their own would disagree about the shards. */
 export const costsFile = 'scripts/test/cpu-seconds.json'
-/** These stand for the files that are new, and for all fast ones. */
-const usualCpuSeconds = { fast: 0.4, integration: 6, deep: 60, clients: 60, nightly: 60 }
+/** These stand for the files that are not recorded. They are above the average, so that recording a file pays. */
+const usualCpuSeconds = { fast: 1, integration: 9, deep: 60, clients: 60, nightly: 60 }
+/** The most that all tests of `.ci/run` may cost together. To add more, make others cheaper or nightly. */
+export const gateCpuSecondsMax = 6600
 
-export const expectedCpuSeconds = (file: string): number =>
-  (committed as Record<string, number>)[file] ?? usualCpuSeconds[tierOf(file)]
+export const recordedCpuSeconds: Readonly<Record<string, number>> = committed
+
+export const expectedCpuSeconds = (file: string): number => recordedCpuSeconds[file] ?? usualCpuSeconds[tierOf(file)]
 
 export function saveCosts ({ files }: Results): void {
-  const costs = testFiles().filter(file => tierOf(file) !== 'fast').map(file => {
+  const costs = testFiles().map(file => {
     const measured = files[file]?.isOk ? files[file].cpuSeconds : undefined
-    return [file, Math.ceil(measured || expectedCpuSeconds(file))]
+    return [file, measured ? Math.ceil(10 * measured) / 10 : recordedCpuSeconds[file]]
   })
   writeFileSync(costsFile, `${JSON.stringify(Object.fromEntries(costs), undefined, 2)}\n`)
 }

@@ -7,6 +7,16 @@ export interface Failure {
   readonly title: string
   /** The lines that explain it, the most telling first. */
   readonly details: readonly string[]
+  /** This is missing if the process has failed, for example by dying or hanging. */
+  readonly finding?: Finding | undefined
+}
+
+/** What a failed assertion has checked, or what a test has thrown. */
+export interface Finding {
+  /** The assertion's name and its line of code, or the error's message and fields. */
+  readonly text: string
+  /** Whether it has compared lists or objects, and not single values. */
+  readonly comparesStructures: boolean
 }
 
 const summaryMax = { files: 20, failuresOfFile: 3, lines: 12, columns: 200, titleColumns: 1000 }
@@ -22,6 +32,18 @@ export function detailsOf (diagnostics: Readonly<Record<string, unknown>> | null
   const others = stringify({ ...diagnostics, diff: undefined }, withoutPlace, { lineWidth: 0 })
   const frames = typeof stack === 'string' ? stack : fileName === undefined ? '' : `${fileName}:${lineNumber}`
   return [...linesOf(diff), ...others === '{}\n' ? [] : linesOf(others), ...linesOf(frames).map(frame => `at ${frame}`)]
+}
+
+export function findingOf (name: string, diagnostics: Readonly<Record<string, unknown>> | null): Finding {
+  const { source, diff } = diagnostics ?? {}
+  // tap shows the lines around the failed one, and draws an arrow below it.
+  const lines = linesOf(source)
+  const code = lines[lines.findIndex(line => /^-*\^$/.test(line)) - 1]
+  const fields = detailsOf(diagnostics).filter(line => !line.startsWith('at '))
+  return {
+    text: [name, code, ...fields].join('\n'),
+    comparesStructures: linesOf(diff).some(line => /[[{,]$/.test(line))
+  }
 }
 
 export const linesOf = (text: unknown): string[] => String(text ?? '').split('\n').filter(line => line.trim() !== '')
@@ -42,7 +64,7 @@ export function failureSummary (failures: readonly Failure[]): string[] {
   return ['', 'Failures:', ...lines, ...files.slice(summaryMax.files).map(([file]) => `not ok  ${file}`), '']
 }
 
-function briefly (failure: Failure): string {
+export function briefly (failure: Failure): string {
   const cut = (line: string, columns: number): string => line.length > columns ? `${line.slice(0, columns)}…` : line
   const details = failure.details.slice(0, summaryMax.lines).map(line => cut(line, summaryMax.columns))
   // A long diff must not hide the place.

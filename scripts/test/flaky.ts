@@ -1,15 +1,77 @@
-/** Runs failed files once more, each alone, to tell a broken test from a flaky one. The run stays red either way. */
-import { type RunOptions, runTests } from './run.ts'
+/**
+ * Tells a broken test from a flaky one, which has failed only beside the other files. A few flaky files leave a run
+ * green, unless their failure could be a rare fault of the product, which a pass does not disprove.
+ */
+import { readFileSync } from 'node:fs'
+import { briefly, type Failure } from './failures.ts'
+import { type RunOptions, type RunResult, runTests } from './run.ts'
+import { tierOf } from './tiers.ts'
 
-const filesMax = 5
+const filesMax = { excused: 3, repeated: 5 }
+const passesNeeded = 2
 
-/** Prints a verdict for each of the first few files, as far as `runMsMax` allows. */
-export async function repeatAlone (files: readonly string[], options: RunOptions): Promise<void> {
-  const endMs = performance.now() + options.runMsMax
-  for (const file of files.slice(0, filesMax)) {
-    const runMsMax = endMs - performance.now()
-    const { failed, seconds } = await runTests([file], { ...options, runMsMax, print: () => {} })
-    if (!seconds.has(file)) return
-    options.print(failed > 0 ? `broken  ${file} also fails alone` : `flaky   ${file} passes alone`)
+/** The simulator, released versions, crash tests, and the trials, which judge histories. */
+const strictPaths =
+  /(^|\/)test\/(sim|compat|trials|system\/(cluster|crash))\/|\b(crash|kill|model|history|checker)[^/]*$/
+const strictImports = /^import .*'\S*[/-](sim\/.*|checker|history|ledger|model|kills)\.ts'$/m
+/** The titles of tests which promise that no message is lost, duplicated or reordered. */
+const deliveryPromise = /\b(los[est]|duplicat|twice|once\b|in order|reorder)/i
+/** An assertion or a wait with one of these words may have missed a message. */
+const deliveryWords =
+  /message|record|job|offset|values|deliver|receiv|arriv|consum|handled|seen|missing|order|\.(length|size)\b/i
+/** A broker that a test has killed is not noted as crashed, but its clients notice. */
+const brokerGone = /ECONNREFUSED|SIG(KILL|SEGV|ABRT)|AssertionError|crash/
+
+/** Returns why a file's failures count even if it passes alone, or undefined. */
+function whyItCounts (file: string, failures: readonly Failure[], crash: string | undefined): string | undefined {
+  if (crash !== undefined) return crash
+  if (tierOf(file) === 'deep' || strictPaths.test(file) || strictImports.test(readFileSync(file, 'utf8'))) {
+    return 'every failure of such a test is a finding'
   }
+  for (const { title, finding } of failures) {
+    if (finding === undefined) return 'its process has died, hung or skipped a test'
+    if (brokerGone.test(finding.text)) return 'a broker may have crashed'
+    // The `message` of an error's cause is only the name of a field.
+    const isOfDelivery = deliveryWords.test(finding.text.replace(/^ *message:/gm, ''))
+    if (isOfDelivery || finding.comparesStructures || deliveryPromise.test(title.slice(file.length))) {
+      return 'a message may have been lost, duplicated or reordered'
+    }
+  }
+}
+
+/**
+ * Runs the first few failed files alone, as far as `runMsMax` allows, and prints a verdict for each.
+ * @returns the flaky files if they excuse every failure of the run, and otherwise none
+ */
+export async function excuseFlaky (
+  { failures, crashes }: Pick<RunResult, 'failures' | 'crashes'>,
+  options: RunOptions
+): Promise<string[]> {
+  const endMs = performance.now() + options.runMsMax
+  const failed = Map.groupBy(failures, ({ file }) => file)
+  const flaky: string[] = []
+  // A run that was cut has a failure without a file.
+  for (const [file, ofFile] of [...failed].filter(([file]) => file !== '').slice(0, filesMax.repeated)) {
+    let crash = crashes.get(file)
+    let passes = 0
+    while (passes < passesNeeded) {
+      const alone = await runTests([file], { ...options, runMsMax: endMs - performance.now(), print: () => {} })
+      if (!alone.seconds.has(file)) {
+        options.print(`unsure  ${file} could not be repeated in time`)
+        return []
+      }
+      if (alone.failed > 0) break
+      crash ??= alone.crashes.get(file)
+      passes++
+    }
+    const reason = whyItCounts(file, ofFile, crash)
+    if (passes < passesNeeded) options.print(`broken  ${file} also fails alone`)
+    else if (reason !== undefined) options.print(`failed  ${file} passes alone, but is not excused: ${reason}`)
+    else {
+      options.print(`flaky   ${file} has passed twice alone. Its first failure was:\n${briefly(ofFile[0]!)}`)
+      flaky.push(file)
+    }
+  }
+  if (flaky.length > filesMax.excused) options.print(`At most ${filesMax.excused} flaky files are excused.`)
+  return flaky.length === failed.size && flaky.length <= filesMax.excused ? flaky : []
 }

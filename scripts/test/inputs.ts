@@ -1,16 +1,17 @@
 /**
- * Digests everything on which the result of a test file may depend, so that `--again` can tell whether it still holds.
+ * Digests everything on which the result of a test or trial may depend, to tell whether a kept result still holds.
  *
- * - A test file counts only for itself.
- * - Another module of `test`, `bench` or `scripts` counts for the tests that reach it. A module reaches each one whose
- *   path or folder stands in one of its strings, and all below its own folder if it uses `import.meta.dirname`.
+ * - The source, the packages, the build and the runner count for every test.
+ * - A test file counts only for itself, and for a program that names it.
  * - The Markdown pages count for the tests that reach a module which names a page or the folder `docs`.
- * - All other files, such as `src`, stored data and the runner itself, count for every test.
+ * - Any other file, such as a helper or stored data, counts for the tests that reach it. A module reaches each file
+ *   whose path or folder stands in one of its strings, and all below its own folder if it computes a path from that.
  */
-import { execFileSync } from 'node:child_process'
 import { hash } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { posix } from 'node:path'
+import { resultsFile } from '../trial/results.ts'
+import { gitPaths } from './changes.ts'
 import { costsFile } from './costs.ts'
 
 /** The variables that change what a test does. They count for the tests that reach a module which reads them. */
@@ -18,29 +19,27 @@ const variables = ['CI', 'TEST_SEED']
 
 const isTest = (path: string): boolean => /^test\/.*\.test\.ts$/.test(path)
 const isPage = (path: string): boolean => path.endsWith('.md')
-const isModule = (path: string): boolean => /^(test\/|bench\/|scripts\/(?!test\b|build\b)).*\.(ts|[cm]?js)$/.test(path)
+const isCommon = (path: string): boolean =>
+  /^(src\/|scripts\/(test|build)\b|(package|tsconfig)[^/]*\.json$)/.test(path) && !isPage(path)
+const isModule = (path: string): boolean => /^(test|bench|scripts)\/.*\.(ts|[cm]?js)$/.test(path)
 
-/** Returns the paths that a Git command prints, or none outside a repository. */
-export function gitPaths (command: string, ...args: string[]): string[] {
-  try {
-    const options = { encoding: 'utf8', maxBuffer: 2 ** 26, stdio: 'pipe' } as const
-    return execFileSync('git', [command, '-z', ...args], options).split('\0').slice(0, -1)
-  } catch {
-    return []
-  }
+/** Returns a path and the folders above it. */
+export function withFolders (path: string): string[] {
+  return path === '.' ? [] : [path, ...withFolders(posix.dirname(path))]
 }
 
-/** Returns the content of each file that Git does not ignore. */
+/** Returns the content of each file that Git does not ignore, except those that runs of tests write. */
 export function readTree (): Map<string, string> {
   const paths = gitPaths('ls-files', '--cached', '--others', '--exclude-standard')
-    .filter(path => path !== costsFile && statSync(path, { throwIfNoEntry: false })?.isFile())
+    .filter(path => path !== costsFile && path !== resultsFile && statSync(path, { throwIfNoEntry: false })?.isFile())
   return new Map(paths.sort().map(path => [path, readFileSync(path, 'latin1')]))
 }
 
-interface Module {
-  /** This covers the module's text, and the pages and variables that it reads. */
+interface Input {
+  /** This covers the file's text, and the pages and variables that it reads. */
   readonly digest: string
-  readonly reaches: readonly string[]
+  /** The strings of a module that may be the path of a file or folder. */
+  readonly places: readonly string[]
 }
 
 export class Inputs {
@@ -48,42 +47,53 @@ export class Inputs {
   readonly #env: NodeJS.ProcessEnv
   readonly #commonDigest: string
   readonly #pagesDigest: string
-  /** The modules other than test files, by their own path and by each folder above them. */
-  readonly #helpersAt = new Map<string, string[]>()
-  readonly #modules = new Map<string, Module>()
+  /** The files that count only where they are reached, by their own path and by each folder above them. */
+  readonly #filesAt = new Map<string, string[]>()
+  readonly #inputs = new Map<string, Input>()
 
   constructor (tree: ReadonlyMap<string, string>, env = process.env) {
     this.#tree = tree
     this.#env = env
     const paths = [...tree.keys()]
-    this.#commonDigest = process.version + this.#digestOfFiles(paths.filter(path => !isModule(path) && !isPage(path)))
+    this.#commonDigest = process.version + this.#digestOfFiles(paths.filter(isCommon))
     this.#pagesDigest = this.#digestOfFiles(paths.filter(isPage))
-    for (const path of paths.filter(path => isModule(path) && !isTest(path))) {
-      for (let at = path; at !== '.'; at = posix.dirname(at)) this.#helpersAt.getOrInsert(at, []).push(path)
+    for (const path of paths.filter(path => !isCommon(path) && !isPage(path))) {
+      for (const at of isTest(path) ? [path] : withFolders(path)) this.#filesAt.getOrInsert(at, []).push(path)
     }
   }
 
   /** @returns undefined for a file that Git does not list, whose result therefore never holds */
-  digestOf (testFile: string): string | undefined {
-    if (!this.#tree.has(testFile)) return undefined
-    const reached = new Set([testFile])
-    let digests = this.#commonDigest
+  digestOf (program: string): string | undefined {
+    if (!this.#tree.has(program)) return undefined
+    return hash('sha1', this.#commonDigest + this.#reachedBy(program).map(({ digest }) => digest).join())
+  }
+
+  /** Returns the paths of the files and folders that a test or its helpers name, also those of `src` and `docs`. */
+  placesOf (program: string): Set<string> {
+    return new Set(this.#reachedBy(program).flatMap(({ places }) => places))
+  }
+
+  #reachedBy (program: string): Input[] {
+    const reached = new Set([program])
+    const inputs: Input[] = []
     for (const path of reached) {
-      const { digest, reaches } = this.#modules.getOrInsertComputed(path, () => this.#read(path))
-      digests += digest
-      for (const other of reaches) reached.add(other)
+      const input = this.#inputs.getOrInsertComputed(path, () => this.#read(path))
+      inputs.push(input)
+      for (const place of input.places) for (const other of this.#filesAt.get(place) ?? []) reached.add(other)
     }
-    return hash('sha1', digests)
+    return inputs
   }
 
   #digestOfFiles (paths: readonly string[]): string {
     return hash('sha1', paths.map(path => `${path} ${hash('sha1', this.#tree.get(path)!)}`).join())
   }
 
-  #read (path: string): Module {
+  #read (path: string): Input {
+    if (!isModule(path)) return { digest: this.#digestOfFiles([path]), places: [] }
     const code = this.#tree.get(path)!.replace(/^\s*(\/\/|\/\*|\* ).*/gm, '')
     const folder = posix.dirname(path)
-    const places = /import\.meta\.dirname|__dirname/.test(code) ? [folder] : []
+    // A string that follows the module's folder says more exactly what is meant.
+    const places = /(import\.meta\.dirname|__dirname)(?!, '[\w.][\w./-]*')/.test(code) ? [folder] : []
     for (const [, text, next] of code.matchAll(/(?:['"`]|\}[ /])([\w.][\w./-]*)(?=(['"`? $*{]))/g)) {
       // A template or a glob can name anything in the folder that it begins with.
       const name = '$*{'.includes(next!) ? text!.replace(/[^/]*$/, '') : text!
@@ -95,7 +105,7 @@ export class Inputs {
     const values = variables.filter(name => code.includes(`env.${name}`)).map(name => this.#env[name])
     return {
       digest: this.#digestOfFiles([path]) + pages + values.join(),
-      reaches: [...new Set(places)].flatMap(place => this.#helpersAt.get(place.replace(/\/$/, '')) ?? [])
+      places: [...new Set(places.map(place => place.replace(/\/$/, '')))]
     }
   }
 }

@@ -11,8 +11,11 @@ hooks.createHook = callbacks => createHook(new Error().stack.includes('async-hoo
 const runsTests = require('node:worker_threads').isMainThread && process.channel === undefined
 if (runsTests) require('./strict-matchers.mjs')
 
+const hasRunner = runsTests && process.env.TEST_RUNNER_PID === String(process.ppid)
+if (hasRunner && process.env.TEST_BUNDLE) require('./bundle/load.cjs').importFromBundle(process.env.TEST_BUNDLE)
+
 // An uncaught error goes only to stderr, which all files share. A comment passes it to the runner for its summary.
-if (runsTests && process.env.TEST_RUNNER_PID === String(process.ppid)) {
+if (hasRunner) {
   let uncaught
   process.on('uncaughtExceptionMonitor', error => {
     uncaught = require('node:util').inspect(error).slice(0, 4000)
@@ -20,6 +23,19 @@ if (runsTests && process.env.TEST_RUNNER_PID === String(process.ppid)) {
   process.on('exit', code => {
     if (code !== 0 && uncaught !== undefined) process.stdout.write(`# uncaught ${JSON.stringify(uncaught)}\n`)
   })
+}
+
+// A broker that dies cannot say so itself. See src/base/crash-log.ts.
+const crashLog = process.env.CRASH_LOG_FOR_RINGMQ_TESTS
+if (runsTests && crashLog !== undefined) {
+  require('node:diagnostics_channel').subscribe(
+    'child_process',
+    ({ process: child }) =>
+      child.once('exit', (code, signal) => {
+        if (code === 0 || child.killed || !child.spawnargs.includes('broker')) return
+        require('node:fs').appendFileSync(crashLog, `a broker's process ended with ${signal ?? code}\n`)
+      })
+  )
 }
 
 // A broker kills its console's process, which then reports no coverage. That process also exits if its channel closes.

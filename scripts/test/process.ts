@@ -6,8 +6,10 @@ import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { Parser, type Result } from 'tap-parser'
 import { brokerV8Flags } from '../../src/cli/v8-flags.ts'
+import { withSourcePlaces } from './bundle/build.ts'
 import { childrenCpuSeconds, growthOf } from './cpu.ts'
-import { detailsOf, type Failure, inFull, linesOf } from './failures.ts'
+import { CrashLog } from './crashes.ts'
+import { detailsOf, type Failure, type Finding, findingOf, inFull, linesOf } from './failures.ts'
 import { tierOf } from './tiers.ts'
 
 /** After this long a file that was told to end is killed. By then tap has said which test was under way. */
@@ -39,6 +41,8 @@ export class TestProcess {
   readonly #isTogether: boolean
   readonly count: Count = { passed: 0, failed: 0, skipped: 0 }
   readonly failures: Failure[] = []
+  /** The first crash of a broker, or failed assertion of `src`, while each file ran. Some tests provoke them. */
+  crashes: ReadonlyMap<string, string> = new Map()
   readonly #print: (line: string) => void
   readonly #maySkip: (reason: string) => boolean
   #child: ChildProcess | undefined
@@ -64,10 +68,15 @@ export class TestProcess {
   /** Resolves when the process has ended and everything that it wrote was read. */
   async run (): Promise<void> {
     const startMs = Date.now()
+    const computesLong = ['deep', 'nightly'].includes(tierOf(this.name))
+    const crashLog = new CrashLog()
     const env = {
       // All files, their threads and processes share what was compiled: a third less CPU for those that start brokers.
       NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
       ...process.env,
+      ...crashLog.env,
+      // The bundle starts faster, but its code runs more slowly.
+      ...computesLong ? { TEST_BUNDLE: '' } : {},
       TEST_RUNNER_PID: String(process.pid),
       // The limits are the runner's: tap's own would end a file after 30 s.
       TAP_TIMEOUT: '0',
@@ -76,7 +85,7 @@ export class TestProcess {
     }
     const words = this.#isTogether ? [join(import.meta.dirname, 'together.ts'), ...this.files] : this.files
     // Simulations make many short-lived objects, which a larger young generation collects less often.
-    const heapFlags = ['deep', 'nightly'].includes(tierOf(this.name)) ? ['--min-semi-space-size=32'] : []
+    const heapFlags = computesLong ? ['--min-semi-space-size=32'] : []
     const child = spawn(process.execPath, [...nodeFlags, ...heapFlags, ...words], {
       env,
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -101,6 +110,7 @@ export class TestProcess {
     const [code, signal] = await once(child, 'close') as [number | null, NodeJS.Signals | null]
     await parsed
     this.#removeFolders()
+    this.crashes = crashLog.close(this.files[0]!)
     const { name } = this
     const seconds = (Date.now() - startMs) / 1000
     if (this.#isStopped) return this.#print(`stopped ${name}  ${seconds.toFixed(1)} s`)
@@ -108,10 +118,17 @@ export class TestProcess {
     if (problem !== undefined && this.count.failed === 0) this.count.failed = 1
     // Node.js has printed the error. It comes first, as the tests that it left unfinished have failed because of it.
     if (uncaught !== undefined) {
-      this.failures.unshift({ file: name, title: `${name} > uncaught error`, details: linesOf(JSON.parse(uncaught)) })
+      this.failures.unshift({
+        file: name,
+        title: `${name} > uncaught error`,
+        details: linesOf(withSourcePlaces(JSON.parse(uncaught)))
+      })
     }
     if (!this.#isTogether || problem !== undefined) this.#report(name, seconds, this.count.failed === 0, problem)
-    for (const file of this.files) if (!this.seconds.has(file)) this.#print(`not finished  ${file}`)
+    for (const file of this.files.filter(file => !this.seconds.has(file))) {
+      this.failures.push({ file, title: `${file}  was not finished`, details: [] })
+      this.#print(`not finished  ${file}`)
+    }
   }
 
   /** Removes the folders of `t.testdir()`, which tap names after the main module and the subtests. */
@@ -196,13 +213,17 @@ export class TestProcess {
         count.skipped++
         this.#print(`skip    ${place} ${reason}`)
       } else if (!ok && todo === false && (!closingTestPoint || count.failed === failedBefore)) {
-        this.#fail(place, [...closingTestPoint ? [lateFailure] : [], ...detailsOf(diag)])
+        this.#fail(
+          place,
+          [...closingTestPoint ? [lateFailure] : [], ...detailsOf(diag).map(withSourcePlaces)],
+          findingOf(name, diag)
+        )
       } else if (ok && todo === false && !closingTestPoint) count.passed++
     })
   }
 
-  #fail (title: string, details: readonly string[]): void {
-    const failure = { file: this.files.find(file => title.startsWith(file)) ?? this.name, title, details }
+  #fail (title: string, details: readonly string[], finding?: Finding): void {
+    const failure = { file: this.files.find(file => title.startsWith(file)) ?? this.name, title, details, finding }
     this.count.failed++
     this.failures.push(failure)
     this.#print(inFull(failure))

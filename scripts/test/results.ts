@@ -1,7 +1,6 @@
 /** Keeps the last result of each test file in this checkout. They order a run, and only `--again` trusts them. */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, posix } from 'node:path'
-import { gitPaths } from './inputs.ts'
 
 const resultsFile = '.tap/results.json'
 
@@ -16,6 +15,7 @@ export interface Results {
   /** The flags of the last run that was not given files. */
   readonly tier?: string
   readonly shard?: string
+  readonly short?: boolean
   readonly files: Readonly<Record<string, FileResult>>
 }
 
@@ -39,12 +39,6 @@ export function keepResults (added: Partial<Results>): void {
 
 export const stillPasses = (result: FileResult | undefined, digest: string | undefined): boolean =>
   result?.isOk === true && digest !== undefined && result.digest === digest
-
-/** Returns the paths that the last commit has changed, and those that have changed since. */
-export const changedPaths = (): string[] => [
-  ...['HEAD~1', 'HEAD'].flatMap(commit => gitPaths('diff', '--name-only', commit, '--')),
-  ...gitPaths('ls-files', '--others', '--exclude-standard')
-]
 
 /** Files that failed come first, then changed ones, and then those in a changed folder of `test` or its mirror. */
 export function priorities ({ files }: Results, changed: readonly string[]): (file: string) => number {

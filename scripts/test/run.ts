@@ -26,6 +26,7 @@ export interface RunResult {
   /** By file, as {@link TestProcess} has them. */
   readonly seconds: ReadonlyMap<string, number>
   readonly cpuSeconds: ReadonlyMap<string, number>
+  readonly crashes: ReadonlyMap<string, string>
 }
 
 /**
@@ -90,7 +91,8 @@ export async function runTests (
       ...files.flatMap(({ failures }) => failures)
     ],
     seconds: new Map(files.flatMap(({ seconds }) => [...seconds])),
-    cpuSeconds: new Map(files.flatMap(({ cpuSeconds }) => [...cpuSeconds]))
+    cpuSeconds: new Map(files.flatMap(({ cpuSeconds }) => [...cpuSeconds])),
+    crashes: new Map(files.flatMap(({ crashes }) => [...crashes]))
   }
 }
 

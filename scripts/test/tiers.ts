@@ -4,6 +4,9 @@ import { globSync } from 'node:fs'
 export const tiers = ['fast', 'integration', 'deep', 'clients', 'nightly'] as const
 export type Tier = typeof tiers[number]
 
+/** The tiers that every change must pass. */
+export const gateTiers: readonly Tier[] = tiers.filter(tier => tier !== 'nightly')
+
 export const isTier = (name: string): name is Tier => (tiers as readonly string[]).includes(name)
 
 /** A file such as `NAME.integration.test.ts` names its tier. Every other test file is fast. */

@@ -5,6 +5,7 @@
 import { registerHooks } from 'node:module'
 import { pathToFileURL } from 'node:url'
 import type { Test } from 'tap'
+import { beginCrashLog } from './crashes.ts'
 import { cpuSecondsWithChildren } from './cpu.ts'
 
 // Before tap loads: it puts the arguments into the name of each `t.testdir()`, which may have only 255 bytes.
@@ -34,6 +35,7 @@ for (const file of files) {
       counted = total
     })
     current = subtest
+    beginCrashLog(file)
     await import(pathToFileURL(file).href)
   })
 }

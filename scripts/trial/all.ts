@@ -1,66 +1,80 @@
 /**
- * `npm run trial all -- [NAME…]` runs every trial of a release, or the named ones, and ends with a table.
+ * `npm run trial all -- [NAME…]` runs every trial of a release, or the named ones. `npm run test:nightly` runs the
+ * nightly tier in the same way, and `npm run test:long` both.
  *
- *   --short       runs a short round of each, which shows that the trial still works
- *   --afresh      also repeats the trials that have passed on the same files
+ *   --minutes N   stops after this time; 0 only lists what has not passed
+ *   --short       runs a short round of each trial, which shows that it still works
+ *   --afresh      also repeats what has passed on the same files
  *   --shard I/N   runs only one of N parts
  *
- * Each result is added to `.trials/results.jsonl` at once, and each trial's output is kept in `.trials/logs`. After a
- * failure or Ctrl-C, the same command continues with what has not passed, unless a file of the checkout has changed.
+ * A pass holds until `src`, a package or a file that the test uses changes. The test whose last pass is oldest runs
+ * first, and the command ends with a list of those that have not passed on the present files. Commit the results, which
+ * are in `scripts/trial/results.json`. Each test's output is kept in `.trials/logs`.
  *
- * The exit code is 0 if all have passed, 1 if one has failed or the run was stopped, and 2 for wrong arguments. It is 3
- * if none has failed, but one could not run for lack of a program or right, which the table names.
+ * The exit code is 0 if all have passed, 1 if one has failed, and 2 for wrong arguments. It is 3 if none has failed,
+ * but one has not run to its end, for lack of time, a program or a right.
  */
-import { execFileSync } from 'node:child_process'
 import { hash } from 'node:crypto'
-import { tmpdir } from 'node:os'
+import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { useCurrentBuild } from '../build/current.mjs'
-import { readTree } from '../test/inputs.ts'
+import { Inputs, readTree } from '../test/inputs.ts'
 import { isLacking } from './needs.ts'
-import { releaseTrials, type Run, runsOf } from './plan.ts'
-import { exitCodeOf, tableOf } from './results.ts'
+import { type Run, runsOf } from './plan.ts'
+import { exitCodeOf, readKept, resultsFile, tableOf } from './results.ts'
 import { runSeries } from './series.ts'
 
-function readArguments (): { runs: Run[], afresh: boolean } {
+function readArguments (): { runs: Run[], afresh: boolean, msMax: number } {
   try {
-    const { values: { short, afresh, shard }, positionals: names } = parseArgs({
+    const { values: { minutes, short, afresh, shard }, positionals: names } = parseArgs({
       allowPositionals: true,
       options: {
+        minutes: { type: 'string' },
         short: { type: 'boolean', default: false },
         afresh: { type: 'boolean', default: false },
         shard: { type: 'string', default: '1/1' }
       }
     })
-    const unknown = names.find(name => !releaseTrials.includes(name))
-    if (unknown !== undefined) throw new Error(`"${unknown}" is none of these trials: ${releaseTrials.join(', ')}`)
+    if (minutes !== undefined && !/^\d{1,4}(\.\d+)?$/.test(minutes)) {
+      throw new Error(`--minutes takes a number below 10000, not "${minutes}".`)
+    }
+    // The npm scripts name whole groups, which further names narrow down.
+    const single = names.filter(name => name !== 'nightly' && name !== 'trials')
+    const chosen = new Set(single.length > 0 ? single : names.length > 0 ? names : ['trials'])
     const [, part = 0, parts = 1] = /^(\d+)\/(\d+)$/.exec(shard)?.map(Number) ?? []
-    const runs = (names.length > 0 ? names : releaseTrials).flatMap(name => runsOf(name, short ? 'short' : 'full'))
+    const runs = [...chosen].flatMap(name => runsOf(name, short ? 'short' : 'full'))
       .filter((_, index) => index % parts === part - 1)
-    if (runs.length === 0) throw new Error(`--shard ${shard} selects no trial. It takes I/N, such as 2/4.`)
-    return { runs, afresh }
+    if (runs.length === 0) throw new Error(`--shard ${shard} selects no test. It takes I/N, such as 2/4.`)
+    return { runs, afresh, msMax: 60_000 * Number(minutes ?? Infinity) }
   } catch (error) {
     console.error((error as Error).message)
     process.exit(2)
   }
 }
 
-const { runs, afresh } = readArguments()
-useCurrentBuild()
+const { runs, afresh, msMax } = readArguments()
+// All digests are taken now, because the build is. A file that changes later then voids the pass.
+const inputs = new Inputs(readTree())
+const digests = new Map(runs.map(run => {
+  const ofPrograms = run.args.filter(word => word.endsWith('.ts')).slice(-1).map(path => inputs.digestOf(path))
+  return [run, hash('sha1', [...run.args, ...ofPrograms].join(' ')).slice(0, 16)]
+}))
+if (msMax > 0) useCurrentBuild()
 // As in the tests, all processes share what was compiled.
 process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), 'node-compile-cache')
 const stopping = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stopping.abort())
 const results = await runSeries(runs, {
-  folder: '.trials',
-  commit: execFileSync('git', ['rev-parse', 'HEAD'], { encoding: 'utf8' }).trim(),
-  // Trials also read pages, examples and charts, so every file counts that Git does not ignore.
-  digest: hash('sha1', [...readTree()].flat().join('\0')),
+  resultsFile,
+  logFolder: '.trials/logs',
+  digestOf: run => digests.get(run)!,
   afresh,
+  jobs: availableParallelism(),
+  msMax,
   isLacking,
   stop: stopping.signal,
   print: console.log
 })
-console.log(`\n${tableOf(results)}`)
+console.log(`\n${tableOf(results, readKept(resultsFile))}`)
 process.exitCode = exitCodeOf(results)

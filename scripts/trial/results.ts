@@ -1,52 +1,60 @@
-/** The results of trials: their file, their table and their exit code. */
-import { appendFileSync, existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+/** The results of the long tests: their file, their table and their exit code. */
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+
+/** This file is committed, so that the next checkout continues where the last one stopped. */
+export const resultsFile = 'scripts/trial/results.json'
+
+/** How the last run of a test has ended. */
+export interface Kept {
+  readonly outcome: 'passed' | 'failed' | 'stopped'
+  /** The digest of the command and its inputs, with any changes that were not committed. */
+  readonly digest: string
+  /** When the test last passed, on any inputs. */
+  readonly passedAt?: string | undefined
+  /** How long the test is known to take at least. */
+  readonly seconds: number
+}
 
 export interface Result {
   readonly title: string
-  readonly command: string
-  readonly outcome: 'passed' | 'failed' | 'lacks' | 'stopped' | 'not run'
-  /** Why the trial has failed, or what it lacks. */
+  readonly outcome: Kept['outcome'] | 'lacks' | 'not run'
+  /** Why the test has failed or was not run, or what it lacks. */
   readonly reason?: string
   readonly log?: string
-  readonly startedAt: string
-  readonly seconds: number
-  readonly cpuSeconds: number
-  readonly commit: string
-  /** The digest of the checkout's files, with any changes that are not committed. */
-  readonly digest: string
 }
 
-const fileIn = (folder: string): string => join(folder, 'results.jsonl')
+export const readKept = (file: string): Readonly<Record<string, Kept>> =>
+  existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) as Record<string, Kept> : {}
 
-/** The line break comes first, so that a line that a full disk has cut short does not spoil the next one. */
-export const saveResult = (folder: string, result: Result): void =>
-  appendFileSync(fileIn(folder), `\n${JSON.stringify(result)}`)
-
-export function readResults (folder: string): Result[] {
-  const lines = existsSync(fileIn(folder)) ? readFileSync(fileIn(folder), 'utf8').split('\n') : []
-  return lines.filter(line => line.endsWith('}')).map(line => JSON.parse(line) as Result)
+/** Each test has one line, and the lines are sorted, so that Git can merge the results of two checkouts. */
+export function keep (file: string, title: string, kept: Kept): void {
+  const all = { ...readKept(file), [title]: kept }
+  const lines = Object.keys(all).sort().map(title => `  ${JSON.stringify(title)}: ${JSON.stringify(all[title])}`)
+  writeFileSync(`${file}.new`, `{\n${lines.join(',\n')}\n}\n`)
+  renameSync(`${file}.new`, file)
 }
-
-const row = (title: string, seconds: number | string, cpuSeconds: number | string, outcome: string): string =>
-  `${title.padEnd(26)}${String(seconds).padStart(9)}${String(cpuSeconds).padStart(7)}  ${outcome}`
 
 export function outcomeOf ({ outcome, reason, log }: Result): string {
   if (outcome === 'failed') return `FAILED: ${reason}; see ${log}`
-  return outcome === 'lacks' ? `lacks ${reason}` : outcome
+  if (outcome === 'lacks') return `lacks ${reason}`
+  return reason === undefined ? outcome : `${outcome}: ${reason}`
 }
 
-export function tableOf (results: readonly Result[]): string {
+/** Lists the tests that have not passed on the present files, and counts all. */
+export function tableOf (results: readonly Result[], kept: Readonly<Record<string, Kept>>): string {
+  const open = results.filter(({ outcome }) => outcome !== 'passed')
+  const width = Math.max(0, ...open.map(({ title }) => title.length))
+  const row = (title: string, lastPass: string, outcome: string): string =>
+    `${title.padEnd(width)}  ${lastPass.padEnd(10)}  ${outcome}`
   const counts = Array.from(Map.groupBy(results, ({ outcome }) => outcome), ([name, all]) => `${name}: ${all.length}`)
   return [
-    row('trial', 'elapsed s', 'CPU s', 'outcome'),
-    ...results.map(result => row(result.title, result.seconds, result.cpuSeconds, outcomeOf(result))),
+    ...open.length > 0 ? ['These have not passed on the present files:', row('', 'last pass', 'outcome')] : [],
+    ...open.map(result => row(result.title, kept[result.title]?.passedAt?.slice(0, 10) ?? 'never', outcomeOf(result))),
     counts.join(', ')
   ].join('\n')
 }
 
 export function exitCodeOf (results: readonly Result[]): number {
-  const others = results.filter(({ outcome }) => outcome !== 'passed')
-  if (others.length === 0) return 0
-  return others.every(({ outcome }) => outcome === 'lacks') ? 3 : 1
+  if (results.some(({ outcome }) => outcome === 'failed')) return 1
+  return results.every(({ outcome }) => outcome === 'passed') ? 0 : 3
 }

@@ -8,6 +8,7 @@ const tests = {
   spawns: "spawn(node, ['scripts/tool.ts'])",
   computes: "spawn(node, [join('bench', name)])",
   neighbours: 'fork(join(import.meta.dirname, name))',
+  unpacks: "unpack(join(import.meta.dirname, 'stored', name))",
   reads: "follow('first-steps.md')"
 }
 const tree = {
@@ -33,14 +34,19 @@ t.test('a change affects only the tests that can reach it', async t => {
     'scripts/tool.ts': ['spawns'],
     'bench/ring.ts': ['computes'],
     'test/neighbours/programs/child.cjs': ['neighbours'],
+    'test/neighbours/stored.tar.gz': ['neighbours'],
+    'test/unpacks/stored/one.tar.gz': ['unpacks'],
+    'test/unpacks/write.ts': [],
+    '.github/workflows/ci.yml': [],
+    'src/log/README.md': ['reads'],
     'docs/first-steps.md': ['reads']
   }
   for (const [path, names] of Object.entries(affected)) t.same(rerunAfter({ [path]: 'changed' }), names, path)
   t.same(rerunAfter({}, { TEST_SEED: '7' }), ['imports'], 'another seed')
 })
 
-t.test('the source, the packages, the runner and stored data affect every test', async t => {
-  for (const path of ['src/index.ts', 'package-lock.json', 'scripts/test/preload.cjs', 'test/compat/one.tar.gz']) {
+t.test('the source, the packages, the runner and the build affect every test', async t => {
+  for (const path of ['src/index.ts', 'package-lock.json', 'scripts/test/preload.cjs', 'scripts/build.mjs']) {
     t.same(rerunAfter({ [path]: 'changed' }), Object.keys(tests), path)
   }
 })

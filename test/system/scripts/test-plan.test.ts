@@ -1,4 +1,5 @@
 import t from 'tap'
+import { expectedCpuSeconds, gateCpuSecondsMax, recordedCpuSeconds } from '../../../scripts/test/costs.ts'
 import { filesOfShard, planTests } from '../../../scripts/test/plan.ts'
 import { priorities } from '../../../scripts/test/results.ts'
 import { testFiles, tierOf } from '../../../scripts/test/tiers.ts'
@@ -57,8 +58,19 @@ t.test('four shards together run every file once, in the processes that a whole 
 t.test('shards get equal work, and a shard that does not exist is refused', async t => {
   const files = [
     'test/a.deep.test.ts',
-    ...Array.from({ length: 10 }, (_, index) => `test/${index}/b.integration.test.ts`)
+    ...Array.from({ length: 6 }, (_, index) => `test/${index}/b.integration.test.ts`)
   ]
   t.same(['1/2', '2/2'].map(shard => filesOfShard(files, shard, read)), [files.slice(0, 1), files.slice(1)])
   for (const shard of ['0/4', '5/4', '1/0', '2', '']) t.throws(() => filesOfShard(files, shard), /--shard takes I\/N/)
+})
+
+t.test('the tests of the gate stay below their ceiling of CPU time', async t => {
+  const files = testFiles()
+  const seconds = files.filter(file => tierOf(file) !== 'nightly').map(expectedCpuSeconds).reduce((a, b) => a + b)
+  t.ok(
+    seconds <= gateCpuSecondsMax,
+    `they take ${Math.round(seconds)} of ${gateCpuSecondsMax} s; \`npm test -- --save-costs FILES\` records new files`
+  )
+  // A renamed file would otherwise count as an ordinary new one.
+  t.same(Object.keys(recordedCpuSeconds).filter(file => !files.includes(file)), [], 'each recorded file exists')
 })

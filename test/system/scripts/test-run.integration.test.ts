@@ -4,7 +4,6 @@ import { mock } from 'node:test'
 import t, { type Test } from 'tap'
 import { costTable } from '../../../scripts/test/costs.ts'
 import { failureSummary } from '../../../scripts/test/failures.ts'
-import { repeatAlone } from '../../../scripts/test/repeats.ts'
 import { maySkip } from '../../../scripts/test/skips.ts'
 import { runTests, type RunResult } from '../../../scripts/test/run.ts'
 
@@ -152,14 +151,6 @@ t.test('files that share a process are reported one by one, and each has a root 
     'not finished  last.ts'
   ])
   t.ok(cpuSeconds.get(paths[0]!)! > 0)
-})
-
-t.test('a failed file is called flaky if it passes alone, and broken if not', async t => {
-  const folder = t.testdir({ 'a.ts': passes, 'b.ts': 'process.exit(3)' })
-  const lines: string[] = []
-  const print = (text: string): number => lines.push(text.replace(`${folder}/`, ''))
-  await repeatAlone([join(folder, 'a.ts'), join(folder, 'b.ts')], { ...limits, jobs: 1, print })
-  t.same(lines, ['flaky   a.ts passes alone', 'broken  b.ts also fails alone'])
 })
 
 t.test('a file that reaches its limit is cut, with the test under way, and the next one runs', async t => {
