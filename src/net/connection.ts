@@ -48,7 +48,10 @@ export interface Lender {
 export interface Receiver {
   /** Handles bytes from the socket. `chunk` is valid only during the call. */
   receive(chunk: Uint8Array): void
-  /** Whether reading must pause until {@link Connection.resume}. If this is absent, the receiver never pauses. */
+  /**
+   * Whether reading must pause. If this is absent, the receiver never pauses. The connection checks it after each read
+   * and in {@link Connection.resume}, which a receiver calls whenever it has handled input outside a read.
+   */
   readonly waits?: boolean
 }
 
@@ -296,7 +299,10 @@ export class Connection implements CutterOwner {
     this.#socket.pause()
   }
 
-  /** Offers the owner the frame that it could not accept earlier, if there is one, and resumes reading. */
+  /**
+   * Offers the owner the frame that it could not accept earlier, if there is one. Reading then resumes, or pauses if
+   * the input has begun to wait since the last read.
+   */
   resume (): void {
     if (this.#consuming) {
       this.#resumeWanted = true
@@ -309,7 +315,9 @@ export class Connection implements CutterOwner {
     // If this runs inside an actor's `receive`, the requests that were just passed on still wait in mailboxes and point
     // into this buffer. The buffer is therefore released only after this event loop turn.
     if (used !== undefined) this.#sockets.afterTurn(() => this.#pool.release(used))
-    if (this.#paused && this.#canRead()) {
+    if (this.#inputWaits) {
+      this.pause()
+    } else if (this.#paused && this.#canRead()) {
       this.#paused = false
       this.#socket.resume()
     }
@@ -435,9 +443,13 @@ export class Connection implements CutterOwner {
     return this.#canRead() || this.#stop()
   }
 
+  get #inputWaits (): boolean {
+    return this.#cutter.waits || this.#receiver?.waits === true || this.#input.waitingBytes > 0
+  }
+
   #canRead (): boolean {
-    return !this.#cutter.waits && this.#receiver?.waits !== true && this.#drains === 0 && !this.#ending &&
-      this.#input.waitingBytes === 0 && !this.#socket.destroyed && (this.#owner.isThrottled !== true || this.midFrame)
+    return !this.#inputWaits && this.#drains === 0 && !this.#ending && !this.#socket.destroyed &&
+      (this.#owner.isThrottled !== true || this.midFrame)
   }
 
   #stop (): boolean {

@@ -122,6 +122,25 @@ testEachSocket('without memory for a frame its connection waits, and goes on whe
   close()
 })
 
+testEachSocket('a receiver that begins to wait outside a read gets no input until its wait ends', async (t, kind) => {
+  const { client, connections, close } = await setUp(kind)
+  const connection = connections[0]!
+  let received = ''
+  const receiver = { waits: false, receive: (chunk: Uint8Array) => (received += Buffer.from(chunk).toString()) }
+  connection.takeOver(receiver)
+  client.write('a')
+  await until(() => received === 'a')
+  receiver.waits = true
+  connection.resume()
+  await new Promise(resolve => client.write('b', resolve))
+  for (let turn = 0; turn < 10; turn++) await new Promise(resolve => setImmediate(resolve))
+  t.equal(received, 'a')
+  receiver.waits = false
+  connection.resume()
+  await until(() => received === 'ab')
+  close()
+})
+
 testEachSocket('a connection that ends while it waits for memory takes none when there is some', async (t, kind) => {
   const { owner, pool, client, connections, close } = await setUp(kind, { poolBytes: 65536 })
   const held = pool.acquire(65536)!

@@ -9,7 +9,6 @@
  * resent to another leader after the next read. If there is no memory for a body, or the owner cannot accept a line
  * yet, the input keeps the unhandled bytes and waits.
  */
-import { assert } from '../../base/assert.ts'
 import type { Backlog } from '../backlog.ts'
 import type { FramePool, Upload } from '../frame-pool.ts'
 
@@ -49,7 +48,7 @@ export interface InputOwner {
   takeBody(memory: Uint8Array, size: number, isEnded: boolean): void
   /** Called when the whole body of a {@link Input.skipBody} has been discarded. */
   takeSkipped(): void
-  /** Called when the input can accept more bytes, so that the owner resumes reading. */
+  /** Called after buffered bytes were handled, so that reading resumes or pauses as {@link Input.waits} now says. */
   resume(): void
   /** Called when there is no memory for bytes that must be kept. No further calls follow. */
   starved(reason?: string): void
@@ -109,9 +108,9 @@ export class Input implements Upload {
     this.#skipBytes = bytes + endBytes
   }
 
+  /** Handles the bytes of a read, or keeps them if earlier ones wait. */
   take (chunk: Uint8Array): void {
     if (this.#isClosed) return
-    assert(!this.waits, 'a paused client was read')
     const end = this.#kept === undefined ? this.#consume(chunk, 0, chunk.length) : 0
     if (end < chunk.length && !this.#isClosed) this.#keep(chunk, end)
   }
@@ -125,7 +124,7 @@ export class Input implements Upload {
       if (this.#isClosed) return
       this.#dropKept(next)
     }
-    if (!this.waits) this.#owner.resume()
+    this.#owner.resume()
   }
 
   /**

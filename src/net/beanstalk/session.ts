@@ -148,7 +148,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
 
   resume (): void {
     this.connection.resume()
-    if (this.#hasEnded) this.dirty()
+    if (this.#hasEnded && !this.#input.isBehind) this.dirty()
   }
 
   starved (reason = 'no memory left for the input: too many clients send a lot at once'): void {

@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events'
 import net from 'node:net'
+import { text as textOf } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
@@ -129,6 +130,27 @@ t.test('memory for bodies is shared, and a connection waits if none is free', as
   )
   for (const response of responses) t.match(response, /^(INSERTED \d+\r\n){3}$/)
   t.equal(server.pool.lentBytes, 0)
+})
+
+t.test('a put that finds no memory when the reserve before it ends waits, although its client sends on', async t => {
+  const memoryBytes = 256 * 1024
+  const { port, server, leader, time } = await start(t, { memoryBytes })
+  const held = server.pool.acquire(memoryBytes)!
+  const socket = net.connect({ port, host: '127.0.0.1', noDelay: true })
+  const responses = textOf(socket)
+  socket.write(`reserve-with-timeout 1\r\nput 0 0 60 60000\r\n${'x'.repeat(8000)}`)
+  await until(() => leader.waiting === 1)
+  await time.sleep(2000)
+  await until(() => server.pool.isAwaited)
+  // With the backlog used up, a further read would cost the client its connection.
+  let addedBytes = 0
+  while (server.backlog.add(8000, 0)) addedBytes += 8000
+  await new Promise(resolve => socket.write(`${'x'.repeat(52_000)}\r\n`, resolve))
+  await time.sleep(1)
+  server.backlog.remove(addedBytes)
+  server.pool.release(held)
+  socket.end()
+  t.equal(await responses, 'TIMED_OUT\r\nINSERTED 1\r\n')
 })
 
 t.test('a client that sends and does not read is not read either', async t => {
