@@ -7,15 +7,10 @@ import { isSameKey } from '../sasl/scram-keys.ts'
 import { correctSystemClock } from '../base/clock.ts'
 import { delegationHeader, keyHeader, readDelegation } from '../security/delegation.ts'
 import { ClientCache } from './client-cache.ts'
-import { heapBytes } from './memory-pool.ts'
 import type { RouteContext, RouteEnv } from './route-context.ts'
+import { RequestBodies } from './request-bodies.ts'
 import { RequestSlots } from './request-slots.ts'
-import { SharedPool } from '../base/shared-pool.ts'
 
-/** The memory for the bodies of all open requests. Short bodies do not count, so that uploads cannot block them. */
-const bodyPoolBytes = Math.min(128 * 1024 * 1024, heapBytes / 3)
-const bodyShareBytesMin = 4 * 1024 * 1024
-const shortBodyBytes = 64 * 1024
 /** A new connection has this long to send the secret key which proves that it comes from the broker. */
 const keyMsMax = 10_000
 /** The header limit has room for the 64 KiB that a broker thread accepts, plus the headers it adds to forward. */
@@ -34,7 +29,7 @@ export class ConsoleServer {
   readonly #slots = new RequestSlots()
   readonly #contexts = new WeakMap<object, RouteContext>()
   readonly #dispatch: ReturnType<typeof getRequestListener>
-  readonly #bodies = new SharedPool(bodyPoolBytes, bodyShareBytesMin)
+  readonly #bodies = new RequestBodies()
 
   constructor ({ api, pages }: Apps, key: string, registry?: RouteContext['registry']) {
     this.#registry = registry
@@ -66,7 +61,8 @@ export class ConsoleServer {
     response.once('close', () => ended.abort())
     const delegation = header === undefined ? undefined : readDelegation(String(header))
     const refusal = this.#slots.take(delegation?.caller, mayWait(request), signal)
-    const body = await this.#readBody(request, delegation?.caller.principal ?? '', refusal === undefined, signal)
+    const holder = { caller: delegation?.caller ?? { principal: '' }, signal }
+    const body = await this.#bodies.read(request, holder, refusal === undefined)
     if (signal.aborted) return
     if (body === undefined) return refuse(response, refusal ?? 'too many large requests are open on this broker; retry')
     if (delegation !== undefined) {
@@ -85,36 +81,6 @@ export class ConsoleServer {
       })
     }
     await this.#dispatch(Object.assign(request, { rawBody: body }), response)
-  }
-
-  /**
-   * Reads the whole body, so that no route acts on a partial one. A rejected body is read too, because the broker
-   * thread that forwards the request would miss a response that arrived while it was still sending.
-   * @returns undefined if the body is not wanted, or there is no memory for it
-   */
-  async #readBody (
-    request: http.IncomingMessage,
-    owner: string,
-    isWanted: boolean,
-    signal: AbortSignal
-  ): Promise<Buffer | undefined> {
-    let chunks: Buffer[] | undefined = isWanted ? [] : undefined
-    let bytes = 0
-    let counted = 0
-    const release = (): void => {
-      this.#bodies.release(owner, counted)
-      counted = 0
-      chunks = undefined
-    }
-    signal.addEventListener('abort', release)
-    for await (const chunk of request as AsyncIterable<Buffer>) {
-      bytes += chunk.length
-      chunks?.push(chunk)
-      if (chunks === undefined || bytes <= shortBodyBytes) continue
-      if (this.#bodies.take(owner, chunk.length)) counted += chunk.length
-      else release()
-    }
-    return chunks && Buffer.concat(chunks.splice(0))
   }
 }
 

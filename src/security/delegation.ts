@@ -23,6 +23,8 @@ export interface LocalSocket {
 /** The headers that a broker adds to requests it forwards to the console. It removes a client's own copies. */
 export const keyHeader = 'ringmq-console-key'
 export const delegationHeader = 'ringmq-console-delegation'
+/** The largest body that a broker forwards to the console. */
+export const bodyBytesMax = 4 * 1024 * 1024
 
 /** Tells the web console for whom it acts in an HTTP request. A request without this gets only static files. */
 export interface Delegation {

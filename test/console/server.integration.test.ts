@@ -9,10 +9,10 @@ import { ConsoleServer } from '../../src/console/server.ts'
 import { ConsoleGate } from '../../src/net/http/console/console-gate.ts'
 import { consoleLimits, ConsoleProcess } from '../../src/net/http/console/console-process.ts'
 import { DialPort } from '../../src/net/http/console/dial-port.ts'
-import { bodyBytesMax } from '../../src/net/http/console/forwarder.ts'
 import { listenLocally, newLocalSocket } from '../../src/net/local-socket.ts'
 import { callerOf } from '../../src/security/caller.ts'
 import {
+  bodyBytesMax,
   delegationHeader,
   dialFrame,
   keyHeader,

@@ -7,13 +7,13 @@ import { callbackPath, pathPrefixOf, signInPath } from '../../../base/public-url
 import { SharedPool } from '../../../base/shared-pool.ts'
 import { consoleLevel } from '../../../base/versions.ts'
 import { adminPrincipal, anonymousCaller, originOf } from '../../../security/caller.ts'
-import type { Delegation, LocalSocket } from '../../../security/delegation.ts'
+import { bodyBytesMax, type Delegation, type LocalSocket } from '../../../security/delegation.ts'
 import type { MetadataCache } from '../../gateway/metadata-cache.ts'
 import type { HttpExchange } from '../connection-stream.ts'
 import { type Problem, respondWithProblem, tooManyConnections } from '../problem.ts'
 import { hostProblem, originProblem, proxyProblem } from './browser-safety.ts'
 import type { ConsoleLogins, Login } from './console-logins.ts'
-import { bodyBytesMax, Forwarder, tooLarge } from './forwarder.ts'
+import { Forwarder, tooLarge } from './forwarder.ts'
 import type { SignIn } from './sign-in.ts'
 
 /** The maximum size of the login form's body. It fits an OAuth token that lists many groups. */

@@ -2,6 +2,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
 import net from 'node:net'
 import {
+  bodyBytesMax,
   type Delegation,
   delegationHeader,
   keyHeader,
@@ -14,8 +15,7 @@ import { type Problem, respondWithProblem } from '../problem.ts'
 // An import would also load undici.
 const http = process.getBuiltinModule('node:http')
 
-export const bodyBytesMax = 4 * 1024 * 1024
-/** The time limit for receiving a request's body. It allows for the time that the console's process needs to start. */
+/** The time limit for receiving a request's body. It allows for the console's start and its wait for memory. */
 const bodyMsMax = 120_000
 /** An idle keep-alive connection to the console's process is closed after this long. */
 const spareMs = 5000
