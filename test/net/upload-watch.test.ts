@@ -261,6 +261,20 @@ t.test('while memory is short, a backlog beyond its lower limit takes only small
   t.notOk(backlog.add(kib, 4 * kib))
 })
 
+t.test('while memory is short, a backlog may take half of what is left before the brink', async t => {
+  const kit = new MemoryKit()
+  const backlog = new Backlog(64 * mib, kit.memory)
+  kit.board.publishBytes('brink', 60 * mib)
+  kit.measure(392 * mib)
+  t.ok(kit.memory.isShort)
+  const spareBytes = (kit.memory.leftBytes - 60 * mib) / 2 / kit.memory.threads
+  t.notOk(backlog.add(spareBytes + 1, 0))
+  t.ok(backlog.add(spareBytes, 0))
+  backlog.remove(spareBytes)
+  kit.board.publish('recovering', 1)
+  t.notOk(backlog.add(shortBacklogBytes + 1, 0), 'but not after an overload')
+})
+
 t.test('a very large request gets no buffer until the overload is over', async t => {
   const { kit, pool, check } = open()
   kit.measure(420 * mib)
