@@ -82,7 +82,7 @@ t.test('replication rates are validated, override the default, and outlive a res
 })
 
 t.test('a throttle holds back the move of the listed replica only, until it is removed', async t => {
-  // Raw clients do not retry, so no stall of the machine may cause an election.
+  // Raw clients follow no leader, so no stall of the machine may cause an election.
   const brokers = await Brokers.three(t, { raftElectionRtt: 100 })
   const { nodeId } = (await brokers.status(0)).brokers.find(({ name }) => name === 'b0')!
   const target = nodeId % 3 + 1

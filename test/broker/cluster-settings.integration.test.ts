@@ -10,7 +10,7 @@ import { append, batchOf } from './requests.ts'
 
 t.setTimeout(300_000)
 
-// Raw clients do not retry, so no stall of the machine may cause an election.
+// Raw clients follow no leader, so no stall of the machine may cause an election.
 const brokers = await Brokers.three(t, { raftElectionRtt: 100 })
 const { address } = brokers.running.get(0)!
 const client = await RawClient.connect(address)

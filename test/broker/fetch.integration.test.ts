@@ -11,7 +11,6 @@ import {
   fetchFrom,
   offsetAt,
   partitionsOf,
-  readAll,
   recordsIn
 } from './requests.ts'
 
@@ -138,10 +137,7 @@ t.test('min bytes counts from the offset on: what lies before it in the file doe
     const broker = await openBroker(t, options)
     const [client, writer] = [await openClient(t, broker), await openClient(t, broker)]
     await createTopic(client, 'orders')
-    // The thread that the writer is on may hear of the new leader after the one that was asked for the topic.
-    for (let i = 0; i < 20;) {
-      if ((await append(writer, 'orders', 0, batchOf([`${i}`]))).errorCode === ErrorCode.NONE) i++
-    }
+    for (let i = 0; i < 20; i++) await append(writer, 'orders', 0, batchOf([`${i}`]))
     let responded = false
     const response = fetchFrom(client, [{ topic: 'orders', offset: 19 }], {
       maxWaitMs: 60_000,
@@ -267,11 +263,8 @@ t.test('a client with another leader epoch is told so', async t => {
   const { leaderEpoch } = await offsetAt(writer, 'orders', -1)
   await first.close()
   const client = await openClient(t, await openBroker(t, { dataDir, threads: 1, logFlush: 'os' }))
-  await append(client, 'orders', 0, batchOf(['b'])).then(async ({ errorCode }) => {
-    if (errorCode !== 0) await readAll(client, 'orders')
-  }).catch(() => {})
-  let now = await offsetAt(client, 'orders', -1)
-  for (let tries = 0; now.errorCode !== 0 && tries < 1000; tries++) now = await offsetAt(client, 'orders', -1)
+  await append(client, 'orders', 0, batchOf(['b']))
+  const now = await offsetAt(client, 'orders', -1)
   t.ok(now.leaderEpoch > leaderEpoch, 'each start is a new epoch')
   const errorOf = async (epoch: number): Promise<number> =>
     partitionsOf(await fetchFrom(client, [{ topic: 'orders', leaderEpoch: epoch }])).get('orders/0')!.errorCode

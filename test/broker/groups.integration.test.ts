@@ -15,12 +15,16 @@ import { syncGroup } from '../../src/protocol/apis/sync-group.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn } from './requests.ts'
+import { fromCoordinator } from './retries.ts'
+import { poll } from '../support/until.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
 const coordinatorOf = async (client: RawClient, groupId: string): Promise<number> =>
-  (await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: [groupId] })).coordinators[0]!.errorCode
+  (await fromCoordinator(async () =>
+    (await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: [groupId] })).coordinators[0]!
+  )).errorCode
 const ids = Array.from({ length: 20 }, (_, index) => `group-${index}`)
 
 t.test('groups, their members and offsets outlive the broker', async t => {
@@ -60,9 +64,8 @@ t.test('groups, their members and offsets outlive the broker', async t => {
   const client2 = await openClient(t, await openBroker(t, { dataDir, threads: 1 }))
   const fetch = async (): Promise<NonNullable<ResponseOf<typeof offsetFetch>['groups']>> =>
     (await client2.call(offsetFetch, 8, { groups: ids.map(groupId => ({ groupId, topics: null })) })).groups
-  let groups = await fetch()
   // Each of the partitions that they live in begins when it can.
-  while (groups.some(({ errorCode }) => errorCode === ErrorCode.NOT_COORDINATOR)) groups = await fetch()
+  const groups = await poll(fetch, groups => groups.every(({ errorCode }) => errorCode !== ErrorCode.NOT_COORDINATOR))
   t.same(
     groups.map(({ errorCode, topics }) => [errorCode, topics[0]?.partitions]),
     ids.map((
@@ -70,8 +73,7 @@ t.test('groups, their members and offsets outlive the broker', async t => {
       committedOffset
     ) => [0, [{ index: 1, committedOffset, committedLeaderEpoch: -1, metadata: 'm', errorCode: 0 }]])
   )
-  let beat = await client2.call(heartbeat, 4, group)
-  while (beat.errorCode === ErrorCode.NOT_COORDINATOR) beat = await client2.call(heartbeat, 4, group)
+  const beat = await fromCoordinator(async () => await client2.call(heartbeat, 4, group))
   t.equal(beat.errorCode, 0, 'a member goes on without joining again')
   t.same((await client2.call(listGroups, 4, {})).groups.map(({ groupId }) => groupId), [...ids, 'live'].toSorted())
 })

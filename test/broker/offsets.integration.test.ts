@@ -3,22 +3,7 @@ import { deleteRecords } from '../../src/protocol/apis/delete-records.ts'
 import { offsetForLeaderEpoch } from '../../src/protocol/apis/offset-for-leader-epoch.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, readAll } from './requests.ts'
-
-/**
- * A broker that has just started answers NOT_LEADER_OR_FOLLOWER until the partition has recovered and elected itself;
- * clients try again.
- */
-async function appendOnceLed (client: RawClient, topic: string, value: string): Promise<void> {
-  for (let tries = 0; tries < 1000; tries++) {
-    const { errorCode } = await append(client, topic, 0, batchOf([value]))
-    if (errorCode === ErrorCode.NONE) return
-    if (errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) throw new Error(`append: error ${errorCode}`)
-    await new Promise(resolve => setTimeout(resolve, 10))
-  }
-  throw new Error(`${topic} has no leader`)
-}
 
 t.test("an epoch ends where the next one began, and the present one at the log's end", async t => {
   const dataDir = await temporaryFolder(t)
@@ -29,7 +14,7 @@ t.test("an epoch ends where the next one began, and the present one at the log's
   await broker.close()
   broker = await openBroker(t, { dataDir, threads: 1 })
   client = await openClient(t, broker)
-  await appendOnceLed(client, 'epochs', 'c')
+  t.match(await append(client, 'epochs', 0, batchOf(['c'])), { errorCode: ErrorCode.NONE })
   const ask = async (leaderEpoch: number, currentLeaderEpoch = -1) => {
     const response = await client.call(offsetForLeaderEpoch, 4, {
       topics: [{ name: 'epochs', partitions: [{ index: 0, leaderEpoch, currentLeaderEpoch }] }]
@@ -76,7 +61,7 @@ t.test('records below an offset are given up for good', async t => {
   await broker.close()
   broker = await openBroker(t, { dataDir, threads: 1 })
   client = await openClient(t, broker)
-  await appendOnceLed(client, 'cut', 'r5')
+  t.match(await append(client, 'cut', 0, batchOf(['r5'])), { errorCode: ErrorCode.NONE })
   t.equal((await offsetAt(client, 'cut', -2)).offset, 3, 'also after a restart')
   t.same(await cut(-1), { index: 0, lowWatermark: 6, errorCode: 0 })
   await append(client, 'cut', 0, batchOf(['r6']))

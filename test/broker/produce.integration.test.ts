@@ -11,6 +11,7 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import {
   append,
+  appendOnce,
   batchOf,
   createTopic,
   deleteTopic,
@@ -439,7 +440,7 @@ t.test('a topic that is deleted and made anew never meets its old log', async t 
   for (let round = 0; round < 4; round++) {
     const topicId = await createTopic(client, 'orders', 3)
     ids.add(topicId)
-    t.match(await append(client, 'orders', 1, batchOf([`round ${round}`])), { errorCode: 0, baseOffset: 0 })
+    t.match(await appendOnce(client, 'orders', 1, batchOf([`round ${round}`])), { errorCode: 0, baseOffset: 0 })
     t.same(await readAll(client, 'orders', 1), [{ offset: 0, value: `round ${round}` }])
     if (round === 2) {
       client.close()

@@ -1,4 +1,5 @@
-/** Helpers for the common requests of tests at the protocol level. */
+/** Helpers for the common requests of tests at the protocol level. retries.ts says which errors they outwait. */
+import { isControllerRefusal } from '../../src/domain/controller-refusals.ts'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'
@@ -16,12 +17,29 @@ import {
   recordCountOf
 } from '../../src/record/record-batch.ts'
 import { buildBatch, type BatchInput, readRecords } from '../../src/record/records.ts'
-import { until } from '../support/until.ts'
+import { poll, until } from '../support/until.ts'
 import type { RawClient } from '../support/raw-client.ts'
+import { countRequest, createdTopics, fromLeader, topicKey, willPass } from './retries.ts'
 
 export type ProducedPartition = ResponseToRead<typeof produce>['topics'][number]['partitions'][number]
 export type FetchedPartition = ResponseToRead<typeof fetch>['topics'][number]['partitions'][number]
 export type FetchResponse = ResponseToRead<typeof fetch>
+
+/**
+ * Repeats a change, because on a busy machine the controller may move at any time, or miss heartbeats and take brokers
+ * for dead. `mayBeRepeated` says that an earlier attempt has an unknown outcome.
+ */
+async function fromController<Result extends { errorCode: number, errorMessage: string | null }> (
+  send: () => Promise<Result>
+): Promise<Result & { mayBeRepeated: boolean }> {
+  let mayBeRepeated = false
+  const result = await poll(send, ({ errorCode, errorMessage }) => {
+    if (errorCode !== ErrorCode.NOT_CONTROLLER) return !/majority of their brokers/.test(errorMessage ?? '')
+    mayBeRepeated ||= !isControllerRefusal(errorMessage)
+    return false
+  })
+  return { ...result, mayBeRepeated }
+}
 
 /** @returns the topic's id */
 export async function createTopic (
@@ -31,25 +49,17 @@ export async function createTopic (
   config: Readonly<Record<string, string>> = {}
 ): Promise<string> {
   const configs = Object.entries(config).map(([name, value]) => ({ name, value }))
-  const create = async (): Promise<ResponseToRead<typeof createTopics>['topics'][number]> =>
-    (await client.call(createTopics, 7, {
-      topics: [{ name, numPartitions: partitions, replicationFactor: -1, configs }],
-      timeoutMs: 30_000
-    })).topics[0]!
-  let response = await create()
-  // On a busy machine the controller may change at any time, or miss heartbeats and take brokers for dead.
-  const isPassing = (): boolean =>
-    response.errorCode === ErrorCode.NOT_CONTROLLER || /majority of their brokers/.test(response.errorMessage ?? '')
-  await until(async () => {
-    if (isPassing()) response = await create()
-    return !isPassing()
-  }, 'a controller and most brokers are there')
-  const { errorCode, errorMessage, topicId } = response
+  const topics = [{ name, numPartitions: partitions, replicationFactor: -1, configs }]
+  const { errorCode, errorMessage, topicId, mayBeRepeated } = await fromController(async () =>
+    (await client.call(createTopics, 7, { topics, timeoutMs: 30_000 })).topics[0]!
+  )
+  if (errorCode === ErrorCode.TOPIC_ALREADY_EXISTS && mayBeRepeated) return await whenLed(client, name)
   if (errorCode !== 0) throw new Error(`topic ${name}: error ${errorCode} ${errorMessage ?? ''}`)
+  createdTopics.add(topicKey(client, name))
   return topicId
 }
 
-/** The threads of a broker learn of a new topic one by one, and raw clients do not retry as real ones do. */
+/** The threads of a broker learn of a new topic one by one, and long polls and sessions are not retried. */
 export async function createTopicFor (clients: readonly RawClient[], topic: string, partitions = 1): Promise<void> {
   await createTopic(clients[0]!, topic, partitions)
   for (const client of clients) {
@@ -59,7 +69,11 @@ export async function createTopicFor (clients: readonly RawClient[], topic: stri
 
 /** @returns the error code */
 export async function deleteTopic (client: RawClient, name: string): Promise<number> {
-  return (await client.call(deleteTopics, 6, { topics: [{ name }], timeoutMs: 30_000 })).topics[0]!.errorCode
+  createdTopics.delete(topicKey(client, name))
+  const { errorCode, mayBeRepeated } = await fromController(async () =>
+    (await client.call(deleteTopics, 6, { topics: [{ name }], timeoutMs: 30_000 })).topics[0]!
+  )
+  return errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && mayBeRepeated ? ErrorCode.NONE : errorCode
 }
 
 /** Settings for a topic that is used for half a minute, after which retention would delete the old test batches. */
@@ -76,7 +90,24 @@ export interface ProduceOptions {
   readonly topicId?: string
 }
 
-export async function append (
+/**
+ * Repeats a connection's first batch for a partition once, when the broker has begun to serve that. Later errors reach
+ * the test, which may be about them. A deposed leader may have stored a batch that it refuses, so the log must lack its
+ * records. No other batch may have followed, so the order stays.
+ */
+export async function append (...request: Parameters<typeof appendOnce>): Promise<ProducedPartition> {
+  const [client, topic, partition, records] = request
+  const isOnly = countRequest(client, `append ${topic}/${partition}`)
+  const response = await appendOnce(...request)
+  if (records === null || !isOnly() || !await willPass(client, topic, partition, response.errorCode)) return response
+  const sent = Buffer.from(records.subarray(batchHeaderBytes))
+  const stored = await batchesOf(client, topic, partition)
+  const isMissing = stored?.every(batch => !sent.equals(batch.subarray(batchHeaderBytes))) === true
+  return isMissing && isOnly() ? await appendOnce(...request) : response
+}
+
+/** For tests about the error of the first batch, and for loads that record every attempt. */
+export async function appendOnce (
   client: RawClient,
   topic: string,
   partition: number,
@@ -114,10 +145,30 @@ export interface FetchFrom {
   readonly leaderEpoch?: number
 }
 
+/**
+ * Repeats a connection's first fetch of a single partition while its error will pass. Tests prove that later fetches,
+ * long polls and sessions survive a move, so those are sent once.
+ */
 export async function fetchFrom (
   client: RawClient,
   from: readonly FetchFrom[],
   options: FetchOptions = {}
+): Promise<FetchResponse> {
+  const send = async (): Promise<FetchResponse> => await fetchOnce(client, from, options)
+  const { topic, partition = 0 } = from[0] ?? {}
+  if (topic === undefined || from.length > 1) return await send()
+  const isOnly = countRequest(client, `fetch ${topic}/${partition}`)
+  if (!isOnly() || (options.maxWaitMs ?? 0) > 0 || options.sessionEpoch !== undefined) return await send()
+  return await poll(
+    send,
+    async ({ topics }) => !await willPass(client, topic, partition, topics[0]?.partitions[0]?.errorCode ?? 0)
+  )
+}
+
+async function fetchOnce (
+  client: RawClient,
+  from: readonly FetchFrom[],
+  options: FetchOptions
 ): Promise<FetchResponse> {
   const {
     version = 12,
@@ -177,11 +228,22 @@ export function recordsIn (bytes: Uint8Array | null): ReadRecord[] {
   return records
 }
 
+async function fetchAt (
+  client: RawClient,
+  topic: string,
+  partition: number,
+  offset: number
+): Promise<FetchedPartition> {
+  const send = async (): Promise<FetchedPartition> =>
+    (await fetchOnce(client, [{ topic, partition, offset }], {})).topics[0]!.partitions[0]!
+  return await fromLeader(client, topic, partition, send)
+}
+
 /** Everything in a partition from `offset` to its high watermark. */
 export async function readAll (client: RawClient, topic: string, partition = 0, offset = 0): Promise<ReadRecord[]> {
   const records: ReadRecord[] = []
   for (;;) {
-    const fetched = partitionsOf(await fetchFrom(client, [{ topic, partition, offset }])).get(`${topic}/${partition}`)!
+    const fetched = await fetchAt(client, topic, partition, offset)
     if (fetched.errorCode !== 0) {
       throw new Error(`fetch of ${topic}/${partition} at ${offset}: error ${fetched.errorCode}`)
     }
@@ -199,22 +261,25 @@ export async function readAll (client: RawClient, topic: string, partition = 0, 
   }
 }
 
+/** Returns all batches of a partition, or undefined after an error. */
+async function batchesOf (client: RawClient, topic: string, partition: number): Promise<Uint8Array[] | undefined> {
+  const batches: Uint8Array[] = []
+  for (let { offset } = await offsetAt(client, topic, -2, { partition });;) {
+    const { errorCode, records, highWatermark } = await fetchAt(client, topic, partition, offset)
+    if (errorCode !== 0) return undefined
+    if (records === null || records.length === 0) return batches
+    for (let at = 0; at < records.length; at += batchBytesOf(records, at)) {
+      batches.push(records.subarray(at, at + batchBytesOf(records, at)))
+      offset = Math.max(offset, nextOffsetOf(records, at))
+    }
+    if (offset >= highWatermark) return batches
+  }
+}
+
 /** The messages of a partition, as clients see them: without control batches. By offset. */
 export async function messagesOf (client: RawClient, topic: string, partition = 0): Promise<Array<[number, string]>> {
-  const messages: Array<[number, string]> = []
-  for (let { offset } = await offsetAt(client, topic, -2, { partition });;) {
-    const { records, highWatermark } = partitionsOf(await fetchFrom(client, [{ topic, partition, offset }])).get(
-      `${topic}/${partition}`
-    )!
-    if (records === null || records.length === 0) return messages
-    for (let at = 0; at < records.length; at += batchBytesOf(records, at)) {
-      const batch = records.subarray(at, at + batchBytesOf(records, at))
-      const found = recordsIn(batch)
-      if (!isControl(batch, 0)) messages.push(...found.map(({ offset, value }): [number, string] => [offset, value]))
-      offset = Math.max(offset, nextOffsetOf(batch, 0))
-    }
-    if (offset >= highWatermark) return messages
-  }
+  const batches = await batchesOf(client, topic, partition) ?? []
+  return batches.filter(batch => !isControl(batch, 0)).flatMap(recordsIn).map(({ offset, value }) => [offset, value])
 }
 
 /** Asks for one partition's offset. -1 latest, -2 earliest, … */
@@ -225,22 +290,22 @@ export async function offsetAt (
   options: { partition?: number, version?: number, leaderEpoch?: number } = {}
 ): Promise<{ errorCode: number, offset: number, timestamp: number, leaderEpoch: number }> {
   const { partition = 0, version = 9, leaderEpoch = -1 } = options
-  const response = await client.call(listOffsets, version, {
-    topics: [{ name: topic, partitions: [{ index: partition, timestamp, currentLeaderEpoch: leaderEpoch }] }]
-  })
-  const { index: _index, ...reply } = response.topics[0]!.partitions[0]!
+  const topics = [{ name: topic, partitions: [{ index: partition, timestamp, currentLeaderEpoch: leaderEpoch }] }]
+  const send = async () => (await client.call(listOffsets, version, { topics })).topics[0]!.partitions[0]!
+  const { index: _index, ...reply } = await fromLeader(client, topic, partition, send)
   return reply
 }
 
-/** Resolves when every partition of a topic has a leader: right after a start clients are told to try again. */
-export async function whenLed (client: RawClient, topic: string): Promise<void> {
-  for (let tries = 0; tries < 2000; tries++) {
+/** Returns a topic's id once every partition has a leader: right after a start, clients are told to try again. */
+export async function whenLed (client: RawClient, topic: string): Promise<string> {
+  let id = ''
+  await until(async () => {
     const { topics } = await client.call(metadata, 12, { topics: [{ name: topic }], allowAutoTopicCreation: false })
-    const { errorCode, partitions } = topics[0]!
-    if (errorCode === 0 && partitions.every(partition => partition.errorCode === 0)) return
-    await new Promise(resolve => setTimeout(resolve, 10))
-  }
-  throw new Error(`topic ${topic} has partitions without leaders`)
+    const { errorCode, partitions, topicId } = topics[0]!
+    id = topicId
+    return errorCode === 0 && partitions.every(partition => partition.errorCode === 0)
+  }, `all partitions of ${topic} have leaders`)
+  return id
 }
 
 /** Opens a fetch session, and returns the function that sends its next fetch. */

@@ -155,7 +155,7 @@ t.test('tools see one broker, which holds the replicas and coordinates the group
 
 t.test('in a cluster, every broker names the same threads', async t => {
   const brokers = await Brokers.three(t, {
-    // Raw clients do not retry, so no stall of the machine may cause an election.
+    // Raw clients follow no leader, so no stall of the machine may cause an election.
     raftElectionRtt: 100,
     threads,
     threadAddresses: true,

@@ -6,6 +6,7 @@ import { buildBatch } from '../../src/record/records.ts'
 import { openBroker, openClient } from '../broker/kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { append, createTopic } from '../broker/requests.ts'
+import { fromCoordinator } from '../broker/retries.ts'
 
 export const numbers = (count: number, from = 0): string[] => Array.from({ length: count }, (_, i) => String(from + i))
 export const valuesOf = (messages: readonly ConsumedMessage[]): string[] => messages.map(({ value }) => String(value))
@@ -39,10 +40,12 @@ export async function put (raw: RawClient, values: readonly string[], partition 
 /** Where the group goes on with the first partitions of `numbers`; -1: it has committed nothing. */
 export async function committedBy (raw: RawClient, partitions = 1): Promise<number[]> {
   const partitionIndexes = Array.from({ length: partitions }, (_, i) => i)
-  const { topics } = await raw.call(offsetFetch, 7, {
-    groupId: group.group,
-    topics: [{ name: 'numbers', partitionIndexes }],
-    requireStable: true
-  })
+  const { topics } = await fromCoordinator(async () =>
+    await raw.call(offsetFetch, 7, {
+      groupId: group.group,
+      topics: [{ name: 'numbers', partitionIndexes }],
+      requireStable: true
+    })
+  )
   return topics[0]!.partitions.map(({ committedOffset }) => committedOffset)
 }

@@ -7,10 +7,11 @@ import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../kit.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { append, batchOf, createTopic, keptForever } from '../requests.ts'
+import { fromCoordinator } from '../retries.ts'
 
 t.setTimeout(300_000)
 
-const { NONE, UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE } = ErrorCode
+const { NONE, UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG } = ErrorCode
 const groupId = 'workers'
 const group = { resourceType: 32, resourceName: groupId }
 const ordered = { name: 'ringmq.share.order', configOperation: 0, value: 'key' }
@@ -20,18 +21,13 @@ const clients = await Promise.all([0, 1, 2].map(async index => await openClient(
 const [first, second] = clients as [RawClient, RawClient]
 await createTopic(first, 'orders', 3, keptForever)
 
-/** Repeats a request while its coordinator is missing. An election can take long on an overloaded machine. */
+/** Asks the brokers in turn until the coordinator responds. */
 async function served<Result extends { errorCode: number }> (
   send: (client: RawClient) => Promise<Result>,
   to = clients
 ) {
-  let result!: Result
   let attempts = 0
-  await until(async () => {
-    result = await send(to[attempts++ % to.length]!)
-    return result.errorCode !== NOT_COORDINATOR && result.errorCode !== COORDINATOR_NOT_AVAILABLE
-  })
-  return result
+  return await fromCoordinator(async () => await send(to[attempts++ % to.length]!))
 }
 
 async function settingsAt (client: RawClient, resource = group): Promise<string[]> {

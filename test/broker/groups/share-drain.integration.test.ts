@@ -74,7 +74,7 @@ async function openMember (t: Test, addresses: () => string[], name: string, rep
 }
 
 t.test('in a cluster', async t => {
-  // Raw clients do not retry, so no stall of the machine may cause an election.
+  // Raw clients follow no leader, so no stall of the machine may cause an election.
   const brokers = await Brokers.three(t, { ...flush, raftElectionRtt: 100 })
   const addresses = (): string[] => Array.from(brokers.running.values(), ({ address }) => address)
 

@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { RawClient } from '../../support/raw-client.ts'
-import { append, batchOf, createTopic, readAll, whenLed } from '../../broker/requests.ts'
+import { appendOnce, batchOf, createTopic, readAll, whenLed } from '../../broker/requests.ts'
 import { BrokerProcess } from '../../support/broker-process.ts'
 import { faultFlags, faultWords } from './fault-words.ts'
 
@@ -51,7 +51,7 @@ class Writer {
       const value = `${this.#name}:${i}`
       try {
         client ??= await RawClient.connect(this.#address)
-        const { errorCode } = await append(client, topic, this.partition, batchOf([value]))
+        const { errorCode } = await appendOnce(client, topic, this.partition, batchOf([value]))
         if (errorCode === 0) this.acknowledged.push(value)
       } catch {
         this.connectionsLost++
@@ -98,7 +98,7 @@ async function breakOne (broker: BrokerProcess, writers: readonly Writer[], faul
   await eventually(() => writers.every(writer => writer.acknowledged.length > 20), 'all partitions are written to')
   const before = progress()
   const poison = await RawClient.connect(broker.address)
-  append(poison, topic, 0, batchOf([faultWords[fault]])).catch(() => {})
+  appendOnce(poison, topic, 0, batchOf([faultWords[fault]])).catch(() => {})
   await eventually(() => broker.errors.includes('"level":"error"'), 'the fault is noticed')
   const meanwhile = progress()
   const noticed = performance.now()

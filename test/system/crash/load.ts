@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { RandomSource } from '../../../src/base/prng.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { RawClient } from '../../support/raw-client.ts'
-import { append, batchOf } from '../../broker/requests.ts'
+import { appendOnce, batchOf } from '../../broker/requests.ts'
 import type { History } from './history.ts'
 
 /** Batches of one producer in one partition that may be under way: what brokers remember. */
@@ -153,7 +153,7 @@ export class LoadProducer {
         }
         const round = this.#outstanding.slice()
         const responses = await Promise.all(round.map(async batch => {
-          const response = await append(client, this.#topic, this.#partition, batch.bytes)
+          const response = await appendOnce(client, this.#topic, this.#partition, batch.bytes)
           if (response.errorCode === 0) this.#told(batch, response.baseOffset)
           return response.errorCode
         }))

@@ -6,7 +6,16 @@ import { join } from 'node:path'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { RawClient } from '../../support/raw-client.ts'
-import { append, batchOf, createTopic, keptForever, offsetAt, readAll, whenLed } from '../../broker/requests.ts'
+import {
+  append,
+  appendOnce,
+  batchOf,
+  createTopic,
+  keptForever,
+  offsetAt,
+  readAll,
+  whenLed
+} from '../../broker/requests.ts'
 import { until } from '../../support/until.ts'
 import { BrokerProcess } from '../../support/broker-process.ts'
 import { Bystander } from './bystander.ts'
@@ -118,7 +127,7 @@ export async function stopTwice (say: Say): Promise<void> {
     try {
       const client = await RawClient.connect(broker.address)
       await createTopic(client, 'load')
-      append(client, 'load', 0, batchOf([faultWords.hang])).catch(() => {})
+      appendOnce(client, 'load', 0, batchOf([faultWords.hang])).catch(() => {})
       await until(() => broker.errors.includes(faultWords.hang))
       const ended = broker.exited
       const again = setInterval(() => process.kill(broker.pid, 'SIGTERM'), 200)
@@ -188,7 +197,7 @@ async function writeUntilFull (broker: BrokerProcess, filler: string, say: Say):
   const client = await RawClient.connect(broker.address)
   await createTopic(client, 'full', 2, keptForever)
   await createTopic(client, 'quiet', 1, keptForever)
-  const before = await append(client, 'quiet', 0, batchOf(['still here']))
+  const before = await appendOnce(client, 'quiet', 0, batchOf(['still here']))
   if (before.errorCode !== 0) throw new Error(`a new topic refused its first batch with error ${before.errorCode}`)
   await writeFile(filler, Buffer.alloc(diskBytes / 4))
   const acknowledged: string[][] = [[], []]
