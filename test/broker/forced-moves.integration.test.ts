@@ -12,17 +12,7 @@ import kafkajs from '../support/kafkajs.ts'
 import { expectsSendfile } from '../linux/kit.ts'
 import { until } from '../support/until.ts'
 import { RawClient } from '../support/raw-client.ts'
-import {
-  append,
-  batchOf,
-  createTopic,
-  fetchFrom,
-  keptForever,
-  offsetAt,
-  partitionsOf,
-  recordsIn,
-  whenLed
-} from './requests.ts'
+import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn, whenLed } from './requests.ts'
 
 t.setTimeout(600_000)
 if (ffiProblem() !== undefined) {
@@ -43,7 +33,7 @@ async function connect (t: Test, clientId = 'raw'): Promise<RawClient> {
 
 async function openTopic (t: Test, topic: string, partitions: number): Promise<RawClient> {
   const client = await connect(t)
-  await createTopic(client, topic, partitions, keptForever)
+  await createTopic(client, topic, partitions)
   await whenLed(client, topic)
   return client
 }

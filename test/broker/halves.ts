@@ -7,7 +7,7 @@ import { halfRollback } from '../../src/protocol/apis/half-rollback.ts'
 import { halfState } from '../../src/protocol/apis/half-state.ts'
 import { buildBatch, type BatchInput, type RecordInput } from '../../src/record/records.ts'
 import type { RawClient } from '../support/raw-client.ts'
-import { recordsIn } from './requests.ts'
+import { batchTimestampMs, recordsIn } from './requests.ts'
 
 const topic = 'orders'
 
@@ -31,7 +31,7 @@ export async function prepare (
   records: readonly RecordInput[],
   input: Partial<BatchInput> = {}
 ): Promise<Partition<typeof halfPrepare>> {
-  const batch = buildBatch({ records, timestamp: 1_700_000_000_000, ...input })
+  const batch = buildBatch({ records, timestamp: batchTimestampMs, ...input })
   return (await client.call(halfPrepare, 0, {
     timeoutMs: 30_000,
     topics: [{ name: topic, partitions: [{ index: 0, records: batch }] }]

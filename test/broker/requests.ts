@@ -76,12 +76,12 @@ export async function deleteTopic (client: RawClient, name: string): Promise<num
   return errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && mayBeRepeated ? ErrorCode.NONE : errorCode
 }
 
-/** Settings for a topic that is used for half a minute, after which retention would delete the old test batches. */
-export const keptForever = { 'retention.ms': '-1' }
+/** Retention would delete a batch with an old date during a slow test. One date keeps equal batches equal. */
+export const batchTimestampMs = Date.now()
 
 /** A batch of these values, or of what `more` says. */
 export function batchOf (values: readonly string[], more: Partial<BatchInput> = {}): Uint8Array {
-  return buildBatch({ records: values.map(value => ({ value })), timestamp: 1_700_000_000_000, ...more })
+  return buildBatch({ records: values.map(value => ({ value })), timestamp: batchTimestampMs, ...more })
 }
 
 export interface ProduceOptions {

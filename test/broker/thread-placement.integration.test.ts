@@ -45,8 +45,7 @@ t.test('a start spreads the partitions, and those that get work are packed again
   const client = await openClient(t, broker)
   for (const topic of ['orders', 'idle']) await whenLed(client, topic)
   t.strictSame(await metric(broker, 'thread_partitions'), [2, 2])
-  // On a busy machine the test outlasts a retention check, which would delete an old batch.
-  for (const partition of [0, 1]) await append(client, 'orders', partition, batchOf(['a'], { timestamp: Date.now() }))
+  for (const partition of [0, 1]) await append(client, 'orders', partition, batchOf(['a']))
   await until(async () => String(await metric(broker, 'thread_partitions')) === '3,1', 'only orders has moved')
   await until(async () => (await metric(broker, 'active_threads'))[0] === 1)
   await until(async () => /1 active thread$/m.test((await runHere(t, ['top', '--broker', broker.address])).stdout))

@@ -16,7 +16,7 @@ t.setTimeout(600_000)
 t.test('offsets: start, end, newest, by time', async t => {
   for (const options of [{}, { dataDir: await temporaryFolder(t), threads: 2, logFlush: 'os' }]) {
     const client = await openClient(t, await openBroker(t, options))
-    await createTopic(client, 'orders')
+    await createTopic(client, 'orders', 1, { 'retention.ms': '-1' })
     for (const special of [-1, -2, -4]) {
       t.match(
         await offsetAt(client, 'orders', special),

@@ -5,7 +5,7 @@ import { offsetFetch } from '../../src/protocol/apis/offset-fetch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { openBroker, openClient } from '../broker/kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
-import { append, createTopic } from '../broker/requests.ts'
+import { append, batchTimestampMs, createTopic } from '../broker/requests.ts'
 import { fromCoordinator } from '../broker/retries.ts'
 
 export const numbers = (count: number, from = 0): string[] => Array.from({ length: count }, (_, i) => String(from + i))
@@ -33,7 +33,7 @@ export async function openNumbers (
 /** One batch; a value such as `a:1` has the key `a`. */
 export async function put (raw: RawClient, values: readonly string[], partition = 0, topic = 'numbers'): Promise<void> {
   const records = values.map(value => ({ value, key: value.includes(':') ? value.split(':')[0]! : null }))
-  const { errorCode } = await append(raw, topic, partition, buildBatch({ records, timestamp: 1_700_000_000_000 }))
+  const { errorCode } = await append(raw, topic, partition, buildBatch({ records, timestamp: batchTimestampMs }))
   if (errorCode !== 0) throw new Error(`the batch was refused with ${errorCode}`)
 }
 

@@ -18,7 +18,6 @@ import {
   createTopic,
   fetchFrom,
   type FetchResponse,
-  keptForever,
   messagesOf,
   offsetAt,
   readAll
@@ -62,7 +61,7 @@ const errorsOf = ({ topics }: FetchResponse): number[] => topics.map(({ partitio
 
 const { admin, userWith, audited } = await open(t, { securitySuperUsers: ['User:root'] })
 await createTopic(admin, 'open')
-const secretId = await createTopic(admin, 'secret', 1, keptForever)
+const secretId = await createTopic(admin, 'secret')
 await append(admin, 'secret', 0, batchOf(['hidden']))
 
 t.test('a denied batch is not stored, and an allowed one in the same request is', async t => {

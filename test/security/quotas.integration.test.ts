@@ -8,7 +8,7 @@ import { apis } from '../../src/protocol/apis.ts'
 import type { QuotaEntity, QuotaValues } from '../../src/security/quota.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../support/raw-client.ts'
-import { append, batchOf, createTopic, fetchFrom, keptForever } from '../broker/requests.ts'
+import { append, batchOf, createTopic, fetchFrom } from '../broker/requests.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
 import { until } from '../support/until.ts'
 import { connectTo } from './job-kit.ts'
@@ -66,7 +66,7 @@ async function limit (t: Test, of: QuotaEntity, values: QuotaValues): Promise<vo
 }
 
 // A connection to a thread's own address is served only for the partitions of that thread.
-await createTopic(roots[0]!, 'data', 4, keptForever)
+await createTopic(roots[0]!, 'data', 4)
 const partitionOn: number[] = []
 await until(async () => {
   for (const [thread, root] of roots.entries()) {

@@ -25,6 +25,9 @@ import { FaultyDisk } from '../../disk/faulty-disk.ts'
 import { batchOf, recordsIn } from '../../broker/requests.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 
+/** Its date is that of the virtual clock. */
+const batchWith = (value: string): Uint8Array => batchOf([value], { timestamp: 1_700_000_000_000 })
+
 type AnyMessage = Message & Record<string, any>
 
 const partitionId = 1 as ActorId
@@ -181,7 +184,7 @@ t.test('batches from another thread that come before the first election are kept
   for (const [correlation, value] of values.entries()) {
     sender.send(
       partitionId,
-      { kind: 'append', replyTo: clientId, correlation, acks: -1, records: batchOf([value]) } as Message,
+      { kind: 'append', replyTo: clientId, correlation, acks: -1, records: batchWith(value) } as Message,
       false
     )
     sender.publish()
@@ -202,7 +205,7 @@ t.test('batches from another thread that come before the first election are kept
 t.test('a large unsynced batch is written before the turn ends, with the small ones before it', async t => {
   const { replies, grant, ask, onReply } = await setUp(t, { flush: 'os' })
   const append = (correlation: number, bytes: number): void =>
-    ask({ kind: 'append', correlation, acks: -1, records: batchOf(['x'.repeat(bytes)]) })
+    ask({ kind: 'append', correlation, acks: -1, records: batchWith('x'.repeat(bytes)) })
   append(0, 10)
   grant()
   await onReply(1)
@@ -219,11 +222,11 @@ t.test('a sync of `interval` that fails loses nothing, and the partition goes on
   })
   grant()
   const syncs = disk.counts.get('sync') ?? 0
-  ask({ kind: 'append', correlation: 1, acks: -1, records: batchOf(['synced']) })
+  ask({ kind: 'append', correlation: 1, acks: -1, records: batchWith('synced') })
   await until(() => (disk.counts.get('sync') ?? 0) > syncs)
   let failures = 1
   disk.fault = operation => operation === 'sync' && failures-- > 0 ? 'EIO' : undefined
-  ask({ kind: 'append', correlation: 2, acks: -1, records: batchOf(['kept']) })
+  ask({ kind: 'append', correlation: 2, acks: -1, records: batchWith('kept') })
   await onReply(2)
   t.equal(replies[1]!.errorCode, 0, '`interval` answers before the sync')
   await until(() => requested.length > 0)
@@ -231,7 +234,7 @@ t.test('a sync of `interval` that fails loses nothing, and the partition goes on
   t.equal(system.stats().crashes, 1)
   ask({ kind: 'fetch', correlation: 3, offset: 0, bytesMax: 1 << 20, leaderEpoch: -1, beyond: -1 })
   t.match(replies.at(-1), { errorCode: 0, highWatermark: 2 })
-  ask({ kind: 'append', correlation: 4, acks: -1, records: batchOf(['after']) })
+  ask({ kind: 'append', correlation: 4, acks: -1, records: batchWith('after') })
   await onReply(4)
   t.match(replies.at(-1), { errorCode: 0, baseOffset: 2 })
 })

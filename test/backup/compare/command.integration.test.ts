@@ -5,7 +5,7 @@ import t, { type Test } from 'tap'
 import { PartitionComparison } from '../../../src/backup/compare/partition.ts'
 import { KafkaPort } from '../../../src/backup/kafka/kafka-port.ts'
 import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
-import { append, batchOf, createTopic, keptForever } from '../../broker/requests.ts'
+import { append, batchOf, createTopic } from '../../broker/requests.ts'
 import { examples } from '../../cli/help-examples.ts'
 import { runHere } from '../../cli/in-process.ts'
 
@@ -42,7 +42,7 @@ t.test('many partitions share requests, the output is bounded, and a writer mean
   const { kafka, ringmq, compare } = await twoClusters(t)
   const [clients, length] = [[await openClient(t, kafka), await openClient(t, ringmq)], 200]
   for (const [side, client] of clients.entries()) {
-    await createTopic(client, 'wide', length, keptForever)
+    await createTopic(client, 'wide', length)
     await Promise.all(Array.from({ length }, (_, partition) => append(client, 'wide', partition, batchOf([`${side}`]))))
   }
   const { run } = PartitionComparison.prototype

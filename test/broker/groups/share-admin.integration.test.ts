@@ -6,7 +6,7 @@ import { until } from '../../support/until.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../kit.ts'
 import type { RawClient } from '../../support/raw-client.ts'
-import { append, batchOf, createTopic, keptForever } from '../requests.ts'
+import { append, batchOf, createTopic } from '../requests.ts'
 import { fromCoordinator } from '../retries.ts'
 
 t.setTimeout(300_000)
@@ -19,7 +19,7 @@ const ordered = { name: 'ringmq.share.order', configOperation: 0, value: 'key' }
 const brokers = await Brokers.three(t)
 const clients = await Promise.all([0, 1, 2].map(async index => await openClient(t, brokers.running.get(index)!)))
 const [first, second] = clients as [RawClient, RawClient]
-await createTopic(first, 'orders', 3, keptForever)
+await createTopic(first, 'orders', 3)
 
 /** Asks the brokers in turn until the coordinator responds. */
 async function served<Result extends { errorCode: number }> (

@@ -16,6 +16,8 @@ import { codecsIn, recordsIn, valuesIn } from '../transaction-kit.ts'
 
 t.setTimeout(300_000)
 
+const anHourAgoMs = Date.now() - 3_600_000
+
 interface Opened {
   readonly broker: Broker
   readonly client: RingMQ
@@ -39,13 +41,13 @@ t.test('a message is where the producer says', async t => {
     key: 'anna',
     value: 'a lamp',
     headers: { source: 'web', empty: null },
-    timestamp: 1_700_000_000_000
+    timestamp: anHourAgoMs
   }
   const sent = await producer.send(message)
   t.same(sent, { topic: 'orders', partition: keyPartition(Buffer.from('anna'), 3), offset: 0 })
   t.match(await recordsIn(broker.address, 'orders'), [{
     partition: sent.partition,
-    timestamp: 1_700_000_000_000,
+    timestamp: anHourAgoMs,
     key: 'anna',
     value: 'a lamp',
     headers: { source: 'web', empty: null }
@@ -120,7 +122,7 @@ t.test('every way to choose a partition', async t => {
 
 t.test('a message that was consumed can be passed on as it is', async t => {
   const { broker, client, producer } = await open(t)
-  await producer.send({ topic: 'orders', partition: 2, key: 'anna', value: 'a lamp', timestamp: 1_700_000_000_000 })
+  await producer.send({ topic: 'orders', partition: 2, key: 'anna', value: 'a lamp', timestamp: anHourAgoMs })
   const stop = new AbortController()
   await client.consumer({ group: 'copies', topics: ['orders'] }).run(async messages => {
     for (const message of messages) await producer.send({ ...message, topic: 'copies' })
@@ -128,7 +130,7 @@ t.test('a message that was consumed can be passed on as it is', async t => {
   }, { signal: stop.signal })
   const [copy] = await recordsIn(broker.address, 'copies')
   t.match(copy, { partition: 0, key: 'anna', value: 'a lamp' })
-  t.ok(copy!.timestamp > 1_700_000_000_000)
+  t.ok(copy!.timestamp > anHourAgoMs)
 })
 
 t.test('each codec, and small batches as they are', async t => {

@@ -4,7 +4,7 @@ import { createPartitions } from '../../../src/protocol/apis/create-partitions.t
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import type { ConsumedMessage, Reader } from '../../../src/index.ts'
 import { buildBatch } from '../../../src/record/records.ts'
-import { append, whenLed } from '../../broker/requests.ts'
+import { append, batchTimestampMs, whenLed } from '../../broker/requests.ts'
 import { until } from '../../support/until.ts'
 import { numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
@@ -18,7 +18,7 @@ async function take (reader: Reader, count: number): Promise<string[]> {
 
 t.test('a reader begins where the program says, and goes on where it was', async t => {
   const { client, raw } = await openNumbers(t)
-  const time = 1_700_000_000_000
+  const time = batchTimestampMs
   for (const [i, value] of numbers(6).entries()) {
     await append(raw, 'numbers', 0, buildBatch({ records: [{ value }], timestamp: time + i * 1000 }))
   }

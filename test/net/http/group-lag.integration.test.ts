@@ -10,7 +10,7 @@ import { syncGroup } from '../../../src/protocol/apis/sync-group.ts'
 import { until } from '../../support/until.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
-import { append, batchOf, createTopic, deleteTopic, keptForever, whenLed } from '../../broker/requests.ts'
+import { append, batchOf, createTopic, deleteTopic, whenLed } from '../../broker/requests.ts'
 
 t.setTimeout(600_000)
 
@@ -143,7 +143,7 @@ t.test('three brokers: each group is on the page of its coordinator, wherever it
   const all = [...brokers.running.values()]
   const [client, admin] = [await openClient(t, all[0]!), adminOf(t, all[0]!)]
   const topics = ['a', 'b', 'c']
-  for (const topic of topics) await createTopic(client, topic, 3, keptForever)
+  for (const topic of topics) await createTopic(client, topic, 3)
   // Only its leader takes a batch.
   for (const broker of all) {
     const each = await openClient(t, broker)

@@ -146,7 +146,12 @@ export class Producer {
     const topics = [[idOf(topic), partitions]] as const
     history.entries.push({ kind: 'joined', id: this.#id, number: transaction.number, topics, at })
     for (const partition of partitions) {
-      const batch = batchOf([value], { attributes: 0x10, producerId: this.#producerId, producerEpoch: this.#epoch })
+      const batch = batchOf([value], {
+        timestamp: 1_700_000_000_000,
+        attributes: 0x10,
+        producerId: this.#producerId,
+        producerEpoch: this.#epoch
+      })
       history.messages.push({
         producerId: this.#producerId,
         value,

@@ -6,16 +6,7 @@ import { join } from 'node:path'
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { RawClient } from '../../support/raw-client.ts'
-import {
-  append,
-  appendOnce,
-  batchOf,
-  createTopic,
-  keptForever,
-  offsetAt,
-  readAll,
-  whenLed
-} from '../../broker/requests.ts'
+import { append, appendOnce, batchOf, createTopic, offsetAt, readAll, whenLed } from '../../broker/requests.ts'
 import { until } from '../../support/until.ts'
 import { BrokerProcess } from '../../support/broker-process.ts'
 import { Bystander } from './bystander.ts'
@@ -195,8 +186,8 @@ async function readSoon (
 
 async function writeUntilFull (broker: BrokerProcess, filler: string, say: Say): Promise<void> {
   const client = await RawClient.connect(broker.address)
-  await createTopic(client, 'full', 2, keptForever)
-  await createTopic(client, 'quiet', 1, keptForever)
+  await createTopic(client, 'full', 2)
+  await createTopic(client, 'quiet')
   const before = await appendOnce(client, 'quiet', 0, batchOf(['still here']))
   if (before.errorCode !== 0) throw new Error(`a new topic refused its first batch with error ${before.errorCode}`)
   await writeFile(filler, Buffer.alloc(diskBytes / 4))
