@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { temporaryFolder } from '../broker/kit.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
-import { until } from '../support/until.ts'
+import { eventually, until } from '../support/until.ts'
 import { connect, createTiered, fill, metric, numbers, readNumbers, untilCold } from './kit.ts'
 
 t.test('the helper thread', { skip: process.platform !== 'linux' && 'only Linux shows threads' }, async t => {
@@ -27,7 +27,7 @@ t.test('the helper thread', { skip: process.platform !== 'linux' && 'only Linux 
   const failuresAtStart = await failures()
   writeFileSync(join(folder, 'crash'), '')
   await untilCold([dataDir], id, (await fill(client, 'history', 300))[100]!)
-  t.match(broker.errors, /the archive's thread has failed: too many open files/, 'may fail to start')
+  await eventually(t, () => broker.errors, /the archive's thread has failed: too many open files/, 'may fail to start')
   t.notOk(existsSync(join(folder, 'crash')), 'is replaced then, and when it dies')
   t.ok(await failures() > failuresAtStart, 'fails the jobs that it had at its death')
   t.same(await readNumbers(client, 'history', 300), numbers(300))

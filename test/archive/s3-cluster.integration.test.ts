@@ -1,7 +1,7 @@
 /** A cluster on a real S3 server that fails in many ways. `npm run trial archive` has the long outages. */
 import t from 'tap'
 import { needsSeaweed } from '../backup/seaweed.ts'
-import { until } from '../support/until.ts'
+import { eventually, until } from '../support/until.ts'
 import { createTiered, fill, numbers, readNumbers, segmentsIn, untilCold } from './kit.ts'
 import { outages, startS3Cluster, untilAlert } from './s3-cluster.ts'
 
@@ -41,8 +41,8 @@ t.test('three brokers and a bucket', needsSeaweed, async t => {
   await until(() => hung!.destroyed)
   t.pass('an upload that hangs is ended and repeated')
 
-  const log = cluster.nodes.map(({ process }) => process!.output).join('')
-  t.match(log, /"topic":"history".*403 InvalidAccessKeyId/, 'the log names the cause')
+  const output = (): string => cluster.nodes.map(({ process }) => process!.output).join('')
+  const log = await eventually(t, output, /"topic":"history".*403 InvalidAccessKeyId/, 'the log names the cause')
   for (const name of ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY']) t.notOk(log.includes(seaweed.env[name]!), name)
 
   hung = undefined

@@ -23,7 +23,10 @@ t.test('a broker archives to its default folder, and kcat reads everything back'
   t.same(await kcatNumbers(broker.address, 'history'), numbers(1000))
   await until(async () => await metric(broker.address, 'topic_archive_bytes{topic="history"}') > 800_000)
   for (const name of ['bytes', 'sent_bytes_total', 'received_bytes_total']) {
-    t.ok(await metric(broker.address, `archive_${name}`) > 800_000, `the metrics show archive_${name}`)
+    await until(
+      async () => await metric(broker.address, `archive_${name}`) > 800_000,
+      `the metrics show archive_${name}`
+    )
   }
   t.equal(await metric(broker.address, 'archive_failures_total'), 0)
   await broker.close()

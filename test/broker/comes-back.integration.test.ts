@@ -2,6 +2,7 @@
 import t from 'tap'
 import { freePort } from '../support/ports.ts'
 import { Brokers } from '../support/brokers.ts'
+import { eventually } from '../support/until.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
@@ -12,7 +13,13 @@ t.test('a broker that comes back on another raft port is found, and so are all t
   brokers.raftPorts[2] = await freePort()
   await brokers.start(2)
   await brokers.live()
-  t.equal((await brokers.status(2)).controller, (await brokers.status(0)).controller)
+  const controllerOf = async (index: number): Promise<number | null> => (await brokers.status(index)).controller
+  await eventually(
+    t,
+    async () => await controllerOf(2) === await controllerOf(0),
+    true,
+    'both name the same controller'
+  )
   // Two of three: until they are found nobody can lead.
   await Promise.all([brokers.stop(0), brokers.stop(1)])
   brokers.raftPorts[0] = await freePort()

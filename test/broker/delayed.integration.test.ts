@@ -7,8 +7,8 @@ import { startBroker } from '../../src/index.ts'
 import { delayedReschedule } from '../../src/protocol/apis/delayed-reschedule.ts'
 import { describeLogDirs } from '../../src/protocol/apis/describe-log-dirs.ts'
 import { buildBatch, type RecordInput } from '../../src/record/records.ts'
-import { until } from '../support/until.ts'
-import { openBroker, openClient, temporaryFolder } from './kit.ts'
+import { eventually, until } from '../support/until.ts'
+import { metricsText, openBroker, openClient, temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { append, createTopic, messagesOf, offsetAt, whenLed } from './requests.ts'
 
@@ -193,12 +193,10 @@ t.test('metrics tell what is pending, and how late it was delivered', async t =>
   const past = { value: 'd', headers: [{ key: 'ringmq-deliver-at', value: '0' }] }
   await append(client, 'orders', 0, buildBatch({ records: [past], timestamp: broker.clock.now }))
   await broker.clock.advance(3000)
-  const page = async (): Promise<string> => await (await fetch(`http://${broker.address}/metrics`)).text()
-  await until(async () => /^ringmq_pending_messages 1$/m.test(await page()))
-  const metrics = await page()
+  await eventually(t, () => metricsText(broker), /^ringmq_pending_messages 1$/m)
+  const metrics = await eventually(t, () => metricsText(broker), /^ringmq_topic_pending_messages\{topic="orders"\} 1$/m)
   t.match(metrics, /^ringmq_pending_delivered_total 3$/m)
   t.match(metrics, /^ringmq_pending_late_seconds_sum 3$/m, 'a time before the message was made does not count')
-  t.match(metrics, /^ringmq_topic_pending_messages\{topic="orders"\} 1$/m)
 })
 
 t.test('a message cannot get a later time than its topic allows', async t => {

@@ -5,6 +5,8 @@ import t from 'tap'
 import { startBroker } from '../../src/broker/broker.ts'
 import { play } from '../net/beanstalk/play.ts'
 import { freePort } from '../support/ports.ts'
+import { eventually } from '../support/until.ts'
+import { metricsText } from './kit.ts'
 
 const inMemory = { dataDir: 'memory', port: 0, loggingLevel: 'silent' } as const
 
@@ -64,7 +66,8 @@ t.test('the metrics page shows each tube', async t => {
   const jobsPort = await freePort()
   await using broker = await startBroker({ ...inMemory, jobsPort, metricsTubes: 1 })
   await play(jobsPort, 'a use fax\na put 0 0 60 1~x\na put 0 60 60 1~y\na use mail\na put 0 0 60 1~z')
-  const text = await (await fetch(`http://${broker.address}/metrics`)).text()
+  // A busy broker omits the tubes if listing them takes over a second.
+  const text = await eventually(t, () => metricsText(broker), 'ringmq_tube_ready{')
   for (const line of [
     'ringmq_tube_ready{tube="fax"} 1',
     'ringmq_tube_delayed{tube="fax"} 1',

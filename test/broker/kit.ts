@@ -34,6 +34,9 @@ export async function openClient (t: Test, broker: Broker): Promise<RawClient> {
   return client
 }
 
+export const metricsText = async ({ address }: Pick<Broker, 'address'>): Promise<string> =>
+  await (await fetch(`http://${address}/metrics`)).text()
+
 /** A folder of the test's own. Ask for it before a broker that uses it, so that it goes after it. */
 export async function temporaryFolder (t: Teardowns): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'ringmq-broker-'))

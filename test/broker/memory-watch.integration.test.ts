@@ -8,7 +8,7 @@ import { sizeBroker } from '../../src/broker/main/sizing.ts'
 import { brokerConfig } from '../../src/config/config.ts'
 import { MemoryBoard } from '../../src/runtime/memory-board.ts'
 import { startRingmq } from '../support/programs/subjects.ts'
-import { until } from '../support/until.ts'
+import { eventually } from '../support/until.ts'
 import { temporaryFolder } from './kit.ts'
 
 const mib = 2 ** 20
@@ -28,7 +28,7 @@ t.test('a full broker says so, stays ready, and recovers', async t => {
   await using stack = new AsyncDisposableStack()
   stack.defer(async () => await broker.stop())
   const page = async (name: string) => await (await fetch(`http://127.0.0.1:${broker.port}/${name}`)).text()
-  const shows = async (name: string, text: string) => await until(async () => (await page(name)).includes(text))
+  const shows = async (name: string, text: string) => await eventually(t, () => page(name), text)
   await shows('ready', '"ready"')
   await shows('health', '"ok"')
 

@@ -2,9 +2,9 @@
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
-import { until } from '../support/until.ts'
+import { eventually, until } from '../support/until.ts'
 import { Brokers } from '../support/brokers.ts'
-import { openBroker, openClient, temporaryFolder } from './kit.ts'
+import { metricsText, openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, deleteTopic, readAll } from './requests.ts'
 
 t.setTimeout(600_000)
@@ -16,7 +16,9 @@ t.test('health and metrics tell of topics and partitions', async t => {
   await createTopic(client, 'orders', 4)
   for (let partition = 0; partition < 4; partition++) await append(client, 'orders', partition, batchOf(['one', 'two']))
   await readAll(client, 'orders', 3)
-  t.strictSame(JSON.parse(await get('health')), {
+  // The count is sampled once a second, so it may date from the creation of the topic.
+  const health = await eventually(t, async () => JSON.parse(await get('health')), { leaderlessPartitions: 0 })
+  t.strictSame(health, {
     status: 'ok',
     node: 'broker-1',
     quarantinedPartitions: 0,
@@ -37,11 +39,7 @@ t.test('transactions that are open, and how they end', async t => {
   const broker = await openBroker(t)
   const client = new RingMQ({ brokers: broker.address })
   t.teardown(async () => await client.close())
-  const shows = async (pattern: RegExp): Promise<void> =>
-    await until(
-      async () => pattern.test(await (await fetch(`http://${broker.address}/metrics`)).text()),
-      String(pattern)
-    )
+  const shows = (pattern: RegExp): Promise<string> => eventually(t, () => metricsText(broker), pattern)
   const producer = client.producer({ transactionalId: 'shop' })
   await producer.transaction(async tx => {
     await tx.send({ topic: 'orders', value: 'a' })
@@ -89,6 +87,5 @@ t.test('the last of three brokers knows that nobody leads its partitions, and is
       (await response.json() as { leaderlessPartitions: number }).leaderlessPartitions === 4
   }, 'the others are missed')
   // The count is sampled once a second, so the one above may date from the creation of the topic.
-  const page = async (): Promise<string> => await (await fetch(`http://${last.address}/metrics`)).text()
-  await t.resolves(until(async () => /^ringmq_leaderless_partitions 4$/m.test(await page())))
+  await eventually(t, () => metricsText(last), /^ringmq_leaderless_partitions 4$/m)
 })

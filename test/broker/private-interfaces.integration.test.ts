@@ -10,7 +10,7 @@ import { ringmq, startRingmq } from '../cli/kit.ts'
 import { environment, root, run } from '../system/package/kit.ts'
 import { securityFolder } from '../security/kit.ts'
 import { temporaryFolder } from './kit.ts'
-import { until } from '../support/until.ts'
+import { eventually } from '../support/until.ts'
 
 const folder = await securityFolder(t)
 const cwd = await temporaryFolder(t)
@@ -51,8 +51,7 @@ t.test('a broker notices that the interfaces behave differently, and serves with
   const banner = await broker.until(/Try next/)
   const address = /is ready on (\S+:\d+)\n/.exec(banner)![1]!
   // The log is written in the background, and comes through another pipe than the banner.
-  await until(() => broker.stderr().includes('private interfaces of Node.js'))
-  const log = banner + broker.stderr()
+  const log = banner + await eventually(t, () => broker.stderr(), 'private interfaces of Node.js')
   for (const name of privateInterfaceNames.filter(name => name !== 'zlib-handles')) {
     if (name !== 'ffi' || ffiProblem() === undefined) t.match(log, `private interface ${name} has failed`)
   }

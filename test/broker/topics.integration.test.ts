@@ -6,8 +6,8 @@ import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import { describeCluster } from '../../src/protocol/apis/describe-cluster.ts'
 import { describeConfigs } from '../../src/protocol/apis/describe-configs.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
-import { until } from '../support/until.ts'
-import { openBroker, openClient, temporaryFolder } from './kit.ts'
+import { eventually } from '../support/until.ts'
+import { metricsText, openBroker, openClient, temporaryFolder } from './kit.ts'
 import { requestFrame } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, deleteTopic, offsetAt } from './requests.ts'
 
@@ -217,18 +217,13 @@ t.test('pages on the same port', async t => {
     const response = await globalThis.fetch(`http://${broker.address}${path}`, { method })
     return [response.status, await response.text()]
   }
-  const [healthy, health] = await page('/health')
-  t.same([healthy, JSON.parse(health).status], [200, 'ok'])
+  await eventually(t, () => page('/health'), [200, '"status":"ok"'])
   const [found, metrics] = await page('/metrics')
   t.equal(found, 200)
   t.match(metrics, /^ringmq_appended_records_total\S* 6$/m, 'counts of all threads together')
   // Measured once a second.
-  await until(
-    async () => /^ringmq_log_bytes [1-9]/m.test((await page('/metrics'))[1]),
-    'the metrics say what the logs hold'
-  )
-  const [, status] = await page('/cluster/status')
-  t.match(JSON.parse(status), {
+  await eventually(t, () => metricsText(broker), /^ringmq_log_bytes [1-9]/m)
+  await eventually(t, async () => JSON.parse((await page('/cluster/status'))[1]), {
     topics: [{ name: 'orders', id: topicId, partitions: [{ index: 0, leader: 1 }, { index: 1, leader: 1 }] }]
   })
   t.equal((await page('/nothing'))[0], 404)

@@ -4,9 +4,9 @@ import { sleep } from '../../src/client/timers.ts'
 import { RingMQ } from '../../src/index.ts'
 import { alterPartitionReassignments } from '../../src/protocol/apis/alter-partition-reassignments.ts'
 import { Brokers } from '../support/brokers.ts'
-import { openClient } from '../broker/kit.ts'
+import { metricsText, openClient } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
-import { until } from '../support/until.ts'
+import { eventually, until } from '../support/until.ts'
 import { connect, group, numbers } from './consumer-kit.ts'
 import { createCompacted, loaded, write } from './table/kit.ts'
 
@@ -63,8 +63,8 @@ t.test('consumers read from their racks, also after a follower has stopped or lo
   }
   await send('0')
   for (const id of [stopped, removed]) {
-    const page = await (await fetch(`http://${brokerOf(id).address}/metrics`)).text()
-    t.match(page, /^ringmq_fetched_\w*bytes\S* [1-9]/m, 'the follower has served the message')
+    const page = (): Promise<string> => metricsText(brokerOf(id))
+    await eventually(t, page, /^ringmq_fetched_\w*bytes\S* [1-9]/m, 'the follower has served the message')
   }
   await brokers.stop(indexes.get(stopped)!)
   await send('1')

@@ -10,9 +10,10 @@ import { ErrorCode } from '../../src/domain/error-code.ts'
 import { Evaluator } from '../../src/monitor/evaluator.ts'
 import { Sample } from '../../src/monitor/sample.ts'
 import { handleNoteBackup } from '../../src/net/kafka/requests/admin/monitor.ts'
-import { openBroker, temporaryFolder } from '../broker/kit.ts'
+import { metricsText, openBroker, temporaryFolder } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { Receiver } from './receiver.ts'
+import { eventually } from '../support/until.ts'
 
 const dayMs = 86_400_000
 
@@ -75,6 +76,9 @@ t.test('a broker alerts until it learns of a new backup, and still shows that ba
   const status = ['cluster', 'status', '--broker', address]
   t.match((await runHere(t, status)).stdout, /^last backup new {2}1d ago {2}2.* KiB$/m)
   t.same(JSON.parse((await runHere(t, [...status, '--json'])).stdout).lastBackup, backup)
-  const metrics = await (await fetch(`http://${address}/metrics`)).text()
-  t.match(metrics, `\nringmq_last_backup_timestamp_seconds ${backup.createdMs / 1000}\n`)
+  await eventually(
+    t,
+    () => metricsText({ address }),
+    `\nringmq_last_backup_timestamp_seconds ${backup.createdMs / 1000}\n`
+  )
 })

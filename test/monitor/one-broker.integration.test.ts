@@ -14,7 +14,7 @@ import { openBroker, openClient, temporaryFolder } from '../broker/kit.ts'
 import { append, batchOf, createTopic } from '../broker/requests.ts'
 import { runHere } from '../cli/in-process.ts'
 import { securityFolder } from '../security/kit.ts'
-import { until } from '../support/until.ts'
+import { eventually, until } from '../support/until.ts'
 import { override } from '../support/override.ts'
 import { Receiver } from './receiver.ts'
 
@@ -41,11 +41,6 @@ function monitorOf (t: Test, { host, port }: Broker): MonitorAdmin {
   const cluster = new Cluster({ brokers: [{ host, port }], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
   return new MonitorAdmin(cluster)
-}
-
-/** Waits for a page to match, because a busy broker omits the values that take it over a second. */
-async function shows (read: () => Promise<string>, pattern: RegExp): Promise<void> {
-  await until(async () => pattern.test(await read()), String(pattern))
 }
 
 const rulesIn = (receiver: Receiver): string[] => [
@@ -83,15 +78,15 @@ t.test('a full disk, and the deliveries that it holds up', async t => {
   })
   await receiver.sees('firing', 'DeliveriesOverdue')
   await receiver.sees('firing', 'SchedulesOverdue')
-  await shows(metrics, /^ringmq_disk_used_ratio 1$/m)
-  await shows(metrics, /^ringmq_alerts_firing\{rule="DiskFull"\} 1$/m)
-  t.match(await run('alerts list'), /DiskFull.*critical.*firing[^]*Enlarge the disk/)
+  await eventually(t, metrics, /^ringmq_disk_used_ratio 1$/m)
+  await eventually(t, metrics, /^ringmq_alerts_firing\{rule="DiskFull"\} 1$/m)
+  await eventually(t, () => run('alerts list'), /DiskFull.*critical.*firing[^]*Enlarge the disk/)
   free = 1e12
   const rules = ['DeliveriesLate', 'DeliveriesOverdue', 'DiskFull', 'SchedulesOverdue']
   for (const rule of rules) await receiver.sees('resolved', rule)
   t.same(rulesIn(receiver).sort(), rules)
   // The schedule keeps running, so any stall raises an alert again for a moment.
-  await shows(() => run('alerts list --past'), /DeliveriesLate.*resolved[^]*no alert is firing/)
+  await eventually(t, () => run('alerts list --past'), /DeliveriesLate.*resolved[^]*no alert is firing/)
 })
 
 t.test('an empty list of alerts says that they wait', async t => {
@@ -114,7 +109,7 @@ t.test('ticks that the broker has missed while it was down, behind a run that no
   await until(() => Date.now() > missedAtMs)
   const { receiver, metrics } = await open(t, { dataDir })
   t.match(await receiver.sees('firing', 'ScheduleTicksMissed'), { annotations: { summary: /have missed [1-9]/ } })
-  await shows(metrics, /^ringmq_schedule_missed_ticks\S* [1-9]/m)
+  await eventually(t, metrics, /^ringmq_schedule_missed_ticks\S* [1-9]/m)
 })
 
 t.test('jobs that wait, and buried jobs, with a silence', async t => {
@@ -133,12 +128,14 @@ t.test('jobs that wait, and buried jobs, with a silence', async t => {
   await queue.delete(running!)
   await run(`jobs bury ${id}`)
   await receiver.sees('resolved', 'JobsWaiting', { tube: 'emails' })
-  await until(async () => (await admin.listAlerts()).firing.length > 0)
-  t.match(await admin.listAlerts(), { firing: [{ rule: 'JobsBuried', silencedBy: silence.id }], silences: [silence] })
+  await eventually(t, () => admin.listAlerts(), {
+    firing: [{ rule: 'JobsBuried', silencedBy: silence.id }],
+    silences: [silence]
+  })
   t.same(receiver.alerts('JobsBuried'), [], 'a silenced alert is not sent')
   await run(`alerts unsilence ${silence.id}`)
   await receiver.sees('firing', 'JobsBuried', { tube: 'emails' })
-  await shows(() => run('top'), /JobsBuried: Tube emails has 1 failed job[^]*^emails +0 +0s +\S+ +\S+ +1 /m)
+  await eventually(t, () => run('top'), /JobsBuried: Tube emails has 1 failed job[^]*^emails +0 +0s +\S+ +\S+ +1 /m)
   await run(`jobs delete ${id}`)
   await receiver.sees('resolved', 'JobsBuried')
   await t.rejects(admin.deleteSilence(silence.id), { code: 'RESOURCE_NOT_FOUND' })
@@ -161,9 +158,9 @@ t.test('a group that falls behind, but not an abandoned one; dead letters', asyn
     { consumergroup: 'stuck' },
     async () => await append(client, 'orders', 0, batchOf(['x']))
   )
-  await shows(metrics, /^ringmq_consumergroup_lag_seconds\{consumergroup="abandoned"\} [1-9]/m)
-  await shows(metrics, /^ringmq_consumergroup_idle_seconds\{consumergroup="abandoned"\} [1-9]/m)
-  await shows(async () => {
+  await eventually(t, metrics, /^ringmq_consumergroup_lag_seconds\{consumergroup="abandoned"\} [1-9]/m)
+  await eventually(t, metrics, /^ringmq_consumergroup_idle_seconds\{consumergroup="abandoned"\} [1-9]/m)
+  await eventually(t, async () => {
     const { groups } = JSON.parse(await run('top --json'))
     return groups.map(({ name, members }: any) => `${name} ${members}`).join()
   }, /^stuck 1,abandoned 0$/)
@@ -177,7 +174,7 @@ t.test('a group that falls behind, but not an abandoned one; dead letters', asyn
     .handleFailedMessage({ topic: 'orders', partition: 0, offset: 0, value: 'x' }, new Error('timeout'))
   const { labels: { topic } } = await receiver.sees('resolved', 'DeadLetters')
   t.equal((await sdk.admin().listAlerts()).past.filter(({ rule }) => rule === 'DeadLetters').length, 1)
-  t.match(await metrics(), `ringmq_dead_letters_total{topic="${topic}"} 1\n`)
+  await eventually(t, metrics, `ringmq_dead_letters_total{topic="${topic}"} 1\n`)
 })
 
 t.test('an ordered topic with one dominant message group', async t => {
@@ -226,7 +223,7 @@ t.test('a shared limit that is nearly reached', async t => {
   await run('produce orders --message now')
   await run('consume orders --group billing')
   for (const limit of ['waiting_messages', 'jobs', 'tubes', 'groups', 'connections', 'partitions']) {
-    await shows(metrics, new RegExp(`^ringmq_limit_used_ratio\\{limit="${limit}"\\} (?!0$)`, 'm'))
+    await eventually(t, metrics, new RegExp(`^ringmq_limit_used_ratio\\{limit="${limit}"\\} (?!0$)`, 'm'))
   }
   await run('topic alter orders --set ringmq.pending.max=100')
   await receiver.sees('resolved', 'LimitNear')

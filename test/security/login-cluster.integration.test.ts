@@ -11,7 +11,7 @@ import { apis } from '../../src/protocol/apis.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { runHere } from '../cli/in-process.ts'
-import { until } from '../support/until.ts'
+import { eventually, until } from '../support/until.ts'
 import { openSecuredCluster, securityFolder } from './kit.ts'
 import { logIn } from './raw-login.ts'
 
@@ -73,9 +73,6 @@ t.test('the status names a broker that was forgotten in a rotation of the secret
   writeFileSync(join(securityDir, 'cluster.secret'), Buffer.alloc(32, 1).toString('base64'))
   await until(async () => (await status()).stdout.includes('broker b1 runs, but the cluster counts it as down'))
   // A status leaves out a broker that misses the short timeout.
-  await t.resolves(until(async () => {
-    const { code, stdout } = await status()
-    return code === 1 && /reject each other's cluster secrets .*\w{8} on b1\b/.test(stdout)
-  }))
+  await eventually(t, status, { code: 1, stdout: /reject each other's cluster secrets .*\w{8} on b1\b/ })
   await brokers.stop(1)
 })

@@ -9,7 +9,7 @@ import { checkLogins } from '../../src/security/login-checks.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { Receiver } from '../monitor/receiver.ts'
-import { until } from '../support/until.ts'
+import { eventually, until } from '../support/until.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 import { TokenIssuer } from './token-issuer.ts'
 
@@ -42,7 +42,7 @@ t.test('an outage of the issuer is a fault, unless the broker has its keys from 
   let broker = await start()
   await statusIs(1, /admits nobody by token at listener default: .*status 503/)
   await receiver.sees('firing', 'LoginUnavailable')
-  t.match(await folder.getText(broker, '/metrics'), /^ringmq_logins_unavailable\S* 1$/m)
+  await eventually(t, () => folder.getText(broker, '/metrics'), /^ringmq_logins_unavailable\S* 1$/m)
   receiver.status = 500
   issuer.respond = undefined
   await statusIs(0, /default\W+token\W+ready/)

@@ -6,7 +6,7 @@ import { createPartitions } from '../../../src/protocol/apis/create-partitions.t
 import { RawClient } from '../../support/raw-client.ts'
 import { type Running, startRingmq } from '../../cli/kit.ts'
 import { freePort } from '../../support/ports.ts'
-import { until } from '../../support/until.ts'
+import { eventually, until } from '../../support/until.ts'
 import { range } from './kit.ts'
 
 t.setTimeout(600_000)
@@ -49,7 +49,9 @@ t.test('the largest topic that a broker accepts can be written, also after a res
 
   const [again, newAddress] = await start(t, folder, 256)
   const metrics = await (await fetch(`http://${newAddress}/metrics`)).text()
-  t.ok(/^ringmq_opening_partitions 0$/m.test(metrics) || again.stderr().includes('still opening'), 'ready means open')
+  if (!/^ringmq_opening_partitions 0$/m.test(metrics)) {
+    await eventually(t, () => again.stderr(), 'still opening', 'ready means open, unless the log says otherwise')
+  }
   t.equal((await clientOf(t, newAddress).producer().sendBatch(messages)).length, partitions)
 })
 

@@ -5,7 +5,7 @@ import { RingMQ } from '../../../src/index.ts'
 import { apiOf } from '../../console/api/kit.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { override } from '../../support/override.ts'
-import { until } from '../../support/until.ts'
+import { eventually, until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)
@@ -56,8 +56,7 @@ t.test('failed and postponed messages wait in the retry topic, and the lag stays
   await until(async () => JSON.parse(await describe('aside', '--json'))[0].lag === 0)
   t.match(JSON.parse(await describe('aside', '--json')), [{ retries: { waiting: count, isPartial: false } }])
   t.match(await describe('aside'), `\nretries: ${count} messages wait for another attempt; next due at `)
-  await until(async () => (await alerts()).length > 0)
-  t.match(await alerts(), [{ subject: 'aside', summary: `has ${count} messages waiting` }])
+  await eventually(t, alerts, [{ subject: 'aside', summary: `has ${count} messages waiting` }])
 })
 
 t.test('retries that are due while no consumer runs count too, as far as they are read', async t => {

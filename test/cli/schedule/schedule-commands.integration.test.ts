@@ -1,7 +1,7 @@
 /** Tests the schedule commands against a running broker. */
 import t from 'tap'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../support/until.ts'
+import { eventually, until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)
@@ -31,7 +31,7 @@ t.test('an operator sets, watches and deletes schedules', async t => {
   const metrics = async (): Promise<string> => await (await fetch(`http://${broker.address}/metrics`)).text()
   await until(async () => /^ringmq_schedules\S* 2$/m.test(await metrics()), 'the gauge counts both schedules')
   t.match(await metrics(), /^ringmq_schedule_runs_total\S* 2$[^]*^ringmq_schedule_dropped_ticks_total\S* 2$/m)
-  t.match(await metrics(), /^ringmq_schedule_missed_ticks\S* 2$/m)
+  await eventually(t, metrics, /^ringmq_schedule_missed_ticks\S* 2$/m)
 
   for (
     const [args, code, stderr] of [
@@ -88,7 +88,7 @@ t.test('without workers, the alert counts the runs that are dropped despite a wi
   t.match(await run('set keeps --every 1h --window 1d --overlap wait'), { code: 0, stdout: /a tick waits until/ })
   for (let hour = 0; hour < 4; hour++) await broker.clock.advance('1h')
   t.match(JSON.parse((await run('list --json')).stdout), [3, 0, 3].map(droppedTicks => ({ droppedTicks })))
-  t.match(await metrics(), /^ringmq_schedule_missed_ticks\S* 3$/m)
+  await eventually(t, metrics, /^ringmq_schedule_missed_ticks\S* 3$/m)
   await run('pause keeps')
   t.match(await metrics(), /^ringmq_schedule_missed_ticks\S* 3$/m, 'a pause keeps the waiting runs')
 })

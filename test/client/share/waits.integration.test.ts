@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { openBroker } from '../../broker/kit.ts'
-import { until } from '../../support/until.ts'
+import { eventually, until } from '../../support/until.ts'
 import { failing, hourMs, Stage } from './kit.ts'
 
 t.setTimeout(600_000)
@@ -101,10 +101,9 @@ test('deleted messages are reported although none is left to fetch', async (t, s
   const alerts = async () => (await admin.listAlerts()).firing.filter(({ subject }) => subject === stage.name)
   await until(async () => lossesOf(stage).length > 0 && (await alerts()).length > 0)
   t.match(lossesOf(stage), [{ message: `up to 2 of the messages in partition 0 of ${stage.name}` }])
-  t.match(await alerts(), [{ rule: 'UnfinishedMessagesDeleted', summary: /up to 2 unfinished messages/ }])
-  const lost = `ringmq_consumergroup_lost_offsets{consumergroup="${stage.name}"} 2\n`
-  await until(async () => (await metrics()).includes(lost), lost)
-  t.match(await metrics(), /^ringmq_share_lost_total\S* [1-9]/m)
+  await eventually(t, alerts, [{ rule: 'UnfinishedMessagesDeleted', summary: /up to 2 unfinished messages/ }])
+  await eventually(t, metrics, `ringmq_consumergroup_lost_offsets{consumergroup="${stage.name}"} 2\n`)
+  await eventually(t, metrics, /^ringmq_share_lost_total\S* [1-9]/m)
 })
 
 test('a stopped group has the right lag after a deletion, and learns of its loss when it starts', async (t, stage) => {
@@ -114,7 +113,7 @@ test('a stopped group has the right lag after a deletion, and learns of its loss
   await first.close()
   await stage.client.admin().deleteRecords(stage.name, { 0: 4 })
   t.equal(await lagOf(stage), 1)
-  await until(async () => (await metrics()).includes(`lag_sum{consumergroup="${stage.name}"} 1\n`))
+  await eventually(t, metrics, `lag_sum{consumergroup="${stage.name}"} 1\n`)
   stage.start()
   await stage.saw('a3/1')
   t.match(lossesOf(stage), [{ message: 'up to 2 of' }])

@@ -7,7 +7,7 @@ import { type Broker, RingMQ } from '../../../src/index.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import { joinGroup } from '../../../src/protocol/apis/join-group.ts'
 import { syncGroup } from '../../../src/protocol/apis/sync-group.ts'
-import { until } from '../../support/until.ts'
+import { eventually, until } from '../../support/until.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { append, batchOf, createTopic, deleteTopic, whenLed } from '../../broker/requests.ts'
@@ -28,6 +28,12 @@ async function samples (broker: Broker, name: string): Promise<string[]> {
   )
 }
 
+/** Asserts all samples of a metric. A busy broker omits the groups if their coordinator takes over a second. */
+async function shows (t: Test, broker: Broker, name: string, expected: string[], title = name): Promise<void> {
+  const textOf = (lines: string[]): string => JSON.stringify(lines.sort(), null, 1)
+  await eventually(t, async () => textOf(await samples(broker, name)), textOf(expected), title)
+}
+
 t.test('what is left to read, in topics that there are and that members read', async t => {
   const broker = await openBroker(t, { threads: 2 })
   const [client, admin] = [await openClient(t, broker), adminOf(t, broker)]
@@ -41,19 +47,17 @@ t.test('what is left to read, in topics that there are and that members read', a
   await commit('billing', 'orders', 1, 9)
   for (const topic of ['orders', 'left', 'gone']) await commit('shipping', topic, 0, 4)
   await deleteTopic(client, 'gone')
-  const lag = async (): Promise<string[]> => (await samples(broker, 'ringmq_consumergroup_lag')).sort()
-  await until(async () => (await lag()).length === 4, 'the deleted topic is not shown')
-  t.same(await lag(), [
+  await shows(t, broker, 'ringmq_consumergroup_lag', [
     '{consumergroup="billing",topic="orders",partition="0"} 4',
     '{consumergroup="billing",topic="orders",partition="1"} 0',
     '{consumergroup="shipping",topic="left",partition="0"} 1',
     '{consumergroup="shipping",topic="orders",partition="0"} 1'
   ])
-  t.same((await samples(broker, 'ringmq_consumergroup_lag_sum')).sort(), [
+  await shows(t, broker, 'ringmq_consumergroup_lag_sum', [
     '{consumergroup="billing"} 4',
     '{consumergroup="shipping"} 2'
   ])
-  t.same(await samples(broker, 'ringmq_consumergroups_omitted'), [' 0'])
+  await shows(t, broker, 'ringmq_consumergroups_omitted', [' 0'])
 
   await client.call(deleteRecords, 2, {
     topics: [{ name: 'orders', partitions: [{ index: 0, offset: 3 }] }],
@@ -75,7 +79,7 @@ t.test('what is left to read, in topics that there are and that members read', a
     memberId,
     assignments: [{ memberId, assignment: new Uint8Array(5) }]
   })
-  t.same(await lag(), [
+  await shows(t, broker, 'ringmq_consumergroup_lag', [
     '{consumergroup="billing",topic="orders",partition="0"} 2',
     '{consumergroup="billing",topic="orders",partition="1"} 0',
     '{consumergroup="shipping",topic="orders",partition="0"} 1'
@@ -88,14 +92,16 @@ t.test('a negative offset, with which kafkajs resets a group, counts as none', a
   await createTopic(client, 'orders', 3)
   await admin.commit('billing', [-2, -1, 0].map((offset, partition) => ({ topic: 'orders', partition, offset })))
   await admin.commit('reset', [{ topic: 'orders', partition: 0, offset: -2 }])
-  t.same(await samples(broker, 'ringmq_consumergroup_current_offset'), [
+  await shows(t, broker, 'ringmq_consumergroup_current_offset', [
     '{consumergroup="billing",topic="orders",partition="2"} 0'
   ])
-  t.same(await samples(broker, 'ringmq_consumergroup_lag'), [
+  await shows(t, broker, 'ringmq_consumergroup_lag', [
     '{consumergroup="billing",topic="orders",partition="2"} 0'
   ])
-  t.same(
-    await samples(broker, 'ringmq_consumergroup_lag_sum'),
+  await shows(
+    t,
+    broker,
+    'ringmq_consumergroup_lag_sum',
     ['{consumergroup="billing"} 0'],
     'a group without offsets does not look as if it had caught up'
   )
@@ -106,10 +112,10 @@ t.test('a group that reads all topics has a sum, though there is nothing to read
   const [client, admin] = [await openClient(t, broker), adminOf(t, broker)]
   await createTopic(client, 'orders')
   await admin.commit('billing', ['orders', groupsTopic.name].map(topic => ({ topic, partition: 0, offset: 0 })))
-  t.same(await samples(broker, 'ringmq_consumergroup_current_offset'), [
+  await shows(t, broker, 'ringmq_consumergroup_current_offset', [
     '{consumergroup="billing",topic="orders",partition="0"} 0'
   ])
-  t.same(await samples(broker, 'ringmq_consumergroup_lag_sum'), ['{consumergroup="billing"} 0'])
+  await shows(t, broker, 'ringmq_consumergroup_lag_sum', ['{consumergroup="billing"} 0'])
 })
 
 t.test('delayed messages that wait after the last readable one are no lag', async t => {
@@ -121,9 +127,7 @@ t.test('delayed messages that wait after the last readable one are no lag', asyn
   for (const value of ['c', 'd', 'e']) await sdk.producer().send({ topic: 'orders', value, delay: '1h' })
   await admin.commit('behind', [{ topic: 'orders', partition: 0, offset: 1 }])
   await admin.commit('current', [{ topic: 'orders', partition: 0, offset: 2 }])
-  const sums = async (): Promise<string[]> => (await samples(broker, 'ringmq_consumergroup_lag_sum')).sort()
-  await until(async () => (await sums()).length === 2)
-  t.same(await sums(), ['{consumergroup="behind"} 1', '{consumergroup="current"} 0'])
+  await shows(t, broker, 'ringmq_consumergroup_lag_sum', ['{consumergroup="behind"} 1', '{consumergroup="current"} 0'])
 })
 
 t.test('groups beyond the limit have only their sums, and are counted', async t => {
@@ -133,9 +137,9 @@ t.test('groups beyond the limit have only their sums, and are counted', async t 
   for (const group of ['a', 'b', 'c']) {
     await admin.commit(group, [0, 1].map(partition => ({ topic: 'orders', partition, offset: 0 })))
   }
-  t.equal((await samples(broker, 'ringmq_consumergroup_lag')).length, 2)
-  t.same(await samples(broker, 'ringmq_consumergroups_omitted'), [' 2'])
-  t.equal((await samples(broker, 'ringmq_consumergroup_lag_sum')).length, 3)
+  await eventually(t, async () => (await samples(broker, 'ringmq_consumergroup_lag')).length, 2)
+  await shows(t, broker, 'ringmq_consumergroups_omitted', [' 2'])
+  await eventually(t, async () => (await samples(broker, 'ringmq_consumergroup_lag_sum')).length, 3)
 })
 
 t.test('three brokers: each group is on the page of its coordinator, wherever its partitions are led', async t => {

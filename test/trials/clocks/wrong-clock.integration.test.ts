@@ -1,7 +1,7 @@
 /** Real brokers with a wrong clock. `npm run trial clocks` runs more cases, and for longer. */
 import t from 'tap'
 import { temporaryFolder } from '../../broker/kit.ts'
-import { until } from '../../support/until.ts'
+import { eventually, until } from '../../support/until.ts'
 import { monthMs, Site } from './site.ts'
 
 // A busy machine is no failure.
@@ -23,7 +23,7 @@ t.test('one clock is a month ahead: nothing goes or comes early, and its broker 
   await cluster.isHealthy('orders', 60_000)
   await site.assertUntouched()
   t.equal(await site.metric(index, 'deletion_lag_seconds'), 0)
-  t.match(cluster.nodes[index]!.process!.output + cluster.nodes[index]!.process!.errors, "machine's clock differs")
+  await eventually(t, () => cluster.nodes[index]!.process!.output, "machine's clock differs")
   t.equal(await site.metric(index, 'expired_records_total'), 0)
 
   await cluster.kill(index)
