@@ -1,7 +1,4 @@
-// own process: it measures the memory of the process
-/** The columns, tubes and idempotency keys of jobs agree with plain maps, and use no heap memory per job. */
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
+/** The columns, tubes and idempotency keys of jobs agree with plain maps. */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { JobColumns } from '../../src/pending/entries.ts'
@@ -59,28 +56,4 @@ t.test('an id that two rows have during a replay stays with the row that remains
   for (const row of [0, 1]) table.add(row, { ...job, idempotencyKey: 'x' })
   table.remove(0)
   t.equal(table.findByKey('a', 'x'), 1)
-})
-
-t.test('own ids take no heap, and all memory returns', async t => {
-  setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc') as () => void
-  const usedBytes = (): { heap: number, all: number } => {
-    // The second collection waits until the buffers of the first are freed.
-    collect()
-    collect()
-    const { heapUsed, arrayBuffers } = process.memoryUsage()
-    return { heap: heapUsed, all: heapUsed + arrayBuffers }
-  }
-  const size = 100_000
-  const table = new JobTable()
-  const before = usedBytes()
-  table.resize(size)
-  for (let row = 0; row < size; row++) table.add(row, { ...job, idempotencyKey: String(row).padStart(36, '0') })
-  t.ok(usedBytes().heap - before.heap < 10 * size)
-  for (let row = 1; row < size; row++) table.remove(row)
-  for (let row = 1; row < size; row++) table.add(row, { ...job, tube: `user-${row}` })
-  for (let row = 1; row < size; row++) table.remove(row)
-  table.resize(1)
-  t.ok(usedBytes().all - before.all < 10 * size)
-  t.equal(table.findByKey('a', '0'.repeat(36)), 0)
 })

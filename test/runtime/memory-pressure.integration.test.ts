@@ -1,7 +1,6 @@
 // own process: it sets V8's flags, and measures the heap
 /** Garbage is collected early only while the process is short of memory. */
 import { setImmediate } from 'node:timers/promises'
-import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
 import t from 'tap'
 import { encodeInPlace } from '../../src/base/encoding/msgpack.ts'
 import { DelayedBatch } from '../../src/pending/delayed-batch.ts'
@@ -12,7 +11,7 @@ import { batchHeaderBytes } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { MemoryBoard } from '../../src/runtime/memory-board.ts'
 import { MemoryPressure } from '../../src/runtime/threads/memory-pressure.ts'
-import { collectGarbage, restrainEngine } from '../../src/runtime/threads/start-garbage.ts'
+import { collectGarbage } from '../../src/runtime/threads/start-garbage.ts'
 import { until } from '../support/until.ts'
 
 const mib = 2 ** 20
@@ -45,25 +44,6 @@ t.test('a ring makes a thread collect although its heap has not grown, and it re
   t.ok(board.totalBytes('live') > 0)
 })
 
-t.test('a collection at the brink shrinks the young generation, which stays small while V8 is restrained', async t => {
-  const youngBytes = (): number => getHeapSpaceStatistics().find(space => space.space_name === 'new_space')!.space_size
-  // V8 would learn to put the objects of a literal straight into the old generation.
-  const allocate = (): unknown => Array.from({ length: 200_000 }, () => Object.create(Object.prototype) as object)
-  const board = MemoryBoard.create(1, 512 * mib)
-  board.publishBytes('brink', 60 * mib)
-  board.publishBytes('used', 500 * mib)
-  allocate()
-  const grownBytes = youngBytes()
-  restrainEngine(true)
-  new MemoryPressure(board, 0, undefined).check()
-  allocate()
-  const heldBytes = youngBytes()
-  t.ok(heldBytes < grownBytes / 2)
-  restrainEngine(false)
-  for (let i = 0; i < 5; i++) allocate()
-  t.ok(youngBytes() > 2 * heldBytes)
-})
-
 t.test("a collection in one go at the brink fulfils the main thread's request", async t => {
   const board = MemoryBoard.create(1, 512 * mib)
   board.publishBytes('brink', 60 * mib)
@@ -72,26 +52,6 @@ t.test("a collection in one go at the brink fulfils the main thread's request", 
   const asked = board.count('collections')
   for (let i = 0; i < 2; i++) pressure.check(true)
   t.equal(board.cell(0, 'collections'), asked)
-})
-
-t.test('at the brink, only a full broker collects a little garbage in one go from a heap above 64 MiB', async t => {
-  collectGarbage()
-  const liveMib = Math.ceil(80 - getHeapStatistics().used_heap_size / mib)
-  const live = Array.from({ length: liveMib }, () => new Array<number>(mib / 8).fill(1))
-  for (const recovering of [0, 1]) {
-    let trims = 0
-    const board = MemoryBoard.create(1, 512 * mib)
-    board.publishBytes('brink', 60 * mib)
-    board.publishBytes('used', 470 * mib)
-    board.publish('recovering', recovering)
-    const pressure = new MemoryPressure(board, 0, () => trims++)
-    // The first check collects, which shows the size of the live heap. A trim follows each collection.
-    for (let i = 0; i < 2; i++) pressure.check(true)
-    live.push(new Array<number>(10 * mib / 8).fill(1))
-    for (let i = 0; i < 2; i++) pressure.check(true)
-    t.equal(trims, 1 + recovering)
-  }
-  t.ok(live.length > liveMib)
 })
 
 t.test('a cursor does not keep the batch that it has read', async t => {

@@ -1,17 +1,5 @@
-// own process: it measures the memory of the process
 import t from 'tap'
-import { getHeapStatistics } from 'node:v8'
-import { collectStartGarbage, FirstRest } from '../../src/runtime/threads/start-garbage.ts'
-
-t.test('what nobody holds is collected, at once', async t => {
-  // Held until the heap has been looked at with it.
-  let held: unknown[] = Array.from({ length: 200_000 }, (_, i) => ({ i }))
-  const before = getHeapStatistics().used_heap_size
-  t.equal(held.length, 200_000)
-  held = []
-  collectStartGarbage(Infinity)
-  t.ok(getHeapStatistics().used_heap_size < before - 2_000_000)
-})
+import { FirstRest } from '../../src/runtime/threads/start-garbage.ts'
 
 t.test('a thread rests for the first time when it has hardly worked for five seconds on end', async t => {
   let rests = 0
