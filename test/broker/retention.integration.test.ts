@@ -3,6 +3,7 @@ import t from 'tap'
 import { ErrorCode } from '../../src/domain/error-code.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, readAll } from './requests.ts'
+import { poll } from '../support/until.ts'
 
 t.setTimeout(600_000)
 
@@ -17,11 +18,7 @@ t.test('retention deletes whole segments; what lies below is out of range', asyn
     t.equal((await append(client, 'old', 0, batchOf([value], { timestamp: Date.now() }))).baseOffset, i)
   }
   // The check runs every half minute, with whatever load there is.
-  let start = 0
-  for (let tries = 0; start === 0 && tries < 900; tries++) {
-    start = (await offsetAt(client, 'old', -2)).offset
-    if (start === 0) await new Promise(resolve => setTimeout(resolve, 100))
-  }
+  const { offset: start } = await poll(() => offsetAt(client, 'old', -2), ({ offset }) => offset > 0, 100)
   t.ok(start > 30 && start < 60, `the log starts at ${start}`)
   t.match(
     [...partitionsOf(await fetchFrom(client, [{ topic: 'old', offset: start - 1 }])).values()],

@@ -10,6 +10,7 @@ import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import { listOffsets } from '../../src/protocol/apis/list-offsets.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { RawClient } from './raw-client.ts'
+import { hang } from './until.ts'
 
 export type Metadata = ResponseToRead<typeof metadata>
 export type PartitionState = Metadata['topics'][number]['partitions'][number]
@@ -97,7 +98,7 @@ export class ClusterClient {
     version: number,
     request: RequestToWrite<A>,
     accept: (response: ResponseToRead<A>) => T | undefined,
-    withinMs = 30_000
+    withinMs = hang.ms
   ): Promise<T> {
     const end = performance.now() + withinMs
     const last = new Map<string, string>()
@@ -180,7 +181,7 @@ export class ClusterClient {
     partitions: number,
     replicas: number,
     config: Readonly<Record<string, string>> = {},
-    withinMs = 60_000
+    withinMs = hang.ms
   ): Promise<void> {
     const configs = Object.entries(config).map(([name, value]) => ({ name, value }))
     let last = ''

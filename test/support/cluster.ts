@@ -5,6 +5,7 @@ import { BrokerProcess, type Exit } from './broker-process.ts'
 import { ClusterClient, type ClusterClientOptions, type Metadata, sleep } from './cluster-client.ts'
 import type { Sample } from '../system/cluster/memory.ts'
 import type { Network, Place } from './network.ts'
+import { hang } from './until.ts'
 
 export interface ClusterOptions {
   readonly network: Network
@@ -141,13 +142,13 @@ export class Cluster {
     this.#isGone(node)
   }
 
-  /** SIGTERM. @returns how and after how long it ended; one that does not within 30 s is killed */
+  /** SIGTERM. @returns how and after how long it ended; one that hangs is killed */
   async stop (index: number): Promise<{ exit: Exit, tookMs: number }> {
     const node = this.nodes[index]!
     const began = performance.now()
     const late = setTimeout(() => {
       node.process?.kill().catch(() => {})
-    }, 30_000)
+    }, hang.ms)
     const exit = await node.process!.signal('SIGTERM')
     clearTimeout(late)
     this.#isGone(node)

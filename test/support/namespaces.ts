@@ -19,6 +19,7 @@ import { readlinkSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { adopt } from './process-stats.ts'
 import type { Network, Party, Place } from './network.ts'
+import { hang } from './until.ts'
 
 const run = promisify(execFile)
 const insideVariable = 'INSIDE_TEST_NAMESPACES'
@@ -76,7 +77,7 @@ class Holder {
   static async start (): Promise<Holder> {
     const holder = new Holder(adopt(spawn('unshare', ['--net', 'sleep', 'infinity'], { stdio: 'ignore' })))
     const own = readlinkSync('/proc/self/ns/net')
-    for (let tries = 0; tries < 500; tries++) {
+    for (const end = performance.now() + hang.ms; performance.now() < end;) {
       if (holder.#child.exitCode !== null) break
       try {
         if (readlinkSync(`/proc/${holder.pid}/ns/net`) !== own) return holder

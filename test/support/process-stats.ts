@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { openSync, closeSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { hang } from './until.ts'
 
 /** CPU time in seconds, all threads, those that ended included. The kernel counts user and system in ticks of 10 ms. */
 export interface Cpu {
@@ -132,7 +133,7 @@ export class Server {
    * `readyMs` is exact to 1 % and a slow start costs few calls.
    * @throws when the process ends before that or `withinMs` passes; the message holds the end of its log
    */
-  static async start (command: ServerCommand, responses: () => Promise<boolean>, withinMs = 60_000): Promise<Server> {
+  static async start (command: ServerCommand, responses: () => Promise<boolean>, withinMs = hang.ms): Promise<Server> {
     mkdirSync(dirname(command.logFile), { recursive: true })
     const log = openSync(command.logFile, 'w')
     const started = performance.now()

@@ -12,6 +12,7 @@ import {
   topicSettingRequest
 } from './wire.ts'
 import { connectTo, type Login } from './login.ts'
+import { until } from '../until.ts'
 
 export class Client {
   readonly #socket: Socket
@@ -100,15 +101,10 @@ export class Client {
       const message = created.string()
       if (error !== 0 && error !== 36) throw new Error(`topic ${topic}: error ${error} ${message ?? ''}`)
     })
-    for (let attempt = 0; attempt < 500; attempt++) {
-      // A leader that is named may still be taking over: it is there when it tells its offsets.
-      if (
-        Object.keys(await this.leaderPorts(topic)).length === partitions &&
-        await this.offsets(topic, partitions, -1).then(() => true, () => false)
-      ) return
-      await new Promise(resolve => setTimeout(resolve, 20))
-    }
-    throw new Error(`topic ${topic} has no leaders after 10 s`)
+    // A leader that is named may still be taking over: it is there when it tells its offsets.
+    await until(async () =>
+      Object.keys(await this.leaderPorts(topic)).length === partitions &&
+      await this.offsets(topic, partitions, -1).then(() => true, () => false), `topic ${topic} has leaders`)
   }
 
   async deleteTopic (topic: string): Promise<void> {
@@ -177,25 +173,21 @@ export class Client {
   /** Waits until the groups' coordinator answers: the first who asks for one has its topic made. */
   async groupsReady (groupIds: readonly string[], topic: string): Promise<void> {
     for (const groupId of groupIds) {
-      for (let attempt = 0;; attempt++) {
+      await until(async () => {
         const found = await this.call(findCoordinatorRequest(groupId))
         found.int32()
-        if (found.int16() === 0 && await this.committedOffset(groupId, topic).then(() => true, () => false)) break
-        if (attempt === 500) throw new Error(`group ${groupId} has no coordinator after 10 s`)
-        await new Promise(resolve => setTimeout(resolve, 20))
-      }
+        return found.int16() === 0 && await this.committedOffset(groupId, topic).then(() => true, () => false)
+      }, `group ${groupId} has a coordinator`)
     }
   }
 
   /** As {@link groupsReady}, for the coordinator of a transactional id. */
   async transactionsReady (transactionalId: string): Promise<void> {
-    for (let attempt = 0;; attempt++) {
+    await until(async () => {
       const found = await this.call(findCoordinatorRequest(transactionalId, 'transaction'))
       found.int32()
-      if (found.int16() === 0) return
-      if (attempt === 500) throw new Error('there is no coordinator of transactions after 10 s')
-      await new Promise(resolve => setTimeout(resolve, 20))
-    }
+      return found.int16() === 0
+    }, 'transactions have a coordinator')
   }
 
   /** What the group has committed in partition 0; -1: nothing. */

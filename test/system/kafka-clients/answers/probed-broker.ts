@@ -11,6 +11,7 @@ import { RawClient } from '../../../support/raw-client.ts'
 import { append, batchOf, createTopic } from '../../../broker/requests.ts'
 import { flatten } from './flatten.ts'
 import { forever, type Probe } from './probe.ts'
+import { poll } from '../../../support/until.ts'
 
 const responseTimeoutMsMax = 20_000
 /** Records of the topic bear these times, a millisecond apart for each batch. */
@@ -18,11 +19,8 @@ const recordsMs = 1_700_000_000_000
 
 /** Right after its start a broker sends clients away for a moment. */
 async function untilReady (ask: () => Promise<{ readonly errorCode: number }>): Promise<void> {
-  for (let tries = 0; tries < 300; tries++) {
-    if ((await ask()).errorCode === 0) return
-    await pause(100)
-  }
-  throw new Error('a broker does not become ready')
+  const { errorCode } = await poll(ask, ({ errorCode }) => errorCode === 0, 100)
+  if (errorCode !== 0) throw new Error(`a broker does not become ready: error ${errorCode}`)
 }
 
 /** Clients too repeat a request while the last transaction has not ended everywhere. */
