@@ -1,4 +1,5 @@
 /** Implements `topic add-partitions` and `topic delete-records`. */
+import { momentAsText, momentInNumber } from '../../base/text/moment.ts'
 import type { OffsetRange } from '../../client/cluster/cluster.ts'
 import { addPartitions, deleteBelow, previewDeletion } from '../../client/admin/topic-admin.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
@@ -28,8 +29,10 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
   if (warning !== undefined) printNote(`warning: ${warning}`)
 }
 
-/** A --before offset this large is probably a Unix timestamp. It is rejected unless some partition reaches that far. */
+/** A --before offset this large is probably a time. It is rejected unless some partition reaches that far. */
 const secondsLeast = 1e9
+/** Scripts for Kafka give the largest offset to mean all messages. */
+const largestOffset = String(2n ** 63n - 1n)
 
 /** A partition's first offset before and after the deletion. The two are equal if nothing is deleted. */
 interface Deletion {
@@ -44,18 +47,13 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
   if (before === undefined) {
     throw new CliError('select the messages with --before OFFSET or --before TIME', exitCode.usage)
   }
-  const place = parsePlace('--before', before, allowedLimits)
+  const place: Place = before === largestOffset
+    ? { kind: 'offset', offset: Infinity }
+    : parsePlace('--before', before, allowedLimits)
   if (place.kind === 'earliest' || place.kind === 'newest') reject('--before', before, allowedLimits)
 
   const { offsets: ranges } = await cluster.topicWithOffsets(name, topic => chosenPartitions(topic, config.partition))
-  if (
-    place.kind === 'offset' && place.offset >= secondsLeast && ranges.values().every(({ end }) => place.offset > end)
-  ) {
-    throw new CliError(
-      `--before ${before}: ${name} has no such offset yet; a time looks like 2026-12-01T08:00:00Z`,
-      exitCode.usage
-    )
-  }
+  if (place.kind === 'offset') checkOffset(before, place.offset, name, ranges)
   const fromTime = place.kind === 'time' ? await offsetsFrom(cluster, name, ranges, place.ms) : undefined
   const planned = new Map(
     Array.from(ranges, ([partition, range]) => [partition, fromTime?.get(partition) ?? limitIn(range, place)] as const)
@@ -86,6 +84,26 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
         'so deleting part of a smaller partition may free nothing'
     )
   }
+}
+
+/** An offset beyond a partition's end empties that partition, so it is refused if it may have been meant as a time. */
+function checkOffset (text: string, offset: number, topic: string, ranges: ReadonlyMap<number, OffsetRange>): void {
+  const passed = [...ranges].filter(([, { end }]) => offset > end)
+  if (passed.length === 0) return
+  const ms = momentInNumber(offset)
+  if (ms !== undefined || (offset >= secondsLeast && offset < Infinity && passed.length === ranges.size)) {
+    throw new CliError(
+      `--before ${text}: partition ${passed[0]![0]} of ${topic} has no such offset yet; ` +
+        'a time looks like 2026-12-01T08:00:00Z; ' +
+        `use --before ${ms === undefined ? 'TIME' : momentAsText(ms)} for a time, or --before latest for all messages` +
+        (passed.length < ranges.size ? '; for an offset, choose a partition that has it with --partition' : ''),
+      exitCode.usage
+    )
+  }
+  printNote(
+    `note: offset ${text} is beyond the end of ${plural(passed.length, 'partition')}, ` +
+      'so it selects all messages there, as --before latest does'
+  )
 }
 
 /** Returns the first offset to keep, which is at most the partition's end offset. */

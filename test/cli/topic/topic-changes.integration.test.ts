@@ -161,6 +161,38 @@ t.test('old messages are deleted, by offset and by time', async t => {
   })
 })
 
+t.test('a number that reads as a time deletes nothing, and any other offset beyond the end all', async t => {
+  await createTopic(client, 'dated', 2)
+  await append(client, 'dated', 0, batchOf(Array.from({ length: 2030 }, () => 'a')))
+  await append(client, 'dated', 1, batchOf(['b']))
+  const deleteBefore = async (...args: string[]) => await run('topic', 'delete-records', 'dated', '--before', ...args)
+  const spellings = {
+    20261231: '2026-12-31',
+    202612311830: '2026-12-31T18:30:00Z',
+    1798741800: '2026-12-31T18:30:00Z',
+    1798741800123: '2026-12-31T18:30:00.123Z',
+    5000000000: 'TIME'
+  }
+  for (const [number, time] of Object.entries(spellings)) {
+    t.match(await deleteBefore(number), { code: 2, stderr: `use --before ${time} for a time, or --before latest` })
+  }
+  t.match(await deleteBefore('1798741800123456789'), { code: 2 }, 'nanoseconds')
+  t.match(await deleteBefore('2026'), { code: 2, stderr: /partition 1 of dated has no such offset.* --partition\n$/ })
+  t.equal((await readAll(client, 'dated', 0, 0)).length, 2030, 'not even in the partition that has the offset')
+  t.equal((await readAll(client, 'dated', 1, 0)).length, 1)
+  t.match(await deleteBefore('2026', '--partition', '0'), { code: 0, stdout: /│ 0 +│ 0 +│ 2026 +│/ })
+
+  for (const offset of ['999999999', '99999999', '9223372036854775807']) {
+    for (const partition of [0, 1]) await append(client, 'dated', partition, batchOf(['c']))
+    t.match(await deleteBefore(offset), {
+      code: 0,
+      stdout: /deleted messages of 2 partitions/,
+      stderr: `note: offset ${offset} is beyond the end of 2 partitions`
+    })
+    t.match(await deleteBefore('latest'), { stdout: /has no messages/ })
+  }
+})
+
 t.test('a change of policy says when retention begins to delete keys', async t => {
   await run('topic', 'create', '--topic', 'policy', '--config', 'cleanup.policy=compact')
   const steps = [['', true], ['delete', false], ['compact', false], ['compact,delete', true], ['delete', true]] as const

@@ -311,6 +311,22 @@ t.test('delayed messages are listed in pages, rescheduled and cancelled', async 
   t.equal((await api(`DELETE /topics/curl/delayed/${ids[1]}`)).status, 404)
 })
 
+t.test('a truncation refuses a recent time in place of an offset', async t => {
+  await ok('POST /topics', { name: 'dated', partitions: 1 })
+  await ok('POST /topics/dated/messages', 'a')
+  const pastMs = Date.now() - 3 * 86_400_000
+  const day = Number(new Date(pastMs).toISOString().slice(0, 10).replaceAll('-', ''))
+  for (const below of [day, pastMs, Math.floor(pastMs / 1000)]) {
+    t.equal((await api('POST /topics/dated/truncate', { below })).status, 400)
+  }
+  for (const below of [1e9, 2 ** 31 - 1, 1e12, 20991231]) {
+    t.match((await ok('POST /topics/dated/truncate', { below, dryRun: true })).changes, [{
+      before: 0,
+      after: /^[1-9]/
+    }])
+  }
+})
+
 t.test('a held message is replaced and released, and releases the next of its chain', async t => {
   await ok('POST /topics', { name: 'chain', partitions: 3 })
   const messages = [

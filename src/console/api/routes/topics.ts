@@ -1,9 +1,12 @@
 /** The routes for topics and their settings. */
+import { systemClock } from '../../../base/clock.ts'
+import { momentAsText, momentInNumber } from '../../../base/text/moment.ts'
 import { creationOf, untilLed } from '../../../client/admin/admin.ts'
 import { addPartitions, deleteBelow, previewDeletion } from '../../../client/admin/topic-admin.ts'
 import type { PartitionStorage } from '../../../client/admin/topic-storage.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts'
+import { invalid } from '../problem.ts'
 import { pageOf } from '../paging.ts'
 import { doneWithWarning, route } from '../route.ts'
 import * as schemas from '../schemas/topics.ts'
@@ -85,6 +88,7 @@ export const topicRoutes = [
   route(schemas.truncateTopic, async (context, { params, body: { below, partitions, count, dryRun } }) => {
     const { cluster } = context
     const { offsets } = await cluster.topicWithOffsets(params.topic, topic => requirePartitions(topic, partitions))
+    if (below !== 'end' && offsets.values().every(({ end }) => below > end)) refuseTime(below)
     const changes = Array.from(offsets, ([partition, { start, end }]) => ({
       partition,
       before: start,
@@ -112,6 +116,19 @@ export const topicRoutes = [
     return (await placedGroups(context.cluster, topic, [messageGroup]))[0]!
   })
 ]
+
+/** Refuses a number that reads as a time of the last five years. No program chooses one to mean all messages. */
+function refuseTime (below: number): void {
+  const ms = momentInNumber(below) ?? NaN
+  const ageMs = systemClock.wallMs() - ms
+  // A time that has only just passed means all messages too.
+  if (ageMs > 60_000 && ageMs < 5 * 365 * 86_400_000) {
+    throw invalid(
+      `body.below: no partition has offset ${below} yet, and a time such as ${momentAsText(ms)} is not allowed; ` +
+        'give an offset, or "end" for all messages'
+    )
+  }
+}
 
 async function describe (
   survey: Survey,

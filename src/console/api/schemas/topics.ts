@@ -190,7 +190,11 @@ export const truncateTopic = endpoint({
   right: 'Delete on the topic',
   params: ofTopic,
   body: v.strictObject({
-    below: doc(v.union([v.literal('end'), whole()]), 'The first offset to keep, or `end` to keep nothing.'),
+    below: doc(
+      v.union([v.literal('end'), whole()]),
+      'The first offset to keep, or `end` to keep nothing. A number that no partition has reached is refused if it ' +
+        'reads as a time of the last five years, such as 20261231.'
+    ),
     partitions: v.optional(v.array(int32())),
     count: counting,
     dryRun
