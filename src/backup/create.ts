@@ -57,10 +57,10 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
   const { source, store, port, full, excluded = [], archiveOf = noArchive } = options
   const isFinal = source.kafka?.isFinal === true
   const cluster = await source.describe()
-  const { clusterId, partitions, notes, incarnation } = cluster
+  const { clusterId, partitions, notes } = cluster
   for await (const text of warningsAbout(cluster, options)) options.onWarning?.(text)
-  const draft = await Draft.open({ store, clusterId, port, full, notes, incarnation })
-  const copier = new Copier(draft, { ...options, isFinal }, incarnation)
+  const draft = await Draft.open({ store, clusterId, port, full, notes })
+  const copier = new Copier(draft, { ...options, isFinal })
   const histories = new HistoryCopier(
     draft,
     copier,

@@ -70,10 +70,6 @@ export interface PartitionCopy extends PartitionName, LogBounds {
   readonly pass?: Pass | undefined
   /** The checksum of the last batch, unless compaction had reached it. The next backup compares it with the log's. */
   readonly lastCrc?: number | undefined
-  /** The incarnation of a broker at the time when the copy last agreed with the log. */
-  readonly checkedIn?: number | undefined
-  /** The incarnation of the broker that had that log. While it runs, equal terms there prove equal batches. */
-  readonly servedBy?: number | undefined
   /**
    * The id of an earlier backup whose copy was found to agree with this log, and that copy's end. Its chunks can fill
    * holes below `end`, even if the two copies share no chunk.

@@ -23,8 +23,8 @@ export interface LogStatus {
   readonly pass?: Pass
   /** Whether Kafka has no batch at `firstOffset`. A copy may still have one, which may begin below that offset. */
   readonly startsInHole?: boolean
-  /** The incarnation of the replica's broker. Only a survey tells it. */
-  readonly servedBy?: number | undefined
+  /** The checksum of the batch that ends at `end`. Only a survey may tell it. */
+  readonly lastCrc?: number | undefined
   /** The hash of the partition's snapshot. Only a survey within a cut tells it. */
   readonly stateSha256?: string
 }
@@ -109,8 +109,6 @@ export interface DescribedCluster extends ClusterFacts {
   readonly partitions: readonly SourcePartition[]
   /** A broker's time, or the client's if the broker is too old to tell it. */
   readonly wallMs: number
-  /** Changes when that broker restarts. While it stays the same, the cluster cannot have been put back. */
-  readonly incarnation?: number | undefined
   readonly notes: readonly StoreNote[]
 }
 

@@ -494,7 +494,6 @@ class Reactor {
       },
       wallMs: () => this.#ports.clock.wallMs(),
       hasTestClock: () => this.#ports.clock.isControlledByTest,
-      incarnation: init.incarnation,
       ...requestSettings(this.#context, this.#logger),
       describeBroker: async () => await (await import('./reactor/broker-facts.ts')).brokerFacts(init, this.#ports.disk),
       security: brokerSecurity(init, this.#ports.securityFiles, this.#total),

@@ -13,6 +13,7 @@ import { recordsIn } from '../broker/requests.ts'
 export interface Cutter {
   readonly source: RunningCluster
   readonly port: ClusterPort
+  readonly cluster: Cluster
   /** The reason for each repeated cut. */
   readonly repeats: string[]
   /** Runs before each BackupStep request is sent. */
@@ -35,7 +36,7 @@ export function cutterOf (t: Test, ...brokers: ReadonlyArray<{ readonly address:
   }
   const repeats: string[] = []
   const source = new RunningCluster(port, { onRepeat: reason => repeats.push(reason) })
-  const cutter: Cutter = { source, port, repeats, before: () => {} }
+  const cutter: Cutter = { source, port, cluster, repeats, before: () => {} }
   return cutter
 }
 

@@ -6,11 +6,13 @@ import { archivedChunks } from '../../src/backup/manifest.ts'
 import { damageSuffix } from '../../src/backup/names.ts'
 import type { ClusterPort } from '../../src/backup/source.ts'
 import { surveyLevel } from '../../src/base/versions.ts'
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.ts'
 import { cutLimits } from '../../src/domain/cut-steps.ts'
 import { openStore } from '../../src/store/open-store.ts'
 import type { Store } from '../../src/store/store.ts'
 import { type Running, Site } from '../recovery/salvage/kit.ts'
 import { override } from '../support/override.ts'
+import { until } from '../support/until.ts'
 import { cutterOf } from './cut-kit.ts'
 import { archived, large, tiered, topic } from './history/kit.ts'
 import { MemoryStore } from './memory-store.ts'
@@ -19,7 +21,7 @@ t.setTimeout(300_000)
 
 /** Returns the copies by name, the names of the partitions that needed requests, and the number of surveys. */
 async function backUp (t: Test, { broker }: Running, store: Store, featureLevel = surveyLevel) {
-  const real = cutterOf(t, broker).port
+  const { port: real, cluster } = cutterOf(t, broker)
   const requests: Array<{ step?: string, topicId?: string, partition?: number }> = []
   const port: ClusterPort = {
     ...real,
@@ -31,7 +33,8 @@ async function backUp (t: Test, { broker }: Running, store: Store, featureLevel 
     }
   }
   const source = new RunningCluster(port)
-  const { manifest } = await createBackup({ source, store, port, archiveOf: url => openStore(url!) })
+  const { manifest, note } = await createBackup({ source, store, port, archiveOf: url => openStore(url!) })
+  await new ClusterAdmin(cluster).noteBackup(note)
   const named = manifest.partitions.map(copy => [`${copy.topic}-${copy.partition}`, copy] as const)
   const asked = named.filter(([, copy]) =>
     requests.some(({ topicId, partition }) => topicId === copy.topicId && partition === copy.partition)
@@ -86,6 +89,18 @@ t.test('one broker keeps running', async t => {
     t.equal(copies['orders-0']!.state.sha256, fresh.copies['orders-0']!.state.sha256)
     t.equal(copies['orders-0']!.history!.start, 1)
   })
+})
+
+t.test('after a restart, the broker learns the checksum of the last batch again', async t => {
+  const [site, store] = [await Site.open(t), new MemoryStore()]
+  {
+    await using running = await site.start('data')
+    await running.sdk.producer().send({ topic, partition: 0, value: 'a' })
+    await backUp(t, running, store)
+  }
+  await using running = await site.start('data')
+  t.same((await backUp(t, running, store)).asked, ['orders-0'])
+  await t.resolves(until(async () => (await backUp(t, running, store)).asked.length === 0))
 })
 
 t.test('a broker is put back, and reaches the same end in the same term', async t => {

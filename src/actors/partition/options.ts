@@ -53,6 +53,8 @@ export interface PartitionHandover {
   readonly logEndOffset: Offset
   readonly pending: MovedMessages | undefined
   readonly shares: MovedShares | undefined
+  /** The log would otherwise forget it, and each backup would have to read the last batch. */
+  readonly lastCrc: number
   readonly holds: ReadonlyMap<number, Hold> | undefined
 }
 

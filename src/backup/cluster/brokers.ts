@@ -35,7 +35,7 @@ export interface Located extends PartitionName {
   readonly slotRelease: string
 }
 
-export interface Description extends Pick<DescribedCluster, 'wallMs' | 'incarnation'> {
+export interface Description extends Pick<DescribedCluster, 'wallMs'> {
   readonly facts: ClusterFacts
   /** All partitions with their leaders, by {@link keyOf}. */
   readonly partitions: ReadonlyMap<string, Located>
@@ -196,7 +196,6 @@ export class Brokers {
       facts: facts as ClusterFacts,
       partitions: byKey,
       wallMs: response.wallMs || this.port.clock.wallMs(),
-      incarnation: response.incarnation || undefined,
       broker,
       bounds: response.partitions[0]?.bounds as LogBounds | undefined
     }

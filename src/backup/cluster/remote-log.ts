@@ -35,9 +35,10 @@ export class RemoteLog implements LogSource {
   async status (): Promise<LogStatus> {
     const surveyed = this.#surveyed = await this.#survey?.()
     if (surveyed === undefined) return await this.read(0, 0, 0)
-    const { firstOffset, end, bytes, cleanEnd, purgeEnd, stateSha256, incarnation } = surveyed
+    const { firstOffset, end, bytes, cleanEnd, purgeEnd, stateSha256 } = surveyed
+    const lastCrc = surveyed.lastCrc < 0 ? undefined : surveyed.lastCrc
     this.#hasHistory = surveyed.historyDigest !== ''
-    return { firstOffset, end, bytes, cleanEnd, purgeEnd, stateSha256, servedBy: incarnation || undefined } as LogStatus
+    return { firstOffset, end, bytes, cleanEnd, purgeEnd, stateSha256, lastCrc } as LogStatus
   }
 
   async termAt (offset: Offset): Promise<Term | undefined> {

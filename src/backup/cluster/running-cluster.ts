@@ -39,12 +39,12 @@ export class RunningCluster implements ClusterSource {
   }
 
   async describe (): Promise<DescribedCluster> {
-    const { facts, partitions, wallMs, incarnation, state } = await this.#readMetadata()
+    const { facts, partitions, wallMs, state } = await this.#readMetadata()
     const logs = [...partitions.values()].filter(located => !isCoordinator(located))
     // The notes come from a snapshot, because older brokers show them to the role `backup` in no other way.
     const notes = notesOf(decode<Snapshot>(state)[3])
     const surveys = new Surveys(this.#brokers, facts.featureLevel)
-    return { ...facts, wallMs, incarnation, notes, partitions: logs.map(log => this.#partitionOf(log, surveys)) }
+    return { ...facts, wallMs, notes, partitions: logs.map(log => this.#partitionOf(log, surveys)) }
   }
 
   async countSchedules (name: string): Promise<number | undefined> {

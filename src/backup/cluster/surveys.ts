@@ -6,7 +6,7 @@ import { backupStep } from '../../protocol/apis/backup-step.ts'
 import { type Brokers, type Located, unlessUnavailable } from './brokers.ts'
 
 type Response = ResponseToRead<typeof backupStep>
-export type Surveyed = NonNullable<Response['partitions'][number]['survey']> & Pick<Response, 'incarnation' | 'archive'>
+export type Surveyed = NonNullable<Response['partitions'][number]['survey']> & Pick<Response, 'archive'>
 
 /** The partitions that share a request. */
 interface Page {
@@ -43,7 +43,7 @@ export class Surveys {
       if (this.#brokers.port.clock.monotonicMs() >= page.expiresAtMs) page.response = this.#ask(located.broker, page)
       const response = await page.response
       const survey = response?.partitions[index]?.survey
-      return survey ? { ...survey, incarnation: response.incarnation, archive: response.archive } : undefined
+      return survey ? { ...survey, archive: response.archive } : undefined
     }
   }
 

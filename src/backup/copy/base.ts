@@ -1,19 +1,17 @@
 /**
  * Chooses the backup that a run extends. See "The chain of backups" in docs/internals/backup.md.
  *
- * The cluster keeps a *note* of its last backup in each store, and each copy records a broker's *incarnation*. Either
- * proves that a copy belongs to the cluster's present history. A note does not cover the chunks that a draft has added,
- * and only copies that a run has checked get the new incarnation. A note replaces only those whose backups the run has
- * found in its store, so two disks can take turns under one path. A run warns if its store has a note but no backup,
- * since the disk may not be mounted.
+ * The cluster keeps a *note* of its last backup in each store, which proves that this backup belongs to the cluster's
+ * present history. A note does not cover the chunks that a draft has added. A note replaces only those whose backups
+ * the run has found in its store, so two disks can take turns under one path. A run warns if its store has a note but
+ * no backup, since the disk may not be mounted.
  *
  * The client reads the notes from a snapshot of the metadata, which brokers of every version give to the role `backup`.
- * Brokers before version 0.4.0 report neither their time nor an incarnation, so the client then uses its own clock.
  */
 import { unlessUnusable } from '../../store/backup-error.ts'
 import { backupsOf, getManifest } from '../catalog.ts'
 import { isOriginal, type PartitionCopy } from '../manifest.ts'
-import type { DescribedCluster } from '../source.ts'
+import type { StoreNote } from '../../domain/backup-note.ts'
 import type { Store } from '../../store/store.ts'
 
 /** How many manifests a run reads in search of one that it can extend. */
@@ -27,32 +25,27 @@ export interface Base {
   readonly isNoted: boolean
 }
 
-/** What a cluster can tell about its present history. */
-export type History = Partial<Pick<DescribedCluster, 'notes' | 'incarnation'>>
-
 /** Returns the latest backup that provably belongs to the cluster's history, or else the cluster's newest one. */
 export async function findBase (
   store: Store,
   clusterId: string,
-  { notes = [], incarnation }: History,
+  notes: readonly StoreNote[],
   wallMs: number
 ): Promise<Base | undefined> {
   const backups = await backupsOf(store, clusterId)
   const noted = notes.flatMap(note => backups.filter(({ id }) => id === note.id)).reverse()
   const newest = backups.slice(-candidatesMax).reverse()
-  let [unproven, misdated]: Array<Base | undefined> = []
-  for (const backup of new Set([...newest.slice(0, 1), ...noted, ...newest])) {
+  let misdated: Base | undefined
+  for (const backup of new Set([...noted, ...newest])) {
     const [{ id, name }, isNoted] = [backup, noted.includes(backup)]
-    if (!isNoted && unproven !== undefined) break
     const manifest = await getManifest(store, name).catch(unlessUnusable)
     // A salvage may have replaced damaged batches with gaps, so it is never extended.
     if (manifest === undefined || !isOriginal(manifest)) continue
     const copies = manifest.partitions.map(copy => ({ ...copy, extended: { backup: id, end: copy.end } }))
     const base = { name, copies, isNoted }
-    if (isNoted || (incarnation !== undefined && copies[0]?.checkedIn === incarnation)) return base
+    if (isNoted || manifest.createdMs <= wallMs) return base
     // Versions before 0.4.0 gave later backups lower ids than one that a wrong clock had dated in the future.
-    if (manifest.createdMs > wallMs) misdated ??= base
-    else unproven = base
+    misdated ??= base
   }
-  return unproven ?? misdated
+  return misdated
 }

@@ -2,10 +2,10 @@
  * Copies logs into a store. A copy extends the one that the draft holds, as long as the two together still form a valid
  * log. Reading continues while full chunks are hashed and uploaded.
  *
- * If neither a note nor an incarnation shows that a copy has the cluster's present history (see base.ts), it is kept
- * only if the log still has its last batch. If that is a control batch without a time, which two histories can share,
- * the batches before it must be equal too, back to the last message, job or other entry with a time. If there are more
- * than {@link comparedBatchesMax}, the copy starts afresh.
+ * Unless a note shows that a copy has the cluster's present history (see base.ts), it is kept only if the log still has
+ * its last batch. If that is a control batch without a time, which two histories can share, the batches before it must
+ * be equal too, back to the last message, job or other entry with a time. If there are more than
+ * {@link comparedBatchesMax}, the copy starts afresh.
  */
 import type { Offset, Term } from '../../base/ids.ts'
 import { isGap } from '../../record/gap-batch.ts'
@@ -55,13 +55,10 @@ export class Copier {
   readonly #smallChunksInMemory = new Semaphore(copyTuning.rowsMax)
   /** The chunks that this run has uploaded, or has compared with the log. */
   readonly #confirmed = new WeakSet<Chunk>()
-  readonly #incarnation: number | undefined
   #failure: unknown
   #nextReadMs = -Infinity
 
-  /** @param incarnation  that of a broker at the start of the run */
-  constructor (draft: Draft, options: CopierOptions, incarnation?: number) {
-    this.#incarnation = incarnation
+  constructor (draft: Draft, options: CopierOptions) {
     this.#draft = draft
     this.#options = options
   }
@@ -147,9 +144,8 @@ export class Copier {
 
   /** Returns false if the log changed before the copy reached its end. */
   async #extend ({ log, ...name }: SourcePartition, status: LogStatus): Promise<boolean> {
-    const { pass, servedBy } = status
-    const reusable = await this.#reusablePart(this.#draft.get(name), log, status)
-    const copy = { ...reusable, checkedIn: this.#incarnation, servedBy }
+    const { pass } = status
+    const copy = { ...await this.#reusablePart(this.#draft.get(name), log, status) }
     if (pass !== undefined) copy.pass ??= { ...pass, wallMs: this.#options.port.clock.wallMs() }
     this.#draft.set(copy)
     if (!await this.#append(copy, log, status, async longer => await this.#record(longer))) return false
@@ -196,26 +192,29 @@ export class Copier {
 
   /**
    * Compares the copy's last batch with the log's. Terms alone are not enough for a copy from an earlier run, because
-   * a broker that was put back to an older copy of its folder uses the same terms again. That takes a restart, so terms
-   * do suffice while the same process serves the log.
+   * a broker that was put back to an older state uses the same terms again. It need not even restart for that, because
+   * the snapshot of a virtual machine can include its memory.
    */
   async #endsLikeLog (copy: LogCopy, log: LogSource, status: LogStatus): Promise<boolean> {
     const tip = tipOf(copy, status)
     const [lastOffset, lastChunk] = [tip.end - 1 as Offset, copy.chunks.at(-1)!]
-    let crc: number | undefined
-    if (status.servedBy === undefined ? !this.#confirmed.has(lastChunk) : status.servedBy !== copy.servedBy) {
+    const isSurveyed = tip.end === status.end && status.cleanEnd < tip.end && tip.lastCrc !== undefined
+    let crc = isSurveyed ? status.lastCrc : undefined
+    if (!this.#confirmed.has(lastChunk) && (crc === undefined || !this.isOfThisHistory(copy))) {
       const read = tip.lastCrc === undefined ? undefined : await this.#read(log, lastOffset, tip.end, 1)
       const last = read?.batches.length ? read.batches : undefined
       // Compaction changes the checksums of batches, so a different one then proves nothing.
       if (last !== undefined && read!.cleanEnd < tip.end) crc = crcOf(last, 0)
-      if (!this.isOfThisHistory(copy) && !await this.#sharesLastMessage(copy, log, last)) return false
+      // Kafka keeps no notes, and a final import must not copy a compacted log again while all clients wait.
+      const needsProof = status.pass === undefined && !this.isOfThisHistory(copy)
+      if (needsProof && !await this.#sharesLastMessage(copy, log, last)) return false
     }
     return !this.isRewritten(tip, await log.termAt(lastOffset), crc)
   }
 
-  /** Whether the cluster cannot have been put back since the copy was made. */
-  isOfThisHistory ({ chunks, checkedIn }: LogCopy): boolean {
-    return this.#draft.isNoted(chunks.at(-1)!) || (checkedIn !== undefined && checkedIn === this.#incarnation)
+  /** Whether the cluster has not been put back since the copy was made. One of its brokers may still have been. */
+  isOfThisHistory ({ chunks }: LogCopy): boolean {
+    return this.#draft.isNoted(chunks.at(-1)!)
   }
 
   /** @param last  the log's batch at the copy's last offset */

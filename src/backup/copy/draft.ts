@@ -3,6 +3,7 @@
  * objects alone. docs/internals/backup.md explains why that needs no lock.
  */
 import type { Term } from '../../base/ids.ts'
+import type { StoreNote } from '../../domain/backup-note.ts'
 import { keyOf } from '../assembly/holdings.ts'
 import { BackupError, unlessUnusable } from '../../store/backup-error.ts'
 import { listBackups } from '../catalog.ts'
@@ -13,7 +14,7 @@ import { formatFor } from '../manifest-objects.ts'
 import type { ClusterPort } from '../source.ts'
 import type { Store } from '../../store/store.ts'
 import { isDocument, listVersions, type Version, versionName } from '../versions.ts'
-import { findBase, type History } from './base.ts'
+import { findBase } from './base.ts'
 import { copyTuning } from './tuning.ts'
 
 /** How many drafts a run reads in search of one that it can extend. */
@@ -27,13 +28,10 @@ const refusalsMax = 4
 
 /** The part of one log that is in the store. */
 export interface LogCopy
-  extends
-    PartitionName,
-    Pick<PartitionCopy, 'chunks' | 'cleanEnd' | 'purgeEnd' | 'lastTerm' | 'lastCrc' | 'checkedIn' | 'extended'>
+  extends PartitionName, Pick<PartitionCopy, 'chunks' | 'cleanEnd' | 'purgeEnd' | 'lastTerm' | 'lastCrc' | 'extended'>
 {
   readonly state?: StoredObject | undefined
   readonly history?: PartitionCopy['history']
-  readonly servedBy?: PartitionCopy['servedBy']
   readonly pass?: Pass | undefined
 }
 
@@ -48,10 +46,11 @@ export interface DraftContent {
   readonly hasEnded: boolean
 }
 
-export interface DraftOptions extends History {
+export interface DraftOptions {
   readonly store: Store
   readonly clusterId: string
   readonly port: Pick<ClusterPort, 'clock' | 'random'>
+  readonly notes?: readonly StoreNote[]
   /** Names what is copied, if that is not the running cluster. A run resumes only from drafts of the same source. */
   readonly source?: string
   /** Takes over nothing from earlier runs. */
@@ -95,7 +94,7 @@ export class Draft {
     for (let attempt = 0; attempt < openAttemptsMax; attempt++) {
       // Pruning reads each draft only once, so other objects need another draft.
       const draft = new Draft(options)
-      if (await draft.#takeOver(options.full === true, options)) return draft
+      if (await draft.#takeOver(options)) return draft
       await draft.remove()
     }
     throw new BackupError('failed', `other runs keep replacing the newest backup in ${options.store.url}`)
@@ -162,13 +161,13 @@ export class Draft {
   }
 
   /** Returns false if the document that it extends was removed meanwhile, because its objects may be next. */
-  async #takeOver (isFull: boolean, history: History): Promise<boolean> {
-    const backup = await findBase(this.store, this.clusterId, history, this.#port.clock.wallMs())
+  async #takeOver ({ full = false, notes = [] }: DraftOptions): Promise<boolean> {
+    const backup = await findBase(this.store, this.clusterId, notes, this.#port.clock.wallMs())
     this.#noted = new Set(backup?.isNoted === true ? backup.copies.flatMap(namesIn) : [])
     this.#after = backup?.name
     this.#backedUp = backup?.copies ?? []
     const resumed = await this.#newestDraft()
-    const base = isFull ? undefined : resumed ?? backup
+    const base = full ? undefined : resumed ?? backup
     this.#copies = new Map(base?.copies.map(copy => [keyOf(copy), copy]))
     await this.save()
     const drafts = await listVersions(this.store, draftsFolder(this.clusterId))

@@ -17,7 +17,7 @@ import { assert } from '../../base/assert.ts'
 import type { Effect, EffectSink, Post } from '../../base/effect.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { type Disk, isDiskFull } from '../../disk/disk.ts'
-import { isControl } from '../../record/record-batch.ts'
+import { crcOf, isControl } from '../../record/record-batch.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { LogConfig } from '../log-config.ts'
 import type { LogFiles } from '../log-files.ts'
@@ -50,6 +50,8 @@ export type OnAppend = (batch: Uint8Array, offset: Offset, term: Term, segment: 
 export class LogWriter implements Effect {
   readonly group: GroupWriter
   config: LogConfig
+  /** See {@link Log.lastCrc}. */
+  lastCrc = -1
   readonly #appender: Appender
   readonly #files: LogFiles
   readonly #jobs: LogJobs
@@ -137,6 +139,7 @@ export class LogWriter implements Effect {
     // Control batches have no timestamp for retention or for searches by time.
     segment.add(base, bytes, isControl(batch, 0) ? -1 : maxTimestamp, indexIntervalBytes)
     this.#logEndOffset = end
+    this.lastCrc = crcOf(batch, 0)
     this.#unflushedBytes += bytes
     if (lender !== undefined) this.flush(lender)
     return base
@@ -352,6 +355,7 @@ export class LogWriter implements Effect {
   #wasCut (): void {
     this.#active = this.#files.writing
     this.#logEndOffset = this.#files.written.offset
+    this.lastCrc = -1
     this.#syncedBelow = 0 as Offset
     this.#unflushedBytes = 0
   }

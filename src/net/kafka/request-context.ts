@@ -70,8 +70,6 @@ export interface RequestOptions {
   /** Returns the wall-clock time in milliseconds. If absent, response fields that need the time are -1. */
   readonly wallMs?: () => number
   readonly hasTestClock?: () => boolean
-  /** A random number that changes when the broker restarts. */
-  readonly incarnation?: number
   /** Where a backup finds the history of tiered topics. */
   readonly archiveUrl?: string | undefined
 }

@@ -68,8 +68,7 @@ export class KafkaSource implements ClusterSource {
     await this.#refuseRingmq()
     const { state, cut } = this.#first = await this.#prepareCut()
     const partitions = [...state.topics, ...state.excludedTopics].flatMap(topic => this.#partitionsOf(topic))
-    // Kafka keeps no notes. A fixed incarnation lets terms and checksums alone decide whether a copy is extended.
-    return { ...cut, partitions, wallMs: systemClock.wallMs(), incarnation: 0, notes: [] }
+    return { ...cut, partitions, wallMs: systemClock.wallMs(), notes: [] }
   }
 
   async countSchedules (): Promise<number> {

@@ -56,6 +56,18 @@ t.test('a hold keeps deleted segments, also across moves to other threads, until
   t.match(await read(0), { errorCode: RESOURCE_NOT_FOUND })
 })
 
+t.test('a survey has the checksum of the last batch, also after a move to another thread', async t => {
+  const { cluster, leader, step, errorsOf } = await filled(t, [1])
+  const crcIn = async (cutId: number): Promise<number> => (await step('survey', cutId)).survey.lastCrc
+  await errorsOf('hold', 'mark')
+  const crc = await crcIn(1)
+  t.not(crc, -1)
+  await leader.move()
+  t.equal(await crcIn(noCut), crc)
+  await cluster.fill(1)
+  t.equal(await crcIn(1), -1, "a later batch does not stand for the cut's last one")
+})
+
 t.test('a move waits for a confirmation and for a deletion', async t => {
   const { cluster, leader, errorsOf } = await filled(t)
   await errorsOf('hold', 'mark')

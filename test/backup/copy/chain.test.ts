@@ -15,12 +15,11 @@ import { batchBytes, dayMs, FakeLog, intercepted, metadataBytes, shrinkChunks, W
 
 t.beforeEach(t => t.teardown(shrinkChunks()))
 
-/** Copies the data folder of a stopped broker. The result puts that copy back. */
+/** Copies a broker's state. The result puts that copy back. */
 function copyFolder (world: World): () => void {
   const [metadata, batches] = [world.metadata.clone(), [...world.log.batches]]
-  world.incarnation++
   return () => {
-    Object.assign(world, { metadata, incarnation: world.incarnation + 1 })
+    world.metadata = metadata
     Object.assign(world.log, { batches, cleanEnd: 0 })
   }
 }
@@ -80,7 +79,7 @@ t.test('an equal control batch at the end does not make two histories equal', as
   putBack()
   world.log.append(3, 'real').batches.push(entry)
   t.same(await world.restored((await world.backUp()).manifest), world.log.content)
-  Object.assign(world, { metadata: new MetadataState([]), incarnation: 9 })
+  world.metadata = new MetadataState([])
   t.equal(await uploadedBatches(world), 0, 'an equal message does, even without a note')
 })
 
@@ -106,16 +105,16 @@ t.test('each repair of a backup supersedes the earlier ones', async t => {
   }
 })
 
-t.test('two stores under one URL are extended in turn, also across an upgrade and restarts', async t => {
+t.test('two stores under one URL are extended in turn, also across an upgrade', async t => {
   const world = Object.assign(new World(), { notesStores: false })
   const [first, second] = [world.store, new MemoryStore()]
   world.log.append(30)
   for (const store of [first, second]) await world.backUp({ store })
-  for (const step of ['one note', 'upgraded', 'restarted', 'restarted']) {
+  for (const step of ['one note', 'upgraded', 'compacted', 'compacted']) {
     world.notesStores = step !== 'one note'
-    overwrite(world)
+    if (step === 'compacted') overwrite(world)
+    else world.log.append(1)
     t.equal(await uploadedBatches(world, first), 1, step)
-    if (world.notesStores) world.incarnation++
     t.equal(await uploadedBatches(world, second), 1, step)
   }
   t.equal(notesOf(world.metadata).length, 2)
@@ -123,12 +122,25 @@ t.test('two stores under one URL are extended in turn, also across an upgrade an
   t.equal(notesOf(world.metadata).length, storeNotesMax)
 })
 
-t.test('the draft of a compacted log is resumed', async t => {
+t.test('the draft of a compacted log is resumed while the log has its last batch', async t => {
   const world = new World()
   world.log.append(30)
   await leaveDraft(world)
+  world.log.append(1).compact(5, 29)
+  world.log.append(30)
+  t.equal(await uploadedBatches(world), 31)
+})
+
+t.test('a draft whose last batch compaction has removed may be of an undone history', async t => {
+  const world = new World()
+  world.log.append(29)
+  const putBack = copyFolder(world)
+  world.log.append(1, 'undone')
+  await leaveDraft(world)
+  putBack()
+  world.log.append(1, 'real')
   overwrite(world)
-  t.equal(await uploadedBatches(world), 1)
+  t.ok(world.log.content.equals(await world.restored((await world.backUp()).manifest)))
 })
 
 t.test('a store that has lost its backups gets a warning, and a new one only if it could be the same', async t => {
@@ -152,7 +164,7 @@ t.test('ids follow one in the future, even after correct ones or a restore, and 
   await world.backUp()
   const createdMs = world.nowMs + 365 * dayMs
   await writeManifest(world.store, { ...manifest, createdMs, id: newBackupId(createdMs, world.port.random) })
-  Object.assign(world, { metadata: new MetadataState([]), incarnation: 2 })
+  world.metadata = new MetadataState([])
   for (const clusterId of ['first', 'first', 'restored']) {
     const repaired = repairedId((await world.ids()).at(-1)!, [], world.port.random)
     t.ok(repaired > (await world.ids()).at(-1)!)
@@ -208,7 +220,7 @@ for (const messages of [0, 3]) {
   t.test(`a rollback that changes only control batches is noticed after ${messages} messages`, async t => {
     const world = new World()
     for (const start of [1, 2]) {
-      Object.assign(world, { incarnation: start, metadata: new MetadataState([]) }).log.batches = []
+      Object.assign(world, { metadata: new MetadataState([]) }).log.batches = []
       world.log.append(messages)
       for (const batch of [start, 3].map(cleanTo => compactionBatch({ cleanTo, purgeTo: 0 }).slice())) {
         stamp(batch, 0, world.log.end, 1)

@@ -96,7 +96,6 @@ export class World implements ClusterSource {
   /** How far the clocks of the cluster and of the backup's machine are ahead of the store's. */
   skewMs = 0
   clusterId = 'first'
-  incarnation = 1
   metadata = new MetadataState([])
   /** Whether the cluster is at a feature level that keeps a note for each store. */
   notesStores = true
@@ -114,8 +113,8 @@ export class World implements ClusterSource {
   async describe () {
     const partitions = [...this.logs].map(([topic, log]) => ({ topic, topicId: topic as TopicId, partition: 0, log }))
     const facts = { clusterId: this.clusterId, featureLevel: 1, securityMode: 'off' as const }
-    const { incarnation, metadata, port } = this
-    return { ...facts, partitions, incarnation, notes: notesOf(metadata), wallMs: port.clock.wallMs() }
+    const { metadata, port } = this
+    return { ...facts, partitions, notes: notesOf(metadata), wallMs: port.clock.wallMs() }
   }
 
   async countSchedules (): Promise<number> {

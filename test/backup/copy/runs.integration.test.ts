@@ -10,6 +10,7 @@ import { getDocument } from '../../../src/store/objects.ts'
 import { objectsOf } from '../../../src/backup/manifest-objects.ts'
 import { verifyBackup } from '../../../src/backup/verify.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
+import { notesOf } from '../../../src/domain/backup-note.ts'
 import { testSeeds } from '../../support/seeds.ts'
 import { override } from '../../support/override.ts'
 import { batchBytes, dayMs, intercepted, metadataBytes, shrinkChunks, World } from './kit.ts'
@@ -53,7 +54,7 @@ for (const fault of ['killed before', 'killed after', 'fails at', 'sees a late e
       assert.deepEqual(await world.problems(), [])
 
       const draft = await getDocument<DraftContent>(world.store, world.names('drafts/').at(-1) ?? '')
-      const savedEnd = (await world.ids()).at(-1) === kept ? draft?.copies[0]!.chunks.at(-1)!.end ?? 20 : 60
+      const savedEnd = notesOf(world.metadata).at(-1)!.id === kept ? draft?.copies[0]!.chunks.at(-1)!.end ?? 20 : 60
       const next = await world.backUp({ keep: 2 })
       assert.equal(next.uploadedBytes, (60 - savedEnd) * batchBytes + metadataBytes, 'the next run resumes')
       assert.deepEqual(await world.restored(next.manifest), world.log.content)

@@ -189,7 +189,8 @@ export abstract class Cuts {
     if (errorCode !== ErrorCode.NONE) return undefined
     const snapshot = this.holds.get(request.cutId)?.snapshot
     const stateSha256 = snapshot === undefined ? '' : digestOf(snapshot)
-    return { firstOffset, end, lastTerm: this.termBefore(end) ?? -1, bytes, cleanEnd, purgeEnd, stateSha256 }
+    const lastCrc = end === this.replica.log.logEndOffset ? this.replica.log.lastCrc : -1
+    return { firstOffset, end, lastTerm: this.termBefore(end) ?? -1, lastCrc, bytes, cleanEnd, purgeEnd, stateSha256 }
   }
 
   protected termBefore (offset: number): number | undefined {

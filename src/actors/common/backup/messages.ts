@@ -27,6 +27,7 @@ export interface LogSurvey extends Pick<BackupFound, 'bytes' | 'cleanEnd' | 'pur
   readonly firstOffset: number
   readonly end: number
   readonly lastTerm: number
+  readonly lastCrc: number
   readonly stateSha256: string
   readonly historyEnd?: number
   readonly historyDigest?: string

@@ -32,6 +32,8 @@ export class PartitionCuts extends Cuts {
     for (const [cutId, hold] of this.holds) if (!this.isIntact(hold)) this.release(cutId, out)
     super.receive(message, out, now)
     this.replica.state.heldFrom = this.keptFrom()
+    // After a restart, this saves later backups the read. A survey would make too many logs read their files at once.
+    if (message.kind === 'backup-read' && message.bytesMax > 0) this.replica.log.findLastCrc(out)
   }
 
   /** Returns the offset from which files may be neither deleted nor compacted. */

@@ -42,14 +42,13 @@ export function handleBackupStep (
   askSeveral(exchange, context, requests, deadlineMs, (replies): StepResponse => {
     const results = new Map(replies.map((reply, index) => [targets[index], resultOf<BackupStepped>(reply)]))
     const partitions = actors.map(actor => results.get(actor) ?? { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
-    const { incarnation, archiveUrl: archive } = context.options
-    return isSurvey ? { partitions, incarnation, archive } : { partitions }
+    return isSurvey ? { partitions, archive: context.options.archiveUrl } : { partitions }
   })
   return true
 }
 
 function describe (exchange: Exchange, cutId: number, context: RequestContext): true {
-  const { broker: { clusterId }, security, wallMs, incarnation } = context.options
+  const { broker: { clusterId }, security, wallMs } = context.options
   askOne<BackupStepped, StepResponse>(
     exchange,
     context,
@@ -61,8 +60,7 @@ function describe (exchange: Exchange, cutId: number, context: RequestContext): 
       errorCode,
       cluster: metadata && { clusterId, securityMode: security?.mode ?? 'off', ...metadata },
       partitions: bounds && [{ errorCode, bounds }],
-      wallMs: Math.floor(wallMs?.() ?? 0),
-      incarnation
+      wallMs: Math.floor(wallMs?.() ?? 0)
     })
   )
   return true
