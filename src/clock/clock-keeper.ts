@@ -90,13 +90,19 @@ export class ClockKeeper implements ComparedClock {
     if (isControlledByTest(machine)) earliestMs = -Infinity
     this.#floor = new Floor(isSure ? 0 : this.#passedMs, earliestMs, lastRun?.dateMs)
     this.#words[ClockWord.unsetBeforeMs] = this.#floor.unsetBeforeMs
+    this.#words[ClockWord.machineOffset] = Infinity
     this.#gaps = new DateGaps(lastRun?.gaps ?? [])
     this.#decide()
   }
 
   /** What the next start must know. */
   get lastRun (): LastRun {
-    return { dateMs: this.#machine.monotonicMs() + this.#due, waits: this.#waits.all, gaps: this.#gaps.all }
+    const now = this.#machine.monotonicMs()
+    const dateMs = now + this.#due
+    // The time of an estimate is saved as a jump that still waits. Otherwise each restart would raise the floor.
+    const mayBeRight = this.#floor.isStale && now + this.#own >= this.#floor.unsetBeforeMs
+    const keepsFloor = mayBeRight && this.#isEstimate && this.#confirmed === undefined
+    return { dateMs, waits: this.#waits.atLeast(keepsFloor ? dateMs - this.#floor.passedMs : 0), gaps: this.#gaps.all }
   }
 
   /** Whether the broker goes on from its last date, because all clocks that it knows of are behind that. */
@@ -239,6 +245,11 @@ export class ClockKeeper implements ComparedClock {
     this.#moveDue(target, now, isDowntime || isInUse)
     this.#followDeletions(brokers)
     this.#share(isTrusted, brokers)
+    const restsOnLastRun = (this.#isEstimate || isUndecided) && this.#confirmed === undefined
+    const machine = restsOnLastRun ? this.#floor.likeliest(peers, { now, own }, wall) : Infinity
+    // A clock that is set beyond the estimate goes on as it was, until deliveries follow the jump.
+    const isJumping = this.#jumpEndsAt !== Infinity || (machine > wall && machine !== Infinity)
+    if (!isJumping) this.#words[ClockWord.machineOffset] = machine
   }
 
   #awaitsDate (wallMs: number): boolean {

@@ -46,6 +46,13 @@ export class DeletionWaits {
     }
   }
 
+  /** Returns the waits with the newest one raised, so that deletions are at least `lagMs` behind. */
+  atLeast (lagMs: number): readonly DeletionWait[] {
+    if (lagMs <= this.lagMs) return this.#waits
+    const jumpMs = (this.#waits.at(-1)?.jumpMs ?? 0) + lagMs - this.lagMs
+    return [...this.#waits.slice(0, -1), { jumpMs, leftMs: this.#waitMs }]
+  }
+
   /** Ends or shrinks the oldest jumps, until deletions are only about `lagMs` behind. */
   limit (lagMs: number): void {
     const waits = this.#waits

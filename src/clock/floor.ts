@@ -5,6 +5,9 @@
 import { clockToleranceMs } from '../base/timing/dates.ts'
 import { agrees, type PeerClock } from './agreement.ts'
 
+/** A clock that is at most this far behind the estimate may be right, because the last run may have been ahead. */
+export const leadMsMax = 7 * 86_400_000
+
 /** The clocks are offsets from the monotonic time `now`. */
 interface Moment {
   readonly now: number
@@ -39,6 +42,11 @@ export class Floor {
     return this.#earliestMs
   }
 
+  /** The date at which a stale clock is believed again. */
+  get passedMs (): number {
+    return this.#passedMs
+  }
+
   /** Whether the machine's own clock is stale. */
   get isStale (): boolean {
     return this.#isStale
@@ -62,6 +70,17 @@ export class Floor {
       // A peer below feature level 17 does not say that its clock is stale.
       return estimate === undefined && isPossible(offsetMs) && (isConfirmed || offsetMs >= least)
     })
+  }
+
+  /**
+   * Returns the median of the stale clocks that may be right, or the own one if it agrees with that.
+   * @returns Infinity if none may be right
+   */
+  likeliest (peers: readonly PeerClock[], { now, own }: Pick<Moment, 'now' | 'own'>, estimate: number): number {
+    const least = Math.max(estimate - leadMsMax, this.#earliestMs - now)
+    const clocks = [own, ...peers.map(({ offsetMs }) => offsetMs)].filter(clock => clock >= least).sort((a, b) => a - b)
+    const median = clocks[(clocks.length - 1) >> 1] ?? Infinity
+    return agrees(median, own) ? own : median
   }
 
   /** A new folder has no floor, so it would confirm the old date with which all machines have booted. */

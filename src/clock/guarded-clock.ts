@@ -27,7 +27,9 @@ export const ClockWord = {
   /** The date at which the present estimate began, or Infinity. */
   estimatedFromMs: 6,
   unsetBeforeMs: 7,
-  gaps: 8
+  /** The machine's clock that may be right although it is behind the estimate, or Infinity. */
+  machineOffset: 8,
+  gaps: 9
 } as const
 
 export const ClockMode = {
@@ -50,8 +52,8 @@ export function createClockWords (): SharedArrayBuffer {
 export const isControlledByTest = (machine: Clock): boolean => machine instanceof ManualClock || hasFakeDate()
 
 /** The true date may be any later one, and arrive at any time. */
-function openDoubt (dateMs: number, now: number): UnconfirmedJump {
-  return { dateMs, leftMs: Infinity, offsetMs: dateMs - now, latestMs: dateMs }
+function openDoubt (dateMs: number, now: number, leadMs: number): UnconfirmedJump {
+  return { dateMs, leftMs: Infinity, offsetMs: dateMs - now, latestMs: dateMs, leadMs }
 }
 
 export class GuardedClock implements Clock {
@@ -73,10 +75,12 @@ export class GuardedClock implements Clock {
     return isControlledByTest(this.#machine)
   }
 
-  /** How far {@link wallMs} is ahead of the machine's clock. */
+  /** How far the date that clients' dates are compared with is ahead of the machine's clock. */
   get correctionMs (): number {
     const ownMs = this.#machine.wallMs()
-    return this.#wallMs(ownMs, this.#machine.monotonicMs()) - ownMs
+    const now = this.#machine.monotonicMs()
+    const latestMs = this.isEstimate() ? Math.floor(now + this.#words[ClockWord.machineOffset]!) : Infinity
+    return Math.min(this.#wallMs(ownMs, now), latestMs) - ownMs
   }
 
   monotonicMs (): number {
@@ -107,22 +111,24 @@ export class GuardedClock implements Clock {
 
   /** Returns a forward jump that deliveries do not follow yet, if there is one. */
   readonly unconfirmedJump = (): UnconfirmedJump | undefined => {
-    // The keeper writes the mode last, so a date that is read after it is at least as new.
+    // The keeper writes these two last, so a date that is read after them is at least as new.
+    const machineOffset = this.#words[ClockWord.machineOffset]!
     const isEstimate = this.isEstimate()
     const ownMs = this.#machine.wallMs()
     const now = this.#machine.monotonicMs()
     const dateMs = this.#dateOf(ClockWord.dueOffset, ownMs, now)
-    if (isEstimate) return openDoubt(dateMs, now)
+    const leadMs = Math.max(0, Math.ceil(dateMs - now - machineOffset))
+    if (isEstimate) return openDoubt(dateMs, now, leadMs)
     // In a cluster, not even timestamps follow a jump until the peers have responded.
     const latestMs = Math.max(this.#wallMs(ownMs, now), this.#words[ClockWord.mode] === ClockMode.compared ? ownMs : 0)
     if (latestMs - dateMs <= clockToleranceMs) {
       const isUnset = dateMs < this.#words[ClockWord.unsetBeforeMs]! && !isControlledByTest(this.#machine)
-      return isUnset ? openDoubt(dateMs, now) : undefined
+      return isUnset || leadMs > 0 ? openDoubt(dateMs, now, leadMs) : undefined
     }
     // Without an end, the keeper has not seen the jump yet.
     const endsAt = this.#words[ClockWord.jumpEndsAt]!
     const leftMs = endsAt === Infinity ? deliveryWaitMs : Math.max(0, endsAt - now)
-    return { dateMs, leftMs, offsetMs: dateMs - now, latestMs }
+    return { dateMs, leftMs, offsetMs: dateMs - now, latestMs, leadMs }
   }
 
   #notAfter (word: number): number {

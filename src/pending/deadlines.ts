@@ -29,6 +29,12 @@ export function doubtColumns (beganMs: number, doubt: Doubt | undefined): Option
   return { beganMs, otherBeganMs: Math.floor([doubt.dateMs, doubt.latestMs].find(isOther) ?? 0) }
 }
 
+/** Returns the columns of a row that goes by the machine's clock, or undefined if no estimate is ahead of that. */
+export function machineColumns (doubt: Doubt | undefined): OptionalColumns | undefined {
+  if (doubt?.canStore !== true || !doubt.leadMs) return undefined
+  return { beganMs: 0, otherBeganMs: doubt.dateMs - doubt.leadMs }
+}
+
 /**
  * Returns when a delay that begins now ends. In doubt, it counts from the date that is expected to be in use then.
  * @param optional  the row's other optional columns

@@ -60,7 +60,10 @@ const numberTags = {
   usedTtrMs: 39,
   /** The doubted date from which the due time counts. A new due time clears it. It needs feature level 17. */
   beganMs: 46,
-  /** The other date that may have been right at `beganMs`, if a clock showed one. */
+  /**
+   * The other date that may have been right at `beganMs`, if a clock showed one. Without `beganMs`, it marks a row that
+   * goes by the machine's clock instead of an estimate. Version 0.6.0 ignores it then.
+   */
   otherBeganMs: 47
 } as const
 

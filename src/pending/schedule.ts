@@ -18,7 +18,7 @@ import { parseDuration, timeMsMin } from '../base/text/units.ts'
 import { Conditions } from './conditions.ts'
 import type { Header } from './header.ts'
 import { RowState } from './rows.ts'
-import { type Deadline, type Doubt, type Due, dueAfter, fixedDeadline } from './deadlines.ts'
+import { type Deadline, type Doubt, type Due, dueAfter, fixedDeadline, machineColumns } from './deadlines.ts'
 
 const levelsMs = delayLevels.map(level => parseDuration(level)!)
 
@@ -101,6 +101,7 @@ export class Schedule implements Terms {
 
   /** @param atMs  milliseconds since 1970, or -1 if the header's value is not a number */
   #takeMoment (atMs: number): void {
+    this.optional = machineColumns(this.doubt)
     if (atMs > 0 && atMs < timeMsMin) this.#fail(AppendProblem.seconds)
     else this.#takeTime(fixedDeadline(atMs), atMs)
   }

@@ -24,6 +24,8 @@ export interface UnconfirmedJump {
   readonly offsetMs: number
   /** The latest date that a clock shows, unless that clock is known to be wrong. */
   readonly latestMs: number
+  /** How far an estimated `dateMs` is ahead of a machine's clock that may be right. */
+  readonly leadMs?: number
 }
 
 export interface Dates {

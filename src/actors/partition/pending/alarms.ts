@@ -40,11 +40,6 @@ interface PortionEnd {
   readonly priority: number
 }
 
-/** Whether a message is left to a later portion. More urgent ones never are, because they overtake the backlog. */
-const isDeferred = (rows: Rows, row: number, end: PortionEnd | undefined): boolean =>
-  end !== undefined && (rows.due(row) - end.due || rows.id(row) - end.id) > 0 &&
-  dueRankOf(rows, row) >= end.priority
-
 /** Whether a stored item in this state needs a timer in the timing wheel. Schedules use a separate timer. */
 const isTimed = (state: number): boolean =>
   state !== 0 && state !== RowState.inDoubt && state !== RowState.open && state !== RowState.signal &&
@@ -54,6 +49,7 @@ export class Alarms {
   readonly #wheel: ActorId
   readonly #rows: () => Rows
   readonly #isCrowded: () => boolean
+  readonly #dueOf: (row: number) => number
   /** All messages that are due up to this time (inclusive) are in the timing wheel, unless they are deferred. */
   #until = -Infinity
   #portionEnd: PortionEnd | undefined
@@ -71,7 +67,14 @@ export class Alarms {
   #watch = 0
   #hasEnded = false
 
-  constructor (wheel: ActorId, rows: () => Rows, isCrowded = (): boolean => false) {
+  /** @param dueOf  returns a row's due time by the wheel's date. If that changes unasked, call {@link begin}. */
+  constructor (
+    wheel: ActorId,
+    rows: () => Rows,
+    isCrowded = (): boolean => false,
+    dueOf = (row: number): number => rows().due(row)
+  ) {
+    this.#dueOf = dueOf
     this.#isCrowded = isCrowded
     this.#wheel = wheel
     this.#rows = rows
@@ -87,8 +90,8 @@ export class Alarms {
 
   /** Registers a message with the timing wheel if it is due soon, and otherwise leaves it to a later scan. */
   set (row: number): void {
-    if (!isTimed(this.#rows().state(row)) || isDeferred(this.#rows(), row, this.#portionEnd)) return
-    const due = this.#rows().due(row)
+    if (!isTimed(this.#rows().state(row)) || this.#isDeferred(row, this.#portionEnd)) return
+    const due = this.#dueOf(row)
     if (due <= this.#until) {
       this.#add(row, due)
       this.#unchecked++
@@ -176,6 +179,12 @@ export class Alarms {
     return Math.max(portionMin, this.#rows().count / portions)
   }
 
+  /** Whether a message is left to a later portion. More urgent ones never are, because they overtake the backlog. */
+  #isDeferred (row: number, end: PortionEnd | undefined): boolean {
+    return end !== undefined && (this.#dueOf(row) - end.due || this.#rows().id(row) - end.id) > 0 &&
+      dueRankOf(this.#rows(), row) >= end.priority
+  }
+
   #add (item: number, due: number): void {
     this.#items.push(item)
     this.#dueTimes.push(due)
@@ -195,13 +204,13 @@ export class Alarms {
     // later scan would add them again.
     const until = this.#until = Math.max(scheduledUntil, nowMs + aheadMs)
     const lacksTimer = (row: number): boolean =>
-      isTimed(rows.state(row)) && (rows.due(row) > scheduledUntil || isDeferred(rows, row, scheduledEnd))
+      isTimed(rows.state(row)) && (this.#dueOf(row) > scheduledUntil || this.#isDeferred(row, scheduledEnd))
     const end = this.#portionEnd = this.#endOfPortion(lacksTimer, out)
     let isMore = false
     for (let row = 0; row < rows.end; row++) {
       reportProgressAt(row, out)
-      if (!lacksTimer(row) || isDeferred(rows, row, end)) continue
-      if (rows.due(row) <= until) this.#add(row, rows.due(row))
+      if (!lacksTimer(row) || this.#isDeferred(row, end)) continue
+      if (this.#dueOf(row) <= until) this.#add(row, this.#dueOf(row))
       else isMore = true
     }
     if (end !== undefined) this.#scheduleScan(end.due)
@@ -215,14 +224,14 @@ export class Alarms {
     const sample: number[] = []
     for (let row = 0, count = 0; row < rows.end; row++) {
       reportProgressAt(row, out)
-      if (rows.due(row) <= this.#until && lacksTimer(row) && ++count % sampleEvery === 0) sample.push(row)
+      if (this.#dueOf(row) <= this.#until && lacksTimer(row) && ++count % sampleEvery === 0) sample.push(row)
     }
     const place = Math.floor(this.#portion / sampleEvery)
     if (place >= sample.length || !this.#isCrowded()) return undefined
-    const last = sample.sort((a, b) => rows.due(a) - rows.due(b) || rows.id(a) - rows.id(b))[place]!
+    const last = sample.sort((a, b) => this.#dueOf(a) - this.#dueOf(b) || rows.id(a) - rows.id(b))[place]!
     const priority = this.#portionEnd?.priority ??
       Float64Array.from(sample, row => dueRankOf(rows, row)).sort()[sample.length >> 1]!
-    return { due: rows.due(last), id: rows.id(last), priority }
+    return { due: this.#dueOf(last), id: rows.id(last), priority }
   }
 
   /** Schedules the next scan. Scans are half of {@link aheadMs} apart, because each must read the whole store. */

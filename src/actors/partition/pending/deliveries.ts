@@ -97,6 +97,8 @@ export class Deliveries {
   readonly #space: DiskSpace
   readonly #signals: Signals
   readonly #share: TurnShare
+  /** Returns a row's due time by the date for deliveries. */
+  readonly #dueOf: (row: number) => number
   readonly #limits: DeliveriesOptions['limits']
   /** Whether a {@link PendingDeliver} timer is running. */
   #hasTimer = false
@@ -109,7 +111,14 @@ export class Deliveries {
   readonly #entries = new EntryWriter()
   #messages = new Uint8Array(0)
 
-  constructor (options: DeliveriesOptions, busy: BusyRows, space: DiskSpace, signals: Signals) {
+  constructor (
+    options: DeliveriesOptions,
+    busy: BusyRows,
+    space: DiskSpace,
+    signals: Signals,
+    dueOf: (row: number) => number
+  ) {
+    this.#dueOf = dueOf
     const { replica, state, reads, metrics, share, limits } = options
     this.#signals = signals
     this.window = new WriteWindow(replica.log, share)
@@ -138,7 +147,7 @@ export class Deliveries {
     for (const row of rows) {
       const due = table.due(row)
       const state = table.state(row)
-      if (!isDelayed(state) || due > nowMs) continue
+      if (!isDelayed(state) || this.#dueOf(row) > nowMs) continue
       this.#due.add({ row, rank: dueRankOf(table, row), subrank: due, id: table.id(row) })
     }
   }
@@ -302,7 +311,7 @@ export class Deliveries {
       at = writeRecord(body, count++, this.#messages, at)
       // Record how late the delivery is. For a delayed message, count from its due time, or from its creation if that
       // is later. A message that waited for its producer's commit is never late.
-      const dueMs = table.state(row) === RowState.waiting ? Math.max(table.due(row), createdMsOf(body)) : wallMs
+      const dueMs = table.state(row) === RowState.waiting ? Math.max(this.#dueOf(row), createdMsOf(body)) : wallMs
       this.#metrics.delivered(Math.max(0, wallMs - dueMs))
     }
     if (entries.count === 0) return

@@ -14,8 +14,8 @@ export class OverdueWatch {
   #found: { readonly row: number, readonly id: number, readonly atMs: number } | undefined
 
   /** Returns how long a due message has been known to be stuck, or 0 if none is. Call it once a second. */
-  measure (rows: Rows, dateMs: number): number {
-    const isDue = (row: number): boolean => rows.state(row) === RowState.waiting && rows.due(row) <= dateMs
+  measure (rows: Rows, dateMs: number, dueOf = (row: number): number => rows.due(row)): number {
+    const isDue = (row: number): boolean => rows.state(row) === RowState.waiting && dueOf(row) <= dateMs
     const found = this.#found
     if (found !== undefined && found.row < rows.end && isDue(found.row) && rows.id(found.row) === found.id) {
       return Math.max(0, dateMs - found.atMs)

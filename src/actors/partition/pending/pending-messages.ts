@@ -98,6 +98,9 @@ export class PendingMessages extends Pending {
   #isPaused = false
   #overdue: OverdueWatch | undefined
   #counts = { delivered: 0, cancelled: 0 }
+  /** The lead of the estimate with which the timers were set. */
+  #timedLeadMs = 0
+  readonly #dueOf = (row: number): number => this.store!.rows.due(row) + this.time.leadOf(this.store!.rows, row)
 
   constructor (options: PendingMessagesOptions) {
     super(options)
@@ -110,9 +113,10 @@ export class PendingMessages extends Pending {
       unblocked: row => this.#alarms.set(row)
     })
     this.#intake = new Intake(options.replica, options.state, this.#signals, options.stateMemory)
-    this.#deliveries = new Deliveries(options, this.busy, this.space, this.#signals)
+    this.#deliveries = new Deliveries(options, this.busy, this.space, this.#signals, this.#dueOf)
     this.#halves = new HalfMessages(options, this.busy)
-    this.#alarms = new Alarms(options.wheel, () => this.store!.rows, () => options.tableMemory?.isCrowded === true)
+    const isCrowded = (): boolean => options.tableMemory?.isCrowded === true
+    this.#alarms = new Alarms(options.wheel, () => this.store!.rows, isCrowded, this.#dueOf)
     this.#contents = new Contents(options.replica, options.reads, () => this.store!)
     this.#queries = new Queries(options.replica, this.busy, this.#signals, this.#contents, options.limits, row => {
       // A prepared message is being committed, so the timer for asking its producer about it is no longer needed.
@@ -141,7 +145,7 @@ export class PendingMessages extends Pending {
   measureOverdueMs (dateMs: number): number {
     if (!this.isReady) this.#overdue = undefined
     else this.#overdue ??= new OverdueWatch()
-    return this.#overdue?.measure(this.store!.rows, dateMs) ?? 0
+    return this.#overdue?.measure(this.store!.rows, dateMs, this.#dueOf) ?? 0
   }
 
   override get isDelivering (): boolean {
@@ -323,6 +327,7 @@ export class PendingMessages extends Pending {
   }
 
   protected progress (out: Outbox, now: number): void {
+    this.#followLead(out, now)
     this.#deliver(out, now)
     if (this.#dueAppends.count > 0) this.#replyToDelivered(out, now)
     if (this.#mayRespond) out.turnEnd()
@@ -379,7 +384,17 @@ export class PendingMessages extends Pending {
     }
   }
 
+  /** Sets the timers again if messages go by the machine's clock, and the estimate's lead over that has changed. */
+  #followLead (out: Outbox, now: number): void {
+    if (!this.isReady || !this.store!.rows.optional.isUsed('otherBeganMs')) return
+    const { leadMs } = this.readTime(now)
+    if (leadMs > 0) this.checkDoubtSoon(out)
+    if (leadMs !== this.#timedLeadMs) this.#alarms.begin(out)
+    this.#timedLeadMs = leadMs
+  }
+
   #due ({ items, nowMs, isPartial }: WheelDue, out: Outbox, now: number): void {
+    this.#followLead(out, now)
     if (!this.#alarms.rang(items, nowMs, out, this.#deliveries.dueCount)) return this.#deliveries.forgetDue()
     this.followDoubt(now)
     // A message whose due time is too early gets a new timer with its correction.
@@ -411,7 +426,7 @@ export class PendingMessages extends Pending {
       if (rows.state(row) !== RowState.waiting && rows.state(row) !== RowState.signal) return false
       const key = rows.state(row) === RowState.signal ? signalOf(rows, row).target : rows.rare(row).idempotencyKey
       // An open transaction that holds up the message may be waiting for this very reply.
-      return rows.due(row) <= dateMs && !this.#signals.awaitsTransaction(key)
+      return this.#dueOf(row) <= dateMs && !this.#signals.awaitsTransaction(key)
     }, out)
   }
 

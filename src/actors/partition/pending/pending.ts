@@ -407,7 +407,7 @@ export abstract class Pending implements RowsWatcher {
     const jump = clockJump?.(now)
     time.now = now
     time.wallMs = this.wallMs(now)
-    time.doubt = jump && { ...jump, canStore: (featureLevel?.() ?? Infinity) >= doubtedDelaysLevel }
+    time.setDoubt(jump && { ...jump, canStore: (featureLevel?.() ?? Infinity) >= doubtedDelaysLevel })
     this.doubted?.followDate()
     return time
   }
@@ -439,6 +439,11 @@ export abstract class Pending implements RowsWatcher {
 
   #correctDelays (out: Outbox): void {
     this.doubted!.correct(this.replica, this.busy, row => this.corrected(row), out)
+    this.checkDoubtSoon(out)
+  }
+
+  /** No event tells a partition that a doubt has ended. */
+  protected checkDoubtSoon (out: Outbox): void {
     if (!this.#hasDoubtTimer) out.timer<DoubtCheck>(doubtCheckMs, { kind: 'pending-doubt-check' })
     this.#hasDoubtTimer = true
   }

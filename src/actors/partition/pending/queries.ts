@@ -43,7 +43,7 @@ import type { Contents } from './contents.ts'
 import type { IntakeLimits } from './intake.ts'
 import { describeGone, describeRow, statusOf } from './describe-row.ts'
 import type { Signals } from './signals.ts'
-import { fixedDeadline } from '../../../pending/deadlines.ts'
+import { fixedDeadline, machineColumns } from '../../../pending/deadlines.ts'
 import type { QueueTime } from './queue-time.ts'
 
 const queriesMax = 1000
@@ -231,7 +231,8 @@ export class Queries {
     else if (action === 'commit') this.#deliver(row)
     // A time in the past means now, so that the message does not count as delivered late.
     else if (action === 'reschedule') {
-      this.#changes.change(id, Changed.due, { due: fixedDeadline(Math.max(dueMs, time.dueMs)) })
+      const due = fixedDeadline(Math.max(dueMs, time.dueMs - time.leadMs))
+      this.#changes.change(id, Changed.due, { due, optional: machineColumns(time.doubt) })
     } else {
       const due = time.after(afterReleaseMsOf(rows, row))
       this.#changes.change(id, Changed.due | Changed.state, { ...due, state: RowState.waiting })

@@ -2,6 +2,14 @@
 import type { DueMs, WallMs } from '../../../base/timing/dates.ts'
 import { type Doubt, type Due, dueAfter } from '../../../pending/deadlines.ts'
 import type { OptionalColumns } from '../../../pending/optional-columns.ts'
+import type { Rows } from '../../../pending/rows.ts'
+
+/** The lead is rounded up by the first, and may shrink by the second unnoticed, because each change resets timers. */
+const [leadMarginMs, leadJitterMs] = [20, 1000]
+
+/** Whether a client gave the row's date or schedule while an estimate was ahead of the machine's clock. */
+export const followsMachine = ({ optional }: Rows, row: number): boolean =>
+  optional.number(row, 'otherBeganMs') !== 0 && optional.number(row, 'beganMs') === 0
 
 export class QueueTime {
   /** The monotonic time. */
@@ -11,6 +19,20 @@ export class QueueTime {
   doubt: Doubt | undefined
   /** The date that jobs must not pass, while due times that are too early await their correction. */
   heldAtMs = Infinity
+  /** How far {@link dueMs} is ahead of a machine's clock that may be right. It is 0 except during an estimate. */
+  leadMs = 0
+
+  setDoubt (doubt: Doubt | undefined): void {
+    this.doubt = doubt
+    const ms = doubt?.canStore === true ? doubt.leadMs ?? 0 : 0
+    if (ms === 0) this.leadMs = 0
+    else if (ms > this.leadMs || ms < this.leadMs - leadJitterMs) this.leadMs = ms + leadMarginMs
+  }
+
+  /** Returns how far {@link dueMs} must pass a row's due time before the row is due. */
+  leadOf (rows: Rows, row: number): number {
+    return this.leadMs > 0 && followsMachine(rows, row) ? this.leadMs : 0
+  }
 
   /** The date for deliveries. It ignores a forward jump of the clock until that has lasted. */
   get dueMs (): DueMs {

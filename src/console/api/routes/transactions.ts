@@ -60,6 +60,6 @@ async function find (context: RouteContext, id: string): Promise<TransactionInfo
 }
 
 function show (info: TransactionInfo): schemas.Transaction {
-  const openMs = isOpen(info) && info.startedMs !== null ? systemClock.wallMs() - info.startedMs : 0
+  const openMs = isOpen(info) && info.startedMs !== null ? Math.max(0, systemClock.wallMs() - info.startedMs) : 0
   return { ...info, coordinator: info.coordinator.id, isHanging: openMs > Math.min(info.timeoutMs, hangingMs) }
 }

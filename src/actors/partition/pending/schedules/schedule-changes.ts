@@ -24,7 +24,7 @@ import type { Receipts } from './receipts.ts'
 import { needsPacking, type Rejection, writeBody } from './runs.ts'
 import type { Schedule, ScheduleTable } from './schedule-table.ts'
 import type { WallMs } from '../../../../base/timing/dates.ts'
-import { type Due, fixedDeadline } from '../../../../pending/deadlines.ts'
+import { type Due, fixedDeadline, machineColumns } from '../../../../pending/deadlines.ts'
 
 export type NamedRequest = SetSchedule | DeleteSchedule | ControlSchedule
 
@@ -48,7 +48,7 @@ export class ScheduleChanges {
   }
 
   set (call: Call<SetSchedule>, existing: Schedule | undefined, payload: Uint8Array): Rejection | undefined {
-    const { entries, zones } = this.#parts
+    const { entries, zones, time } = this.#parts
     const { request: { name, timing, template, sender }, dateMs } = call
     const { tube, priority, ttrMs, jobKey: key, keepMs } = template
     const rejection = this.#setProblem(call.request, existing)
@@ -56,12 +56,20 @@ export class ScheduleChanges {
     if (sender !== undefined) this.#parts.ownerRights?.charge(sender, payload.length)
     const previous = existing && { table: existing.timetable!, before: this.#table.progressionOf(existing) }
     const droppedBefore = previous?.before.droppedTicks ?? 0
+    const isNewTiming = previous === undefined || !hasSameTicks(previous.table.timing, timing)
     // During a cluster upgrade, older brokers cannot handle overdue runs that remain from a schedule's previous timing.
     // So if the timing changes then, drop those runs.
-    if (previous !== undefined && !this.#table.hasControl && !hasSameTicks(previous.table.timing, timing)) {
+    if (previous !== undefined && !this.#table.hasControl && isNewTiming) {
       previous.before = dropUntil(previous.table, previous.before, dateMs)
     }
-    const after = afterSet(new Timetable(timing, zones), dateMs, previous)
+    // A new timing goes by the machine's clock, so it must not wait for a date that the estimate has reached.
+    const mark = isNewTiming ? machineColumns(time.doubt) : undefined
+    const nowMs = mark === undefined ? dateMs : time.dueMs - time.leadMs
+    if (previous !== undefined && mark !== undefined) {
+      const { position } = previous.before
+      previous.before = { ...previous.before, position: { ...position, sinceMs: Math.min(position.sinceMs, nowMs) } }
+    }
+    const after = afterSet(new Timetable(timing, zones), nowMs, previous)
     if (existing !== undefined) this.hold(existing)
     const schedule = existing ?? this.#table.add(name, tube)
     const packing = needsPacking(template) && { isPacked: 1 }
@@ -83,7 +91,7 @@ export class ScheduleChanges {
         keepMs,
         ...packing,
         ...owning,
-        ...this.#table.columnsOf(schedule, after, this.#table.doubtOf(schedule, after))
+        ...this.#table.columnsOf(schedule, after, mark ?? this.#table.doubtOf(schedule, after))
       }
     }
     // Despite the name, `relocated` moves nothing here. It creates or overwrites the stored schedule with this id.
@@ -100,7 +108,7 @@ export class ScheduleChanges {
 
   setPaused (call: Call, schedule: Schedule, isPaused: boolean): undefined {
     // A pause drops only the runs that are overdue for certain.
-    const dateMs = isPaused ? this.#parts.time.dueMs : call.dateMs
+    const dateMs = this.#table.dateFor(schedule, isPaused ? this.#parts.time.dueMs : call.dateMs)
     const before = this.#table.progressionOf(schedule)
     const after = afterPause(schedule.timetable!, before, dateMs, isPaused)
     const startsNow = before.isPaused && schedule.timetable!.timing.overlap !== 'wait'
@@ -121,8 +129,9 @@ export class ScheduleChanges {
     if (rejection !== undefined) return rejection
     const [before, isRunning] = [this.#table.progressionOf(schedule), runs.isRunning(row)]
     // A scheduled job's idempotency key contains its due time. If that key is taken, try again with a later time.
-    for (let notBeforeMs = dateMs;;) {
-      const plan = planTrigger(schedule.timetable!, before, { nowMs: time.dueMs, isRunning, notBeforeMs })
+    const nowMs = this.#table.dateFor(schedule, time.dueMs)
+    for (let notBeforeMs = this.#table.dateFor(schedule, dateMs);;) {
+      const plan = planTrigger(schedule.timetable!, before, { nowMs, isRunning, notBeforeMs })
       const run = runs.start({ row, name: schedule.name, tickMs: plan.tickMs, payload }, entries, dateMs)
       notBeforeMs = plan.tickMs + 1
       if (run === undefined) continue

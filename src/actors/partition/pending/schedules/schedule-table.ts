@@ -18,8 +18,9 @@ import { type Rows, RowState } from '../../../../pending/rows.ts'
 import type { SeenSchedule } from '../../messages.ts'
 import { Owners, type Ownership, ownershipOf } from './owners.ts'
 import type { ScheduleParts } from './parts.ts'
-import { doubtColumns, fixedDeadline, noDoubt } from '../../../../pending/deadlines.ts'
+import { doubtColumns, fixedDeadline, machineColumns, noDoubt } from '../../../../pending/deadlines.ts'
 import { beganInDoubt } from '../doubted-delays.ts'
+import { followsMachine } from '../queue-time.ts'
 
 /** The lowest schedule id. Lower ids in the same store belong to messages, jobs, and tubes' pauses and limits. */
 const firstId = 2 ** 52 + 2 ** 51
@@ -58,6 +59,11 @@ export class ScheduleTable {
   #sorted: Schedule[] | undefined
   #count = 0
   #nextId = firstId
+  /** The estimate's lead in the ranks, and how far the machine's clock was then ahead of the monotonic time. */
+  #leadMs = 0
+  #machineOffsetMs = 0
+  /** How far the machine's clock was behind, if it has ended an estimate by being set. */
+  #behindMs = 0
 
   constructor (parts: ScheduleParts) {
     this.owners = new Owners(parts)
@@ -138,7 +144,35 @@ export class ScheduleTable {
     if (rule !== schedule.rule) this.#follow(schedule, rule)
     const owner = rows.optional.text(row, 'owner')
     if (owner !== schedule.ownership?.text) schedule.ownership = ownershipOf(owner)
-    this.#queue(schedule, rows.optional.number(row, 'isPaused') === 1 ? Infinity : Math.max(rows.due(row), notBeforeMs))
+    const dueMs = Math.max(rows.due(row) + this.leadOf(schedule), notBeforeMs)
+    this.#queue(schedule, rows.optional.number(row, 'isPaused') === 1 ? Infinity : dueMs)
+  }
+
+  /** Returns how far the date for deliveries is ahead of the clock that the schedule goes by. */
+  leadOf (schedule: Schedule): number {
+    const { store, time } = this.#parts
+    const row = time.leadMs > 0 ? this.rowOf(schedule) : -1
+    return row === -1 ? 0 : time.leadOf(store().rows, row)
+  }
+
+  /** Returns the machine's date if the schedule goes by that, and otherwise `dateMs`. */
+  dateFor (schedule: Schedule, dateMs: number): number {
+    const leadMs = this.leadOf(schedule)
+    return leadMs > 0 ? this.#parts.time.dueMs - leadMs : dateMs
+  }
+
+  /** Queues the schedules again if the estimate's lead has changed. Call it whenever the time has been read. */
+  followLead (): void {
+    const { dueMs, leadMs, now } = this.#parts.time
+    const jumpMs = dueMs - leadMs - now - this.#machineOffsetMs
+    this.#machineOffsetMs += jumpMs
+    if (leadMs === this.#leadMs) return
+    this.#behindMs = leadMs === 0 && jumpMs > this.#leadMs - skewMsMax ? jumpMs : 0
+    this.#leadMs = leadMs
+    for (const schedule of this.sorted.filter(({ isHeld }) => !isHeld)) {
+      this.hold(schedule)
+      this.release(schedule)
+    }
   }
 
   progressionOf (schedule: Schedule): Progression {
@@ -176,7 +210,7 @@ export class ScheduleTable {
   }
 
   /** Adds the schedule's new state to the batch of log entries. Returns how many runs this change skips. */
-  change (schedule: Schedule, after: Progression, doubt = noDoubt): number {
+  change (schedule: Schedule, after: Progression, doubt = this.#markOf(schedule) ?? noDoubt): number {
     const { store, entries } = this.#parts
     const before = store().rows.optional.of(this.rowOf(schedule))!
     entries.change(schedule.id, Changed.due, {
@@ -189,7 +223,8 @@ export class ScheduleTable {
   /** Returns the columns that say whether the next run counts from a doubted date after a client's request. */
   doubtOf (schedule: Schedule, { position, isPaused }: Progression, startsNow = false): OptionalColumns {
     const { store, time } = this.#parts
-    if (isPaused) return noDoubt
+    const mark = this.#markOf(schedule)
+    if (isPaused || mark !== undefined) return mark ?? noDoubt
     if (startsNow || position.sinceMs === time.wallMs) return doubtColumns(time.wallMs, time.doubt) ?? noDoubt
     const { beganMs = 0, otherBeganMs = 0 } = store().rows.optional.of(this.rowOf(schedule)) ?? {}
     return { beganMs, otherBeganMs }
@@ -198,11 +233,14 @@ export class ScheduleTable {
   /** Once that doubt has ended, plans the next run anew, from the right date of the request. */
   correctionOf (schedule: Schedule): Plan | undefined {
     const [{ store, time, shiftOf }, row] = [this.#parts, this.rowOf(schedule)]
-    const beganMs = store().rows.optional.number(row, 'beganMs')
-    if (beganMs === 0 || time.doubt !== undefined) return undefined
-    const before = this.progressionOf(schedule)
-    const position = schedule.timetable!.after(beganMs + shiftOf(row), before.position.utcOffsetMs)
-    const next = Math.abs(shiftOf(row)) > skewMsMax ? { ...before, position, backlogMs: 0, freshMs: 0 } : before
+    const { rows } = store()
+    // The dates that a wrong machine's clock has skipped are no outage, so the runs in between were not missed.
+    const wasBehind = this.#behindMs > 0 && followsMachine(rows, row)
+    const beganMs = rows.optional.number(row, wasBehind ? 'sinceMs' : 'beganMs')
+    if (beganMs === 0 || (time.doubt !== undefined && !wasBehind)) return undefined
+    const [before, shiftMs] = [this.progressionOf(schedule), wasBehind ? Math.round(this.#behindMs) : shiftOf(row)]
+    const position = schedule.timetable!.after(beganMs + shiftMs, before.position.utcOffsetMs)
+    const next = Math.abs(shiftMs) > skewMsMax ? { ...before, position, backlogMs: 0, freshMs: 0 } : before
     return { tickMs: undefined, missedTicks: 0, next }
   }
 
@@ -210,7 +248,8 @@ export class ScheduleTable {
     const { name, tube, timetable } = schedule
     const bytes = this.#parts.store().rows.bodyBytes(this.rowOf(schedule)) - bodyHeadBytes
     const [owner, suspension] = [schedule.ownership?.owner.principal ?? '', this.owners.suspensionOf(schedule) ?? '']
-    return { name, tube, bytes, owner, suspension, ...describeTicks(timetable!, this.progressionOf(schedule), dateMs) }
+    const ticks = describeTicks(timetable!, this.progressionOf(schedule), this.dateFor(schedule, dateMs))
+    return { name, tube, bytes, owner, suspension, ...ticks }
   }
 
   /** Logs a problem of a schedule, at most once per `warningPauseMs` for each kind of problem. */
@@ -235,9 +274,10 @@ export class ScheduleTable {
       const position = positionOf(rows, this.rowOf(schedule))
       const isDoubted = beganInDoubt(rows, this.rowOf(schedule))
       if (isDoubted && this.#parts.time.doubt !== undefined) continue
-      const problem = isDoubted ? undefined : clockProblem(position, dateMs)
+      const nowMs = this.dateFor(schedule, dateMs)
+      const problem = isDoubted ? undefined : clockProblem(position, nowMs)
       if (problem !== undefined) this.warn(schedule, 'clock', `${problem}: check the brokers' clocks`, dateMs)
-      if (!isDoubted && !isAhead(position, dateMs)) continue
+      if (!isDoubted && !isAhead(position, nowMs)) continue
       this.hold(schedule)
       this.#queue(schedule, dateMs)
     }
@@ -257,6 +297,11 @@ export class ScheduleTable {
       assert(schedule.rule === rows.optional.text(row, 'rule'), 'a queued schedule follows its stored rule')
       assert(schedule.rank >= this.first!.rank, 'the first schedule is due first')
     }
+  }
+
+  /** A schedule that goes by the machine's clock keeps doing so until the estimate ends. */
+  #markOf (schedule: Schedule): OptionalColumns | undefined {
+    return this.leadOf(schedule) > 0 ? machineColumns(this.#parts.time.doubt) : undefined
   }
 
   #queue (schedule: Schedule, dueMs: number): void {

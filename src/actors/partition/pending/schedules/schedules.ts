@@ -119,6 +119,7 @@ export class Schedules {
     if (this.#checkAt === undefined) this.#receipts.load(this.#table.load())
     const { end } = this.#parts.store()
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) this.#inFlight.shift()!.applied(out)
+    this.#table.followLead()
     const endsDoubt = this.#wasInDoubt && doubt === undefined
     this.#wasInDoubt = doubt !== undefined
     if (now >= (this.#checkAt ?? now) || endsDoubt || wallMs < this.#lastDateMs - skewMsMax) {

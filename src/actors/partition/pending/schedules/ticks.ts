@@ -162,12 +162,13 @@ export class Ticks {
         this.#postpone(schedule, dateMs + retryMs)
         continue
       }
-      const nowMs = table.owners.judgedAt(schedule, row, dateMs)
+      const leadMs = table.leadOf(schedule)
+      const nowMs = table.owners.judgedAt(schedule, row, dateMs) - leadMs
       const [timetable, before] = [schedule.timetable!, table.progressionOf(schedule)]
-      const situation = { nowMs, isRunning: runs.isRunning(row), ableFromMs: this.#ableFromMs }
+      const situation = { nowMs, isRunning: runs.isRunning(row), ableFromMs: this.#ableFromMs - leadMs }
       const plan = table.correctionOf(schedule) ?? planStep(timetable, before, situation)
       if (plan === undefined) {
-        table.release(schedule, Math.max(dateMs + 1, Math.min(dateMs + retryMs, before.freshMs)))
+        table.release(schedule, Math.max(dateMs + 1, Math.min(dateMs + retryMs, before.freshMs + leadMs)))
         this.#awaitingTurn.add(schedule)
         continue
       }
