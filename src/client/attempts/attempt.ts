@@ -7,6 +7,7 @@
  * ```
  */
 import { startProgramTimer } from '../timers.ts'
+import { follow } from './followers.ts'
 
 /** Handlers do not see `interrupted`, which is like a consumer's `signal` without the timeout. */
 type SignalName = 'signal' | 'cutoff' | 'abandoned' | 'interrupted'
@@ -21,6 +22,7 @@ export abstract class Attempt {
   /** From then on, `cutoff` stays as it is. The other signals last until the outcome is stored. */
   protected hasReturned = false
   #controllers: Partial<Record<SignalName, AbortController>> | undefined
+  #lasting: Partial<Record<SignalName, AbortSignal>> | undefined
   #overdue: PromiseWithResolvers<never> | undefined
   #cancelTimer: (() => void) | undefined
   #hasEnded = false
@@ -62,6 +64,13 @@ export abstract class Attempt {
     this.clearTimer()
   }
 
+  /** From now on, `signal` and `abandoned` follow these, to end work that the handler has left running. */
+  handOver (lasting: Record<'signal' | 'abandoned', AbortSignal>): void {
+    this.#lasting = lasting
+    if (this.#controllers?.signal !== undefined) follow(lasting.signal, this.#controllers.signal)
+    if (this.#controllers?.abandoned !== undefined) follow(lasting.abandoned, this.#controllers.abandoned)
+  }
+
   /** Takes the first step of a timeout, and sets the timer for the second. */
   protected abstract timeOut (msMax: number): void
 
@@ -84,7 +93,13 @@ export abstract class Attempt {
   }
 
   #controllerOf (name: SignalName): AbortController {
-    return ((this.#controllers ??= {})[name] ??= new AbortController())
+    let controller = this.#controllers?.[name]
+    if (controller === undefined) {
+      controller = (this.#controllers ??= {})[name] = new AbortController()
+      const lasting = this.#lasting?.[name]
+      if (lasting !== undefined) follow(lasting, controller)
+    }
+    return controller
   }
 }
 

@@ -387,6 +387,7 @@ export class RetryingWork implements ReadingWork {
       this.#options.onError(error)
     } finally {
       sequence.attempt = undefined
+      attempt.handOver(backlog.handlers.context)
     }
     const waitMs = attempt.postponedMs()
     if (waitMs === undefined) return undefined

@@ -155,7 +155,9 @@ export class Service {
 
   async #handle (name: string, attempt: number, context: FullContext, client: RingMQ): Promise<void> {
     this.#calls.push({ name, attempt, postponements: context.postponements })
-    const end = this.leftovers.listen(name, [context.cutoff, context.signal, context.abandoned])
+    const { cutoff, signal, abandoned } = context
+    // The other signals of a retrying consumer outlast the attempt, and so do their listeners.
+    const end = this.leftovers.listen(name, this.kind.startsWith('retrying') ? [cutoff] : [cutoff, signal, abandoned])
     try {
       await this.#handlers.get(name)!(context, client)
     } finally {
