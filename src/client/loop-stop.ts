@@ -3,8 +3,8 @@
  * that handler runs, or the handler would take a part of the messages for all of them, and succeed.
  *
  * The client waits for its own handlers anyway. For a *guest*, such as the handler of a job in Redis, it waits only for
- * a limited time. A handler may also follow a topic until the client closes, so a `close` without a timeout ends a loop
- * that has waited long for messages.
+ * a limited time. A handler may also follow a topic until the client closes, so a `close` without a timeout lets a loop
+ * finish its backlog, and gives it a limited time beyond that.
  *
  * A job's loop never fails for this, because the program may not be awaiting it. The job runs again instead.
  */
@@ -14,8 +14,8 @@ import { RingMQError } from './errors/error.ts'
 import { sleep, untilAborted } from './timers.ts'
 import { warnOnce } from './warnings.ts'
 
-/** How long a loop may wait for messages in all. It is sampled, so that a message costs nothing. */
-export const idleLoop = { msMax: 10_000, sampleMs: 100 }
+/** How long a loop may spend in all on waiting and on messages beyond its backlog, and how often that is sampled. */
+export const loopGrace = { msMax: 10_000, sampleMs: 100 }
 
 /** A handler, or a call that runs handlers. */
 export interface Caller {
@@ -49,8 +49,10 @@ export interface LoopCallers {
   readonly guests: readonly Caller[]
   readonly guestMsMax: number
   readonly closers: readonly Caller[]
-  /** Whether the loop is waiting for messages while no timeout bounds that wait. */
-  readonly isIdle: () => boolean
+  /** Whether the loop is outside its backlog while no timeout bounds the wait. */
+  readonly usesGrace: () => boolean
+  /** The calls whose handlers would take the end of the grace for the end of the messages, and so need an error. */
+  readonly untold?: readonly Caller[]
 }
 
 export class LoopStop {
@@ -58,6 +60,7 @@ export class LoopStop {
   readonly signal: AbortSignal
   readonly #ended = new AbortController()
   #callers: LoopCallers | undefined
+  #isGraceOver = false
 
   /**
    * Must be followed by {@link end}.
@@ -74,16 +77,17 @@ export class LoopStop {
 
   /**
    * Call it when the client's close has ended the loop, before the program sees that end.
-   * @throws RingMQError  CLOSED, if a guest is still running that cannot be told in another way
+   * @throws RingMQError  CLOSED, if a handler is still running that cannot be told in another way
    */
   tellCallers (): void {
     if (this.#callers === undefined) return
-    const { own, guests, closers } = this.#callers
+    const { own, guests, closers, untold = [] } = this.#callers
     const reason = new RingMQError('CLOSED', 'the client was closed while a handler was still reading from it')
     for (const caller of [...own, ...guests]) {
       if (caller.isRunning && !closers.includes(caller)) caller.cutShort?.(reason)
     }
     if (guests.some(({ isRunning, cutShort }) => isRunning && cutShort === undefined)) throw reason
+    if (this.#isGraceOver && untold.some(({ isRunning }) => isRunning)) throw reason
   }
 
   async #follow (draining: AbortSignal, callersOf: () => LoopCallers): Promise<void> {
@@ -92,16 +96,17 @@ export class LoopStop {
     if (this.signal.aborted) return
     const { own, guests, guestMsMax } = this.#callers = callersOf()
     if (guests.length > 0) await Promise.race([untilEnded(guests), sleep(guestMsMax, this.signal)])
-    await Promise.race([untilEnded(own), this.#cutWhenIdle(this.#callers)])
+    await Promise.race([untilEnded(own), this.#useUpGrace(this.#callers)])
     this.end()
   }
 
-  async #cutWhenIdle ({ isIdle }: LoopCallers): Promise<void> {
-    for (let idleMs = 0; idleMs < idleLoop.msMax;) {
-      await sleep(idleLoop.sampleMs, this.signal)
+  async #useUpGrace ({ usesGrace }: LoopCallers): Promise<void> {
+    for (let usedMs = 0; usedMs < loopGrace.msMax;) {
+      await sleep(loopGrace.sampleMs, this.signal)
       if (this.signal.aborted) return
-      if (isIdle()) idleMs += idleLoop.sampleMs
+      if (usesGrace()) usedMs += loopGrace.sampleMs
     }
+    this.#isGraceOver = true
     warnOnce('close has ended a reader or consumer inside a running handler; to wait longer, give close a timeout')
   }
 }

@@ -44,6 +44,8 @@ export interface PulledRun {
   readonly end: () => void
   /** Identifies the iteration that the program is in. It returns undefined while the program waits for messages. */
   readonly iteration: () => unknown
+  /** Whether the program is working through the backlog that the loop had at the first call. */
+  readonly isInBacklog: () => boolean
 }
 
 export interface RunOptions {
@@ -134,9 +136,10 @@ export class Runs {
 
   /**
    * Returns the stop for a reader, a consumer's `for await` or `poll`, or its `run`, that the caller begins now.
-   * @param ownIteration  that of the new loop. Without it, the loop always counts as waiting for messages.
+   * @param kind  a `nested reader` is the loop of a reader that begins {@link isWithinHandler}
+   * @param isInBacklog  see {@link PulledRun}. Without it, the new loop has no backlog.
    */
-  stopOf (kind: 'reader' | 'pull' | 'run', ownIteration?: PulledRun['iteration']): LoopStop {
+  stopOf (kind: 'reader' | 'nested reader' | 'pull' | 'run', isInBacklog?: () => boolean): LoopStop {
     const [runs, job] = [callers.getStore() ?? [], currentJob.getStore()]
     // The body of a `for await` has no context. A reader that begins and is stopped in one iteration may be inside it.
     const bodies = (kind === 'reader' ? [...this.#runs] : []).map(run => ({ run, iteration: run.pulled?.iteration() }))
@@ -144,7 +147,12 @@ export class Runs {
     if (allCallers().length === 0 && bodies.length === 0) return new LoopStop(this.draining, undefined)
     return new LoopStop(this.draining, () => {
       const { closers, timeoutMs } = this.#firstClose!
+      const usesGrace = (): boolean => timeoutMs === Infinity && isInBacklog?.() !== true
       const own: Caller[] = runs.filter(run => this.#runs.has(run))
+      // Such a loop may outlast its handler and serve others, so it goes on while any of them runs.
+      if (kind === 'nested reader') {
+        return { own: [...this.#runs], untold: own, guests: [], guestMsMax: 0, closers, usesGrace }
+      }
       for (const { run, iteration } of bodies) if (run.pulled!.iteration() === iteration) own.push(run)
       // While another client's consumer is not stopping, the handler that began the loop may have ended long ago.
       const guests: Caller[] = runs.filter(run => !this.#runs.has(run) && run.stop.aborted)
@@ -154,8 +162,7 @@ export class Runs {
       } else if (job !== undefined) guests.push(job)
       // A guest that closes the client itself wants its loops to end.
       const guestMsMax = timeoutMs === Infinity ? ownLoopMs : timeoutMs
-      const isIdle = (): boolean => timeoutMs === Infinity && ownIteration?.() === undefined
-      return { own, guests: guests.filter(guest => !closers.includes(guest)), guestMsMax, closers, isIdle }
+      return { own, guests: guests.filter(guest => !closers.includes(guest)), guestMsMax, closers, usesGrace }
     })
   }
 
@@ -165,7 +172,7 @@ export class Runs {
     const owners = this.#parent === undefined ? [this] : [this, this.#parent]
     const closed = owners.find(owner => owner.#lifecycle.state !== 'running')
     if (closed !== undefined) throw new RingMQError('CLOSED', `the ${closed.#name} was closed`)
-    const byClient = this.#parent?.stopOf(pulled === undefined ? 'run' : 'pull', pulled?.iteration)
+    const byClient = this.#parent?.stopOf(pulled === undefined ? 'run' : 'pull', pulled?.isInBacklog)
     const stop = AbortSignal.any([closing, signal, byClient?.signal].filter(one => one !== undefined))
     const expired = AbortSignal.any(owners.map(owner => owner.#lifecycle.expired))
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()

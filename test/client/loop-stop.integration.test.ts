@@ -1,7 +1,7 @@
 /** A graceful stop does not silently end the reading that a running handler depends on. */
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { idleLoop } from '../../src/client/loop-stop.ts'
+import { loopGrace } from '../../src/client/loop-stop.ts'
 import { RingMQ } from '../../src/index.ts'
 import { JobQueue, Task } from '../../src/jobs/index.ts'
 import { openBroker } from '../broker/kit.ts'
@@ -21,7 +21,8 @@ function connect (t: Test): RingMQ {
   t.teardown(async () => await client.close({ timeout: 0 }))
   return client
 }
-await connect(t).producer().sendBatch([
+const producer = connect(t).producer()
+await producer.sendBatch([
   { topic: 'starts', value: '' },
   ...values.map(value => ({ topic: 'sales', value }))
 ])
@@ -125,9 +126,95 @@ for (const what of ['table', 'consumer'] as const) {
   })
 }
 
-t.test('a close without a timeout ends a handler that follows a topic', async t => {
-  override(t, idleLoop, { msMax: 1, sampleMs: 1 })
+t.test('a close without a timeout', async t => {
+  // The tests above give `close` a timeout, so this does not affect them.
+  override(t, loopGrace, { msMax: 500, sampleMs: 20 })
   t.capture(process, 'emitWarning', () => {})
+  t.jobs = 4
+  t.test('ends a handler that follows a topic', endsFollowers)
+
+  const relays = [
+    ['job', 'reader'],
+    ['job', 'loop'],
+    ['job', 'poll'],
+    ['forEach', 'reader'],
+    ['forEach', 'loop']
+  ] as const
+  for (const [outer, inner] of relays) {
+    t.test(`lets a handler (${outer}) finish its backlog (${inner}), but not a live topic`, async t => {
+      const [client, topic, begun] = [connect(t), `live-${++names}`, Promise.withResolvers<void>()]
+      await client.admin().createTopic({ name: topic, partitions: 2 })
+      const count = 20
+      await producer.sendBatch(Array.from({ length: count }, (_, at) => ({ topic, partition: at % 2, value: 'old' })))
+      let old = 0
+      let reading: Promise<void> | undefined
+      const relay = async ({ value }: { value: unknown }): Promise<void> => {
+        begun.resolve()
+        if (String(value) === 'old') old++
+        // The backlog takes twice as long as the grace, and each message brings another.
+        await Promise.all([producer.send({ topic, partition: 0, value: 'new' }), sleep(2 * loopGrace.msMax / count)])
+      }
+      const options = { group: topic, topics: [topic], maxMessages: count / 2 }
+      const handler = () => (reading = ways[inner](client, options, relay).ended)
+      const group = `relays-${topic}`
+      const tube = outer === 'job' ? await runJob(client.jobs(), handler) : undefined
+      if (tube === undefined) client.consumer({ group, topics: ['starts'], onError () {} }).forEach(handler)
+      await begun.promise
+      await client.close()
+      t.equal(old, count)
+      if (tube !== undefined) t.equal((await connect(t).jobs().stats(tube)).ready, 1, 'the job runs again')
+      if (tube !== undefined || inner !== 'reader') return await t.resolves(reading!)
+      await t.rejects(reading!, { code: 'CLOSED' })
+      const offsets = (await connect(t).admin().getGroupInfo(group))?.offsets ?? []
+      t.same(offsets.filter(({ offset }) => offset > 0), [], "the handler's message is delivered again")
+    })
+  }
+
+  t.test('ends a loop that keeps seeking back', async t => {
+    const [client, begun] = [connect(t), Promise.withResolvers<void>()]
+    const tube = await runJob(client.jobs(), async () => {
+      const reader = client.reader({ topic: 'sales' })
+      for await (const { offset } of reader) await sleep(50, begun.resolve()).then(() => reader.seek({ offset }))
+    })
+    await begun.promise
+    await client.close()
+    t.equal((await connect(t).jobs().stats(tube)).ready, 1)
+  })
+
+  t.test('ends a loop whose paused partition has a backlog', async t => {
+    const [client, topic, begun] = [connect(t), `paused-${++names}`, Promise.withResolvers<void>()]
+    await client.admin().createTopic({ name: topic, partitions: 2 })
+    await producer.sendBatch([0, 0, 0, 1].map(partition => ({ topic, partition, value: '' })))
+    const tube = await runJob(client.jobs(), async () => {
+      const reader = client.reader({ topic })
+      await reader.pause(1)
+      for await (const _ of reader) {
+        await Promise.all([producer.send({ topic, partition: 0, value: '' }), sleep(50, begun.resolve())])
+      }
+    })
+    await begun.promise
+    await client.close()
+    t.equal((await connect(t).jobs().stats(tube)).ready, 1)
+  })
+
+  for (const kind of ['reader', 'consumer'] as const) {
+    t.test(`ends the loop of a ${kind} whose deserializer hangs`, async t => {
+      const [client, begun] = [connect(t), Promise.withResolvers<void>()]
+      const deserializers = { value: () => new Promise<never>(() => begun.resolve()) }
+      const tube = await runJob(client.jobs(), async () =>
+        await Array.fromAsync(
+          kind === 'reader'
+            ? client.reader({ topic: 'sales', deserializers })
+            : client.consumer({ group: 'hung', topics: ['sales'], deserializers })
+        ))
+      await begun.promise
+      await client.close()
+      t.equal((await connect(t).jobs().stats(tube)).ready, 1)
+    })
+  }
+})
+
+async function endsFollowers (t: Test): Promise<void> {
   for (const [outer, inner] of [['job', 'reader'], ['job', 'loop'], ['forEach', 'forEach']] as const) {
     const [client, begun] = [connect(t), Promise.withResolvers<void>()]
     let reading: Promise<void> | undefined
@@ -142,4 +229,4 @@ t.test('a close without a timeout ends a handler that follows a topic', async t 
     await t.resolves(reading!, `the reading (${inner}) ends without an error`)
     if (outer === 'job') t.equal((await connect(t).jobs().stats(topic)).ready, 1, 'the job runs again')
   }
-})
+}

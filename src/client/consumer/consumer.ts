@@ -8,6 +8,7 @@ import { Deserializer } from './deserializers.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { GroupConsumer } from './group-consumer.ts'
 import { iterate, type Steps } from '../reader/iterate.ts'
+import { LoopBacklog } from '../reader/loop-backlog.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { type LoopBatch, LoopWork, MessageLoop } from './message-loop.ts'
 import type { MessageWorker } from './ordered-work.ts'
@@ -119,9 +120,9 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
       this.options.rebalanceMs,
       ({ batch }) => batch.messages,
       offer => reading => new LoopWork(reading, offer),
-      (): unknown => loop.current
+      () => loop
     )
-    const loop = new MessageLoop(pull)
+    const loop: MessageLoop = new MessageLoop(pull)
     const steps: Steps<ConsumedMessage> = {
       ready: () => loop.ready(),
       next: async () => await loop.next(),
@@ -195,25 +196,38 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
     return new BatchSize(messagesMax, Math.min(sessionMs, rebalanceMs))
   }
 
-  /** @param graceMs  how long a `close` without a timeout waits for the program to finish its current messages */
+  /**
+   * @param graceMs  how long a `close` without a timeout waits for the program to finish its current messages
+   * @param loopOf  returns the loop, if the program gets the messages of a value one by one
+   */
   #pull<T> (
     graceMs: number,
     messagesOf: (value: T) => readonly ConsumedMessage[],
     begin: (offer: Offer<T>, client: OpenClient) => BeginWork,
-    iterationOf = (pull: Pull<T>): unknown => pull.iteration
+    loopOf?: () => MessageLoop
   ): Pull<T> {
     let cluster: Cluster | undefined
+    let reading: Reading | undefined
+    let taken: readonly ConsumedMessage[] = []
+    const backlog = new LoopBacklog()
+    const iteration = (): unknown => loopOf === undefined ? pull.iteration : loopOf().current
+    const isInBacklog = (): boolean => {
+      if (iteration() === undefined) return false
+      const work = loopOf?.().sample() ?? { taken, isConverting: false }
+      return backlog.includes({ ...work, cluster: cluster!, iteration: iteration(), sources: reading!.feed.sources })
+    }
     const pull: Pull<T> = new Pull(
       async (offer, signal) => {
-        const pulled = { graceMs, end: () => pull.end(), iteration: () => iterationOf(pull) }
+        const pulled = { graceMs, end: () => pull.end(), iteration, isInBacklog }
         await this.consume({ signal, pulled }, async (client, signals) => {
           cluster = client.router.cluster
-          await client.consume(this.options, begin(offer, client), signals)
+          const beginWork = begin(offer, client)
+          await client.consume(this.options, next => beginWork(reading = next), signals)
         })
       },
       async (value, done) =>
         await traced(this.options.group, async (_messages: readonly ConsumedMessage[]) => await done(), cluster)(
-          messagesOf(value)
+          taken = messagesOf(value)
         )
     )
     return pull

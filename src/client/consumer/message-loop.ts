@@ -9,6 +9,7 @@
 import type { Reading, ReadingWork } from './reading.ts'
 import type { Deferred } from './deserializers.ts'
 import type { EventLoopTurns } from './event-loop-turns.ts'
+import type { LoopSample } from '../reader/loop-backlog.ts'
 import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
@@ -53,6 +54,7 @@ export class MessageLoop {
   #batch: LoopBatch | undefined
   /** The index in the batch of the message that the program is processing. */
   #at = -1
+  #isConverting = false
 
   constructor (pull: Pull<LoopBatch>) {
     this.#pull = pull
@@ -61,6 +63,11 @@ export class MessageLoop {
   /** The message that the program is processing, if any. */
   get current (): TrackedMessage | undefined {
     return this.#batch?.messages[this.#at]
+  }
+
+  /** Describes the work on the {@link current} message, which must exist. */
+  sample (): Pick<LoopSample, 'taken' | 'isConverting'> {
+    return { taken: this.#batch!.messages.slice(this.#at).map(one => one.message), isConverting: this.#isConverting }
   }
 
   /** Returns the next buffered message, if any. It is synchronous because a promise per message would be too slow. */
@@ -79,7 +86,9 @@ export class MessageLoop {
 
   /** Waits for the conversion of the current message. If the reading ends first, that message is not done. */
   async hold<T> (deferred: Deferred<T>): Promise<T | undefined> {
+    this.#isConverting = true
     const converted = await deferred(this.#batch!.work.over)
+    this.#isConverting = false
     if (converted === undefined) this.#batch = undefined
     return converted
   }

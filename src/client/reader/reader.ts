@@ -10,8 +10,9 @@ import type { LoopStop } from '../loop-stop.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { Place } from './find-offsets.ts'
 import { iterate } from './iterate.ts'
+import { LoopBacklog } from './loop-backlog.ts'
 import { outlastOutage } from '../consumer/failure-policy.ts'
-import type { Runs } from '../runs.ts'
+import type { PulledRun, Runs } from '../runs.ts'
 import { startTimer, untilAborted } from '../timers.ts'
 import type { TopicReading, TopicReadingOptions } from './topic-reading.ts'
 
@@ -151,21 +152,24 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     let current: ConsumedMessage | undefined
     let byClient: LoopStop | undefined
     let endRun: (() => void) | undefined
+    let isNested = false
+    let backlog: LoopBacklog | undefined
+    const loop = {
+      iteration: () => current,
+      isInBacklog: () => current !== undefined && (backlog ??= new LoopBacklog()).includes(reading!.sample(current))
+    }
     const next = async (): Promise<ConsumedMessage | undefined> => {
       // The client's `close` lets running message handlers finish. So a `for await` loop inside such a handler must
       // keep going after `close` was called, while any other loop ends.
       const { draining, isWithinHandler } = this.#clientRuns
       current = undefined
-      if (!isWithinHandler) byClient ??= this.#clientRuns.stopOf('reader', () => current)
-      if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun(byClient!.signal, () => current)
+      if (byClient === undefined) isNested = isWithinHandler
+      const { signal } = byClient ??= this.#clientRuns.stopOf(isNested ? 'nested reader' : 'reader', loop.isInBacklog)
+      // A nested loop waits for all runs, so its own run must not wait for it.
+      if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun(isNested ? draining : signal, loop)
       if (stop === undefined) {
         const { admission } = await this.#open()
-        stop = AbortSignal.any([
-          left.signal,
-          this.#closed.signal,
-          admission.closing,
-          ...byClient ? [byClient.signal] : []
-        ])
+        stop = AbortSignal.any([left.signal, this.#closed.signal, admission.closing, signal])
         stop.addEventListener('abort', () => {
           isStopped = true
           byClient?.end()
@@ -215,9 +219,9 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
    * Makes the client's `close` wait for the body of the program's `for await` loop.
    * @returns a function that ends this wait
    */
-  #beginRun (closing: AbortSignal, iteration: () => unknown): () => void {
+  #beginRun (closing: AbortSignal, loop: Pick<PulledRun, 'iteration' | 'isInBacklog'>): () => void {
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
-    const pulled = { graceMs: 0, end, iteration }
+    const pulled = { ...loop, graceMs: 0, end }
     this.#clientRuns.run(async () => await untilAborted(ended, this.#closed.signal), { closing, pulled })
     return end
   }
@@ -234,7 +238,7 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     requireWhole('partition', partition, 0)
     requireWhole('offset', offset, 0)
     requireWhole('maxBytes', maxBytes, 1)
-    const byClient = this.#clientRuns.stopOf('reader', () => offset) // a fetch never waits for messages
+    const byClient = this.#clientRuns.stopOf('reader', () => true) // the client's timeout bounds a fetch
     return await this.#call(async reading =>
       await this.#deserialize(await reading.fetch(partition, offset, maxBytes), [this.#closed.signal, byClient.signal])
     ).finally(() => byClient.end())

@@ -16,6 +16,7 @@ import { messagesIn } from './fetched-messages.ts'
 import { requireIntact } from './intact-batches.ts'
 import { findOffsets, type Place } from './find-offsets.ts'
 import type { Isolation } from '../cluster/isolation.ts'
+import type { LoopSample } from './loop-backlog.ts'
 import { MessageFeed, messageOf } from './message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { fetchTimeoutMs, offsetGone, type PartitionStart, topicRecreated, unreadable } from './partition-fetcher.ts'
@@ -143,6 +144,12 @@ export class TopicReading {
     return Array.from(this.#offsets, ([partition, from]) => {
       return { topic: this.#options.topic, partition, from, end: this.#extent?.ranges?.get(partition)?.end ?? Infinity }
     }).filter(({ from, end }) => from < end)
+  }
+
+  /** Describes the loop whose current message this is. */
+  sample (current: ConsumedMessage): LoopSample {
+    const [{ cluster }, sources] = [this.#router, this.#open?.feed.sources ?? []]
+    return { cluster, iteration: current, taken: [current], sources, isConverting: this.#held.has(current) }
   }
 
   /** Whether all messages before `until` have been delivered. */
