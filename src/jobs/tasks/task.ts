@@ -29,6 +29,7 @@ import type { StopOptions, UniqueJob } from '../queue/queue-options.ts'
 import type { AddedJob } from '../storage/storage-control.ts'
 import type { TaskEvents } from './task-events.ts'
 import {
+  type DerivedDefinition,
   type JobContext,
   json,
   type Serializer,
@@ -72,9 +73,12 @@ export class Task<
   constructor (
     queue: JobQueue,
     options: TaskDefinition<T, Result, Progress, Read, JobContext<Progress> | Fake['context']>
-  ) {
+  )
+  // No call needs this signature. It comes last, so that `ConstructorParameters` sees it.
+  constructor (queue: JobQueue, options: DerivedDefinition<T, Result, Progress, Read>)
+  constructor (queue: JobQueue, options: object) {
     const core = coreOf(queue)
-    const settings = taskSettings(options as unknown as TaskDefinition<unknown>)
+    const settings = taskSettings(options as TaskDefinition<unknown>)
     this.#topic = settings.topic
     this.#queue = queue
     this.#serializer = settings.serializer as Serializer<T>

@@ -88,6 +88,15 @@ export const cases: Readonly<Record<string, readonly [declarations: string, ...r
   'a callback that gets more': ['export function a(b: (c: 1«→ | 2») => void): void', 'a(b)(c): has gained 2'],
   'a callback that gets less': ['export type A = (b: 1« | 2→») => void', 'A(b): has lost 2'],
   'a callback that may return more': ['export type A = () => 1«→ | 2»', 'A(): has gained 2'],
+  'a context that gains a required member': [
+    'export interface A { a: 1, «→b: 1» }; export class B { constructor(options: { c?: (d: A) => void }) }',
+    'A.b: is new and required'
+  ],
+  "a constructor's callback that gets a wider context under a new name": [
+    `export interface A { a: 1 }; «→export interface Wide extends A { b: 1 }»
+     export class B<T«→, F extends { c: A } = never»> { constructor(options: (value: T, context: «A→Wide | F['c']») => void) }`,
+    'B.constructor(options)(context).b: is new and required'
+  ],
   'a callback with another this': ['export type A = («→this: Date») => void', 'A(this): was void, and is Date'],
   'a method that accepts less': ['export interface A { a(b: 1« | 2→»): void }', 'A.a(b): has lost 2'],
   "the library's method that accepts more": ['export interface A { a(b: 1«→ | 2»): void }; export function c(): A'],

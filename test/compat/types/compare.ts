@@ -131,7 +131,11 @@ class Comparison {
   /** Resolves a type parameter that the release lacks, or a member of one that covers the rest of its union. */
   #withoutAdded (type: ts.Type): ts.Type {
     const alternatives = alternativesOf(type)
-    const member = alternatives.find(one => this.#defaults.has((one as ts.IndexedAccessType).objectType))?.getConstraint()
+    const indexed = alternatives.find(one => this.#defaults.has((one as ts.IndexedAccessType).objectType))
+    // A program that writes the released type arguments, as in `typeof Task<Mail>`, gets the default `never`.
+    const isNever = indexed && this.#defaults.get((indexed as ts.IndexedAccessType).objectType)!.flags & ts.TypeFlags.Never
+    if (isNever && alternatives.length === 2) return alternatives.find(one => one !== indexed)!
+    const member = indexed?.getConstraint()
     const isCovering = member && alternatives.every(one => this.#checker.isTypeAssignableTo(one, member))
     return isCovering ? member : this.#defaults.get(type) ?? type
   }

@@ -35,7 +35,7 @@ export function optionUses (program: ts.Program, release: EntryPoints): Map<stri
 const isRelated = (one: Options, other: Options): boolean =>
   one !== other && one.members.filter(member => other.members.includes(member)).length > one.members.length / 2
 
-const typeOf = ({ name, parameterCount }: Pick<Options, 'name' | 'parameterCount'>, argument = 'Order'): string =>
+export const typeOf = ({ name, parameterCount }: Pick<Options, 'name' | 'parameterCount'>, argument = 'Order'): string =>
   parameterCount === 0 ? name : `${name}<${Array(parameterCount).fill(argument).join(', ')}>`
 
 const keysOf = (members: readonly string[]): string => members.map(member => `'${member}'`).join(' | ') || 'never'
@@ -66,7 +66,8 @@ function retypedUses (options: Options): string[] {
   })
 }
 
-function findOptions (program: ts.Program, release: EntryPoints): Options[] {
+/** Returns each export of a release with the name that a program gives it. */
+export function namesOf (program: ts.Program, release: EntryPoints): Map<ts.Symbol, string> {
   const checker = program.getTypeChecker()
   const names = new Map<ts.Symbol, string>()
   for (const [entry, namespace] of Object.entries(namespaces)) {
@@ -75,6 +76,11 @@ function findOptions (program: ts.Program, release: EntryPoints): Options[] {
       if (!names.has(symbol)) names.set(symbol, `${namespace}.${exported.name}`)
     }
   }
+  return names
+}
+
+function findOptions (program: ts.Program, release: EntryPoints): Options[] {
+  const [checker, names] = [program.getTypeChecker(), namesOf(program, release)]
   const found = new Map<ts.Symbol | undefined, Options>()
   for (const [symbol, name] of names) {
     if (!/(Options|Definition|RetryPolicy)$/.test(name)) continue
@@ -100,7 +106,7 @@ function findOptions (program: ts.Program, release: EntryPoints): Options[] {
   return [...found.values()]
 }
 
-const parametersOf = ({ declarations }: ts.Symbol): string[] =>
+export const parametersOf = ({ declarations }: ts.Symbol): string[] =>
   (declarations![0] as ts.InterfaceDeclaration).typeParameters?.map(({ name }) => name.text) ?? []
 
 /** Yields an export's calls, constructors, static methods and methods, each with the expression that calls it. */

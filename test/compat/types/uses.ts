@@ -144,12 +144,39 @@ export const contextUses = [
   "(new jobs.Task(anything, { topic: 't', handler: ({ id }: Order, _: jobs.TaskContext<string>) => id }))"
 ]
 
+const ofTask = 'ConstructorParameters<typeof jobs.Task<Order>>'
+const ofHandler = `NonNullable<NonNullable<${ofTask}[1]>['handler']>`
+
+/** In version 0.5.0, the options of a task's constructor are a plain `TaskDefinition`. */
+export const constructorUses = [
+  'class<T> extends jobs.Task<T> { definition: jobs.TaskDefinition<T>; ' +
+  'constructor (...all: ConstructorParameters<typeof jobs.Task<T>>) { super(...all); this.definition = all[1] } }',
+  `(Recorded: new (queue: jobs.JobQueue, _: jobs.TaskDefinition<Order>) => 1): new (...all: ${ofTask}) => unknown => Recorded`,
+  '(Recorded: new <T, R, P, Read>(queue: jobs.JobQueue, _: jobs.TaskDefinition<T, R, P, Read>) => any): typeof jobs.Task => Recorded'
+]
+
+/**
+ * These compile with version 0.6.0, in which a derived handler's context is a `JobContext`. In version 0.5.0 it is a
+ * `TaskContext`, and no type is both.
+ */
+export const conflictingUses = [
+  `(context: Parameters<${ofHandler}>[1]): jobs.JobContext => context`,
+  `(): ${ofHandler} => (_0, context): any => take<jobs.JobContext>(context)`
+]
+
 /** A handler without annotations gets the whole context. */
 export const wholeContextUses = [
   'client.shareConsumer(ofGroup).run(mq.skipTombstones((_, context) => is<mq.MessageContext>()(context)))',
   'client.retryingConsumer(ofGroup).forEach((_, context) => is<mq.MessageContext>()(context))',
   "new jobs.Task(anything, { topic: 't', handler: (_: Order, context) => is<jobs.JobContext>()(context) })",
-  "new jobs.Task<Order>(anything, { topic: 't', handler: (_, { postpone }) => postpone('1s', { holdKey: true }) })"
+  "new jobs.Task<Order>(anything, { topic: 't', handler: (_, { postpone }) => postpone('1s', { holdKey: true }) })",
+  `(...all: ${ofTask}) => is<jobs.Task<Order>>()(new jobs.Task(...all))`,
+  `(make: (...all: ${ofTask}) => void) => make(anything, { topic: 't', handler: ({ id }, { cutoff, postpone, postponements }) => ` +
+  "cutoff.aborted || postpone(id * postponements, { holdKey: true }) })",
+  'class extends jobs.Task<Order> { constructor () { super(anything, ' +
+  "{ topic: 't', handler: (_, context) => is<jobs.JobContext>()(context) }) } }",
+  `is<false>()(null! as { topic: 't', handler: (value: Order & Date) => void } extends ${ofTask}[1] ? true : false)`,
+  `is<false>()(null! as { topic: 't', handler: (_: Order, context: jobs.JobContext & Date) => void } extends ${ofTask}[1] ? true : false)`
 ]
 
 const importOf = (file: string | undefined): string => JSON.stringify(file!.replace(/\.d\.ts$/, '.js'))
