@@ -270,6 +270,7 @@ const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
     'src/net/socket-internals.ts',
     'src/linux/chain-limits.ts',
     'src/record/codecs/zlib-handle.ts',
+    'src/client/attempts/followers.ts',
     'src/ui/'
   ]],
   [/\bAtomics\.\w/, ['src/runtime/', 'src/disk/busy-paths.ts']]

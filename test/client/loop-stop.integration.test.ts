@@ -188,8 +188,8 @@ t.test('a close without a timeout', async t => {
     const tube = await runJob(client.jobs(), async () => {
       const reader = client.reader({ topic })
       await reader.pause(1)
-      for await (const _ of reader) {
-        await Promise.all([producer.send({ topic, partition: 0, value: '' }), sleep(50, begun.resolve())])
+      for await (const { partition } of reader) {
+        await Promise.all([producer.send({ topic, partition, value: '' }), sleep(50, begun.resolve())])
       }
     })
     await begun.promise

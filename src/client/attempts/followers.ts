@@ -10,7 +10,10 @@ const bySource = new WeakMap<AbortSignal, Followers>()
 /** Keeps a controller alive for as long as the program has its signal. */
 const controllers = new WeakMap<AbortSignal, AbortController>()
 
-/** A result of `AbortSignal.any` adds no listener to its sources, and Node.js has no public way to find it. */
+/**
+ * A result of `AbortSignal.any` adds no listener to its sources, and only a private field of Node.js shows it. If that
+ * field is missing, such a result follows only for as long as the program keeps the signal itself.
+ */
 const isObserved = (signal: AbortSignal): boolean =>
   getEventListeners(signal, 'abort').length > 0 ||
   Object.getOwnPropertySymbols(signal).some(key =>

@@ -47,16 +47,16 @@ t.test('the signal of a finished handler fires at the stop, except in a share co
 t.test('close ends a job that relays a live topic', async t => {
   t.capture(process, 'emitWarning', () => {})
   const [client, producer] = [connect(t), connect(t).producer()]
-  const send = async (): Promise<unknown> => await producer.send({ topic: 'prices', value: 'lamp' })
-  await send()
-  await send()
+  const send = async (value: unknown): Promise<unknown> => await producer.send({ topic: 'prices', value: String(value) })
+  await send('lamp')
+  await send('desk')
   let [relayed, hasEnded] = [0, false]
   const relay = new Task<string>(client.jobs(), {
     topic: 'relays',
     onError () {},
     async handler (topic) {
       // Each message brings another, so the loop never has to wait.
-      for await (const _ of client.reader({ topic })) await Promise.all([send(), sleep(200, relayed++)])
+      for await (const { value } of client.reader({ topic })) await Promise.all([send(value), sleep(200, relayed++)])
       hasEnded = true
     }
   })

@@ -41,12 +41,15 @@ t.test('each attempt of a retrying consumer has its own signals, and cutoff ends
 t.test('close lets a job finish a backlog that takes more than 10 s', async t => {
   const client = connect(t)
   const count = 24
-  await client.producer().sendBatch(Array.from({ length: count }, () => ({ topic: 'sales', value: 'lamp' })))
+  await client.producer().sendBatch(Array.from({ length: count }, () => ({ topic: 'sales', partition: 0, value: 'lamp' })))
   let read = 0
   const report = new Task<string>(client.jobs(), {
     topic: 'reports',
     async handler (topic) {
-      for await (const _ of client.reader({ topic })) if (await sleep(500, ++read) === count) break
+      for await (const { offset } of client.reader({ topic })) {
+        await sleep(500, read++)
+        if (offset === count - 1) break
+      }
     }
   })
   report.start()
