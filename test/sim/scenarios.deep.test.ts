@@ -15,56 +15,15 @@ for (const [name, scenario] of Object.entries(scenarios)) {
   })
 }
 
-t.test('a seed with workflows violates nothing, and gives the same run each time', async t => {
-  const run = async () => await runSeed(firstSeed, { workflows: true })
-  const { outcome, error } = await run()
-  t.same(error === undefined ? [] : failureLines(firstSeed, error, ' --workflows'), [])
-  t.ok(outcome?.counts.get('signals'))
-  t.equal((await run()).outcome?.digest, outcome?.digest)
-})
+/** The events that every seed of a shape has. `free-seeds.nightly.test.ts` runs more seeds, and finds rarer events. */
+const eventsOf = { workflows: ['signals'], groups: [], threads: [], archive: [], mistakes: [], backups: ['backups-checked'] }
 
-t.test('seeds with the new group protocols violate nothing, and give the same run each time', async t => {
-  for (let seed = firstSeed; seed < firstSeed + 10; seed++) {
-    const { outcome, error } = await runSeed(seed, { groups: true })
-    t.same(error === undefined ? [] : failureLines(seed, error, ' --groups'), [])
-    if (seed < firstSeed + 3) t.equal((await runSeed(seed, { groups: true })).outcome?.digest, outcome?.digest)
-  }
-})
-
-t.test('seeds with moves between threads violate nothing, and give the same run each time', async t => {
-  const run = async (seed: number) => {
-    const { outcome, error } = await runSeed(seed, { threads: true })
-    t.same(error === undefined ? [] : failureLines(seed, error, ' --threads'), [])
-    return outcome
-  }
-  const outcomes = [await run(firstSeed), await run(firstSeed + 1), await run(firstSeed + 2)]
-  t.ok(outcomes.some(outcome => outcome?.counts.get('moves-of-leaders')))
-  t.equal((await run(firstSeed))?.digest, outcomes[0]?.digest)
-})
-
-t.test('seeds with a tiered topic violate nothing, and give the same run each time', async t => {
-  const counts = new Set<string>()
-  for (let seed = firstSeed; seed < firstSeed + 5; seed++) {
-    const { outcome, error } = await runSeed(seed, { archive: true })
-    t.same(error === undefined ? [] : failureLines(seed, error, ' --archive'), [])
-    for (const name of outcome?.counts.keys() ?? []) counts.add(name)
-    if (seed === firstSeed) t.equal((await runSeed(seed, { archive: true })).outcome?.digest, outcome?.digest)
-  }
-  t.same(['uploads', 'local-deletions', 'cold-reads'].filter(name => !counts.has(name)), [])
-})
-
-t.test('seeds with an operator who errs violate nothing, and give the same run each time', async t => {
-  for (let seed = firstSeed; seed < firstSeed + 8; seed++) {
-    const { outcome, error } = await runSeed(seed, { mistakes: true })
-    t.same(error === undefined ? [] : failureLines(seed, error, ' --mistakes'), [])
-    if (seed === firstSeed) t.equal((await runSeed(seed, { mistakes: true })).outcome?.digest, outcome?.digest)
-  }
-})
-
-t.test('a seed with backups violates nothing, and gives the same run each time', async t => {
-  const run = async () => await runSeed(firstSeed, { backups: true })
-  const { outcome, error } = await run()
-  t.same(error === undefined ? [] : failureLines(firstSeed, error, ' --backups'), [])
-  t.ok(outcome?.counts.get('backups-checked'))
-  t.equal((await run()).outcome?.digest, outcome?.digest)
-})
+for (const [shape, events] of Object.entries(eventsOf)) {
+  t.test(`a seed with --${shape} violates nothing, and gives the same run each time`, async t => {
+    const run = async () => await runSeed(firstSeed, { [shape]: true })
+    const { outcome, error } = await run()
+    t.same(error === undefined ? [] : failureLines(firstSeed, error, ` --${shape}`), [])
+    for (const event of events) t.ok(outcome?.counts.get(event), event)
+    t.equal((await run()).outcome?.digest, outcome?.digest)
+  })
+}
