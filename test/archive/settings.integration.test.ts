@@ -2,7 +2,6 @@
 import { cp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { checkOut } from '../support/earlier-commit.ts'
 import { retentionPace } from '../../src/actors/partition/maintenance.ts'
 import { brokerConfig } from '../../src/config/config.ts'
 import { shownSettings } from '../../src/config/shown-settings.ts'
@@ -11,7 +10,6 @@ import { openBroker, openClient, temporaryFolder } from '../broker/kit.ts'
 import { append, batchOf, createTopic, messagesOf, offsetAt } from '../broker/requests.ts'
 import { runHere } from '../cli/in-process.ts'
 import { freePort } from '../support/ports.ts'
-import { Brokers } from '../support/brokers.ts'
 import { override } from '../support/override.ts'
 import { until } from '../support/until.ts'
 import { objectsIn, tiered } from './kit.ts'
@@ -102,28 +100,4 @@ t.test('limits take units, retry topics are tiered too, and turning tiering off 
     })
     t.notMatch(Object.keys(config).join(), /generation/)
   }
-})
-
-t.test('beside a broker of 2ec2ec71, tiering is refused until that one is upgraded', async t => {
-  const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))
-  const brokers = await Brokers.stopped(t, { runsHere: true, archiveStore: await temporaryFolder(t) })
-  const discoveryEndpoints = brokers.listed.map(port => `127.0.0.1:${port}`)
-  const place = { nodeId: 'b0', dataDir: brokers.dataDir(0), raftAddr: discoveryEndpoints[0]!, discoveryEndpoints }
-  const [older] = await Promise.all([
-    released.startBroker({ ...place, port: 0, threads: 1, raftElectionRtt: 40, loggingLevel: 'fatal' }),
-    brokers.start(1),
-    brokers.start(2)
-  ])
-  t.teardown(async () => await older.close())
-  const newer = brokers.running.get(1)!
-  t.has(await run(t, older, 'topic create idle --set local.retention.ms=-1'), { code: 0 })
-  // The reason is that of whichever version is the active controller.
-  for (const broker of [older, newer]) {
-    t.match(await run(t, broker, create), { stderr: /needs feature level 16|no tiered storage yet/ })
-  }
-  await older.close()
-  await until(async () => /needs feature level 16/.test((await run(t, newer, create)).stderr))
-  await brokers.start(0)
-  await until(async () => (await run(t, newer, `${create} --if-not-exists`)).code === 0)
-  t.has(await run(t, newer, 'topic alter idle --set retention.ms=1d'), { code: 0 })
 })

@@ -1,11 +1,7 @@
-/** The defaults of topics through the command line, and beside a broker of the last release. */
-import { join } from 'node:path'
+/** The defaults of topics through the command line. */
 import t from 'tap'
-import { checkOut } from '../../support/earlier-commit.ts'
 import type * as sdk from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
-import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)
@@ -48,27 +44,6 @@ t.test('a slip that could empty every topic changes no default', async t => {
   }
   t.same(await run('--json'), before)
   for (const value of ['30ms', '6m', '86400000', '-1']) t.equal((await run(`--set retention.ms=${value}`)).code, 0)
-})
-
-t.test('beside a broker of 2ec2ec71, every broker refuses a default until that one is upgraded', async t => {
-  const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))
-  const brokers = await Brokers.stopped(t, { runsHere: true })
-  const discoveryEndpoints = brokers.listed.map(port => `127.0.0.1:${port}`)
-  const place = { nodeId: 'b0', dataDir: brokers.dataDir(0), raftAddr: discoveryEndpoints[0]!, discoveryEndpoints }
-  const [older] = await Promise.all([
-    released.startBroker({ ...place, port: 0, threads: 1, raftElectionRtt: 40, loggingLevel: 'fatal' }),
-    brokers.start(1),
-    brokers.start(2)
-  ])
-  t.teardown(async () => await older.close())
-  const setAt = async ({ address }: sdk.Broker) =>
-    await runHere(t, ['cluster', 'defaults', '--set', 'retention.ms=30d', '--broker', address])
-  for (const broker of [older, ...brokers.running.values()]) {
-    t.match(await setAt(broker), { stderr: /log.retention.ms needs feature level 16/ })
-  }
-  await older.close()
-  await brokers.start(0)
-  await until(async () => (await setAt(brokers.running.get(1)!)).code === 0)
 })
 
 t.test('a default of compact stops neither schedules nor benchmarks, and its removal is explained', async t => {

@@ -1,21 +1,16 @@
 /** Folders and backups that be458845 wrote (`write.ts`), opened by today's brokers. */
 import t, { type Test } from 'tap'
 import { until } from '../../support/until.ts'
-import { accessAtOnce } from '../0.2.0/access.ts'
 import { readContents } from '../0.2.0/contents.ts'
-import { journalsAtOnce } from '../0.2.0/journals.ts'
-import { Archive } from '../kit/archive.ts'
-import { checkCopies, type Holds, lasting, prefixes, runChecks } from '../kit/copies.ts'
+import { checkCopies, lasting, prefixes, runChecks } from '../kit/copies.ts'
 import { type Clients, install } from '../kit/installation.ts'
 import { Stores } from '../kit/stores.ts'
-import { allAtOnce, allTwoDaysLater, atOnce, restored, twoDaysLater } from './checks.ts'
+import { allAtOnce, allTwoDaysLater, restored } from './checks.ts'
 import type { Handles } from './contents.ts'
-import { openRelease, withoutRelease } from './release.ts'
+import { archive, checkThree, three } from './three-brokers.ts'
 
 t.setTimeout(600_000)
 
-const archive = new Archive(import.meta.dirname)
-const three = archive.readJson<Holds<Handles> & { readonly busyCount: number }>('three')
 const stores = await Stores.open(t, archive)
 
 const restore = async (t: Test, id: string): Promise<Clients> =>
@@ -32,19 +27,7 @@ t.test('what one broker stored', async t => {
   })
 })
 
-t.test('two of three secured brokers are upgraded; one of them goes back', { skip: withoutRelease }, async t => {
-  const { root } = openRelease()
-  const brokers = await install(t, 3, stores.security)
-  archive.unpack('three', brokers.folder)
-  await checkCopies<Handles>(t, brokers, {
-    holds: three,
-    readContents,
-    first: async (t, clients) => await stores.extend(t, clients),
-    atOnce: { ...atOnce, ...accessAtOnce, ...journalsAtOnce(three.busyCount) },
-    twoDaysLater,
-    roots: [[root], [root, root]]
-  })
-})
+t.test('what three secured brokers stored', async t => await checkThree(t, stores))
 
 t.test('the first backup restores the early copy', async t => {
   const clients = await restore(t, stores.ids.early)

@@ -2,40 +2,24 @@
 import { globSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { clusterPort } from '../../../src/backup/cluster/cluster-port.ts'
-import { RunningCluster } from '../../../src/backup/cluster/running-cluster.ts'
-import { Cluster } from '../../../src/client/cluster/cluster.ts'
-import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { RawClient } from '../../support/raw-client.ts'
 import { BrokerProcess } from '../../support/broker-process.ts'
 import { until } from '../../support/until.ts'
-import { accessAtOnce } from '../0.2.0/access.ts'
-import { journalsAtOnce } from '../0.2.0/journals.ts'
 import { committed } from '../0.1.0-second/checks.ts'
 import * as earlier from '../0.3.0/checks.ts'
-import { Archive } from '../kit/archive.ts'
 import { checkBursts } from '../kit/bursts.ts'
-import { checkCopies, type Holds, lasting, prefixes, runChecks } from '../kit/copies.ts'
-import { type Clients, install } from '../kit/installation.ts'
+import { checkCopies, lasting, prefixes, runChecks } from '../kit/copies.ts'
+import { install } from '../kit/installation.ts'
 import { Stores } from '../kit/stores.ts'
 import { setDate } from '../kit/shifted-date.ts'
 import { atOnce, type Handles, readContents, restored, twoDaysLater } from './contents.ts'
 import { type Imported, readImported } from './import.ts'
-import { finishMoves } from './moves.ts'
-import { openRelease, withoutRelease } from './release.ts'
+import { archive, checkThree, three } from './three-brokers.ts'
 
 t.setTimeout(600_000)
 
-const archive = new Archive(import.meta.dirname)
-const three = archive.readJson<Holds<Handles> & { readonly busyCount: number }>('three')
 const stores = await Stores.open(t, archive)
-
-async function notedBackups ({ options }: Clients): Promise<string[]> {
-  const cluster = new Cluster(clusterAt(options))
-  const { notes } = await new RunningCluster(clusterPort(cluster)).describe().finally(() => cluster.close())
-  return notes.map(({ id }) => id)
-}
 
 t.test('what one broker stored', async t => {
   const brokers = await install(t, 1)
@@ -48,25 +32,7 @@ t.test('what one broker stored', async t => {
   })
 })
 
-t.test('two of three secured brokers are upgraded; one of them goes back', { skip: withoutRelease }, async t => {
-  const { root } = openRelease()
-  const brokers = await install(t, 3, stores.security)
-  archive.unpack('three', brokers.folder)
-  await checkCopies<Handles>(t, brokers, {
-    holds: three,
-    readContents,
-    async first (t, clients) {
-      t.same(await notedBackups(clients), [stores.ids.other, stores.ids.late], 'each store has its note')
-      await stores.extend(t, clients)
-      await finishMoves(t, clients)
-      await clients.sdk.admin().createTopic({ name: 'new' })
-      t.equal((await clients.sdk.admin().getTopicInfo('new')).replicas, 3, 'the cluster keeps its default')
-    },
-    atOnce: { ...atOnce, ...accessAtOnce, ...journalsAtOnce(three.busyCount) },
-    twoDaysLater,
-    roots: [[root], [root, root]]
-  })
-})
+t.test('what three secured brokers stored', async t => await checkThree(t, stores))
 
 t.test('a large journal is replayed', async t => {
   const { writtenAtMs, sizes } = archive.readJson<{ writtenAtMs: number, sizes: number[] }>('journal')

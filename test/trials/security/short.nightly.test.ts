@@ -1,4 +1,4 @@
-/** A short round of each trial of `npm run trial security`, but for that in upgrade.deep.test.ts. */
+/** A short round of each trial of `npm run trial security`, but for that in upgrade.nightly.test.ts. */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { withoutEtcd } from '../../discovery/kit.ts'

@@ -5,8 +5,8 @@
  * `npm run trial upgrade -- [--from VERSION] [--rounds 0,1,2,3] [--short]`
  *
  * It upgrades three brokers of the last release under 24 groups of six clients, which must neither skip nor repeat a
- * message. With `--from 0.2.0`, as in CI, end offsets fall too. The trial reports, but allows, a repeat by a member
- * that had to rejoin its group before it could commit, which happens on an overloaded machine.
+ * message. With `--from 0.2.0`, as every night, end offsets fall too. The trial reports, but allows, a repeat by a
+ * member that had to rejoin its group before it could commit, which happens on an overloaded machine.
  */
 import { parseArgs } from 'node:util'
 import t from 'tap'
