@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /**
  * Every setting of a broker that the original's documents name. Either a test sees what it changes, or the start tells
  * in one line that it changes nothing, and docs/reference/configuration.md says what stands for it.

@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Plausible mistakes in calls, and endings that are no failures: what the program is told about them. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
@@ -8,7 +7,9 @@ import { JobQueue, MemoryStorage, Task } from '../../src/jobs/index.ts'
 import { until } from '../support/until.ts'
 import { group, openNumbers } from './consumer-kit.ts'
 import { openProxiedBroker } from './outage-kit.ts'
+import { resetWarnings } from '../support/warnings.ts'
 
+resetWarnings(t)
 t.setTimeout(600_000)
 
 const message = { topic: 'numbers', value: '1' }

@@ -1,9 +1,11 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Options that programs bring along from Go-Queue: none is unknown, and none is ignored in silence. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
 import { RingMQ } from '../../src/index.ts'
+import { resetWarnings } from '../support/warnings.ts'
+
+resetWarnings(t)
 
 /** By type, as that program's documents name them. */
 const structs: Readonly<Record<string, readonly string[]>> = {

@@ -1,7 +1,9 @@
-// own process: it expects warnings, some of which a process gives only once
 /** The calls that the manual recommends, where other tests reach the same code through its other names. */
 import t from 'tap'
 import { type DelayedOutcome, RingMQ, startBroker } from '../../src/index.ts'
+import { resetWarnings } from '../support/warnings.ts'
+
+resetWarnings(t)
 
 const broker = await startBroker({ dataDir: 'memory', port: 0, clock: 'manual' })
 const client = new RingMQ({ brokers: broker.address, timeout: '1m' })

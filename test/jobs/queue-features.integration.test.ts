@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Results, flows, limits and schedules as programs use them, on the storage in memory. */
 import t from 'tap'
 import { newSchedule } from '../../src/jobs/queue/feature-arguments.ts'
@@ -16,6 +15,9 @@ import {
 import { until } from '../support/until.ts'
 import { featureConformance } from './features/conformance.ts'
 import { VirtualClock } from './virtual-clock.ts'
+import { resetWarnings } from '../support/warnings.ts'
+
+resetWarnings(t)
 
 const ignore = (): void => {}
 

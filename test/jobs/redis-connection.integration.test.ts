@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** How the Redis storage meets failovers, outages and wrong addresses. More outages are in the matrix test. */
 import { execFile } from 'node:child_process'
 import { inspect, promisify } from 'node:util'

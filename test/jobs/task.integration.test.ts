@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Handlers on the storage in memory. Whatever takes time here ends by an event. */
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -14,6 +13,9 @@ import type { TaskRun } from '../../src/jobs/tasks/task-options.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
 import { until } from '../support/until.ts'
 import { VirtualClock } from './virtual-clock.ts'
+import { resetWarnings } from '../support/warnings.ts'
+
+resetWarnings(t)
 
 const codeOf = (error: unknown): string => (error as RingMQError).code
 

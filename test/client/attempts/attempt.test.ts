@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** The signals, the timer and the reports that tasks, share consumers and retrying consumers have in common. */
 import { getEventListeners } from 'node:events'
 import { mock } from 'node:test'
@@ -9,6 +8,9 @@ import type { MessageContext } from '../../../src/client/attempts/contexts.ts'
 import { type GroupListeners, MessageAttempt, runnerOf } from '../../../src/client/attempts/message-attempt.ts'
 import { checkedBackOff } from '../../../src/client/attempts/retry-rules.ts'
 import type { SharedMessage } from '../../../src/client/share/share-handler.ts'
+import { resetWarnings } from '../../support/warnings.ts'
+
+resetWarnings(t)
 
 const message = { topic: 'mail' } as SharedMessage
 const limit = { timeoutMs: 600_000, graceMs: 30_000 }

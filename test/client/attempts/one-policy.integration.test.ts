@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Both kinds of consumer follow the failure policy. test/jobs/tasks/storages runs the same handlers in tasks. */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -14,7 +13,9 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { Stage } from '../share/kit.ts'
 import { handlerNames, Handlers, policy } from './handlers.ts'
+import { resetWarnings } from '../../support/warnings.ts'
 
+resetWarnings(t)
 t.setTimeout(300_000)
 t.jobs = 8
 

@@ -1,9 +1,11 @@
-// own process: it expects warnings, some of which a process gives only once
 /** The options of the failure policy, and the waits that follow from them. */
 import t from 'tap'
 import { checkedBackOff, waitMsAfter } from '../../../src/client/attempts/retry-rules.ts'
 import { type Duration, PermanentError, RingMQ } from '../../../src/index.ts'
 import { JobQueue, PermanentError as JobsPermanentError, Task } from '../../../src/jobs/index.ts'
+import { resetWarnings } from '../../support/warnings.ts'
+
+resetWarnings(t)
 
 const client = new RingMQ({ brokers: '127.0.0.1:1' })
 t.teardown(async () => await client.close())

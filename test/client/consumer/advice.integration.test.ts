@@ -1,10 +1,11 @@
-// own process: it expects warnings, some of which a process gives only once
 /** What a program is told about plausible mistakes with consumers, and whether that advice works. */
 import t from 'tap'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { openScene } from './incremental-kit.ts'
+import { resetWarnings } from '../../support/warnings.ts'
 
+resetWarnings(t)
 t.setTimeout(600_000)
 t.jobs = 10
 const { address } = await openBroker(t)

@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Deserializers that return promises or ask to be called again, in every kind of consumer and reader. */
 import t from 'tap'
 import {
@@ -12,7 +11,9 @@ import {
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { connect, numbers } from '../consumer-kit.ts'
+import { resetWarnings } from '../../support/warnings.ts'
 
+resetWarnings(t)
 t.setTimeout(300_000)
 const broker = await openBroker(t, { threads: 1 })
 const client = connect(t, broker)

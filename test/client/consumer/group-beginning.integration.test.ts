@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** With a pattern and `start: 'latest'`, a group skips only the topics that are older than itself. */
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,7 +8,9 @@ import { openBroker } from '../../broker/kit.ts'
 import kafkajs from '../../support/kafkajs.ts'
 import { until } from '../../support/until.ts'
 import { connect } from '../consumer-kit.ts'
+import { resetWarnings } from '../../support/warnings.ts'
 
+resetWarnings(t)
 t.setTimeout(600_000)
 t.jobs = 10
 const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))

@@ -1,11 +1,12 @@
-// own process: it expects warnings, some of which a process gives only once
 /** The SDK shares a group with kafkajs, whichever of them leads it. */
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import kafkajs, { type PartitionAssigner } from '../../support/kafkajs.ts'
 import { until } from '../../support/until.ts'
 import { connect, group, openNumbers, put } from '../consumer-kit.ts'
+import { resetWarnings } from '../../support/warnings.ts'
 
+resetWarnings(t)
 t.setTimeout(600_000)
 t.jobs = 8
 

@@ -1,11 +1,12 @@
-// own process: it expects warnings, some of which a process gives only once
 /** A key that holds up its partition is named in a warning. */
 import t from 'tap'
 import type { TrackedMessage } from '../../../src/client/consumer/offset-progress.ts'
 import { StalledKeys } from '../../../src/client/consumer/stalled-keys.ts'
 import { until } from '../../support/until.ts'
 import { group, numbers, openNumbers, put } from '../consumer-kit.ts'
+import { resetWarnings } from '../../support/warnings.ts'
 
+resetWarnings(t)
 t.setTimeout(600_000)
 
 t.test('a failing key is named, and the others continue when it recovers', async t => {

@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** A key keeps its partition and its order beside delays, conditions and added partitions, or the SDK warns. */
 import t, { type Test } from 'tap'
 import { warned } from '../../../src/client/warnings.ts'

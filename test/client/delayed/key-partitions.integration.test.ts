@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Idempotency keys reach their waiting messages after a topic has got more partitions. */
 import t from 'tap'
 import { keyPartitionsSetting } from '../../../src/domain/key-partitions.ts'
@@ -10,7 +9,9 @@ import kafkajs from '../../support/kafkajs.ts'
 import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
 import { until } from '../../support/until.ts'
 import { connect, numbers } from '../consumer-kit.ts'
+import { resetWarnings } from '../../support/warnings.ts'
 
+resetWarnings(t)
 t.setTimeout(300_000)
 const broker = await openBroker(t, { threads: 1 })
 const admin = connect(t, broker).admin()

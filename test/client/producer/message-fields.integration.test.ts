@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Tests the fields of a message in each send method, and producers with serializers. */
 import t, { type Test } from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
@@ -7,6 +6,9 @@ import { messagesIn, readBatches } from '../../../src/client/reader/topic-reader
 import { parseAddress } from '../../../src/base/address.ts'
 import { type Broker, type ConsumedMessage, RingMQ } from '../../../src/index.ts'
 import { openNumbers } from '../consumer-kit.ts'
+import { resetWarnings } from '../../support/warnings.ts'
+
+resetWarnings(t)
 
 const topic = 'numbers'
 const listener = { executeLocalTransaction: () => 'commit' as const, checkLocalTransaction: () => 'commit' as const }

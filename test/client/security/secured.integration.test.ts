@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Every part of the SDK and the job library against a secured broker, each with only the rights of its role. */
 import t from 'tap'
 import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'
@@ -12,7 +11,9 @@ import { TokenIssuer } from '../../security/token-issuer.ts'
 import { until } from '../../support/until.ts'
 import { denial, Stage } from './stage.ts'
 import { adminCases, loginCases, roleCases, sessionMs, tokenCases } from './standard-cases.ts'
+import { resetWarnings } from '../../support/warnings.ts'
 
+resetWarnings(t)
 t.setTimeout(600_000)
 
 const folder = await securityFolder(t)

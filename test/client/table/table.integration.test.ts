@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Tests what a table contains, reports and writes, against an embedded broker. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
@@ -11,6 +10,9 @@ import { until } from '../../support/until.ts'
 import { connect, numbers } from '../consumer-kit.ts'
 import { recordsIn } from '../transaction-kit.ts'
 import { createCompacted, loaded, watch, write, writeUndecided } from './kit.ts'
+import { resetWarnings } from '../../support/warnings.ts'
+
+resetWarnings(t)
 
 const broker = await openBroker(t)
 const client = connect(t, broker)

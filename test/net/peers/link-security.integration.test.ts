@@ -1,4 +1,3 @@
-// own process: it expects warnings, some of which a process gives only once
 /** Links with the cluster secret as their key: who gets in, rotation, and the fallback during a migration. */
 import { once } from 'node:events'
 import type net from 'node:net'
