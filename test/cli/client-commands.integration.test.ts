@@ -9,6 +9,7 @@ import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { writeResponse } from '../../src/protocol/frame.ts'
 import { Writer } from '../../src/protocol/writer.ts'
 import { serve } from '../client/kit.ts'
+import { runHere } from './in-process.ts'
 import { ringmq, startRingmq } from './kit.ts'
 
 t.setTimeout(600_000)
@@ -18,26 +19,26 @@ t.teardown(() => broker.close())
 const at = ['--broker', broker.address]
 
 t.test('topics: create, list, describe, delete', async t => {
-  const created = await ringmq(['create-topic', '--topic', 'first', '--partitions', '3', '--replicas', '1', ...at])
+  const created = await runHere(t, ['create-topic', '--topic', 'first', '--partitions', '3', '--replicas', '1', ...at])
   t.match(created, { code: 0, stderr: '' })
-  t.match(created.stdout.toString(), /^created topic first: 3 partitions, 1 replica\n$/)
-  t.match((await ringmq(['list-topics', ...at])).stdout.toString(), /first +│ 3 +│ 1/)
+  t.match(created.stdout, /^created topic first: 3 partitions, 1 replica\n$/)
+  t.match((await runHere(t, ['list-topics', ...at])).stdout, /first +│ 3 +│ 1/)
   t.match(
-    (await ringmq(['describe-topic', '--topic', 'first', ...at])).stdout.toString(),
+    (await runHere(t, ['describe-topic', '--topic', 'first', ...at])).stdout,
     /topic first .*3 partitions[\s\S]*│ 2 +│/
   )
-  const again = await ringmq(['create-topic', '--topic', 'first', ...at])
+  const again = await runHere(t, ['create-topic', '--topic', 'first', ...at])
   t.equal(again.code, 7)
   t.match(again.stderr, /^ringmq: topic first exists already; .*\n$/)
-  t.match(await ringmq(['delete-topic', '--topic', 'first', ...at]), { code: 0 })
-  const gone = await ringmq(['describe-topic', '--topic', 'first', ...at])
+  t.match(await runHere(t, ['delete-topic', '--topic', 'first', ...at]), { code: 0 })
+  const gone = await runHere(t, ['describe-topic', '--topic', 'first', ...at])
   t.equal(gone.code, 4)
   t.match(gone.stderr, /^ringmq: there is no topic first; .*\n$/)
 })
 
 t.test('messages: text, count, offset, partition, json', async t => {
-  await ringmq(['create-topic', '--topic', 'texts', '--partitions', '2', ...at])
-  const produced = await ringmq([
+  await runHere(t, ['create-topic', '--topic', 'texts', '--partitions', '2', ...at])
+  const produced = await runHere(t, [
     'produce',
     '--topic',
     'texts',
@@ -49,15 +50,16 @@ t.test('messages: text, count, offset, partition, json', async t => {
     '5',
     ...at
   ])
-  t.match(produced.stdout.toString(), /^produced 5 messages \(55 B\) to texts in .*; last offset by partition: 1:4\n$/)
-  t.equal((await ringmq(['consume', '--topic', 'texts', ...at])).stdout.toString(), 'grüß dich\n'.repeat(5))
+  t.match(produced.stdout, /^produced 5 messages \(55 B\) to texts in .*; last offset by partition: 1:4\n$/)
+  t.equal((await runHere(t, ['consume', '--topic', 'texts', ...at])).stdout, 'grüß dich\n'.repeat(5))
   t.equal(
-    (await ringmq(['consume', '--topic', 'texts', '--partition', '1', '--offset', '3', ...at])).stdout.toString(),
+    (await runHere(t, ['consume', '--topic', 'texts', '--partition', '1', '--offset', '3', ...at])).stdout,
     'grüß dich\n'.repeat(2)
   )
-  t.equal((await ringmq(['consume', '--topic', 'texts', '--offset', 'latest', ...at])).stdout.length, 0)
-  const json = (await ringmq(['consume', '--topic', 'texts', '--offset', 'earliest', '--count', '1', '--json', ...at]))
-    .stdout.toString()
+  t.equal((await runHere(t, ['consume', '--topic', 'texts', '--offset', 'latest', ...at])).stdout.length, 0)
+  const json =
+    (await runHere(t, ['consume', '--topic', 'texts', '--offset', 'earliest', '--count', '1', '--json', ...at]))
+      .stdout
   t.match(JSON.parse(json), {
     topic: 'texts',
     partition: 1,
@@ -66,9 +68,9 @@ t.test('messages: text, count, offset, partition, json', async t => {
     key: null,
     value: 'grüß dich'
   })
-  const beyond = await ringmq(['consume', '--topic', 'texts', '--partition', '1', '--offset', '9', ...at])
+  const beyond = await runHere(t, ['consume', '--topic', 'texts', '--partition', '1', '--offset', '9', ...at])
   t.match(beyond, { code: 4, stderr: /^ringmq: partition 1 holds offsets from 0 up to 5, not 9; .*\n$/ })
-  t.match(await ringmq(['produce', '--topic', 'texts', '--partition', '2', '--message', 'x', ...at]), {
+  t.match(await runHere(t, ['produce', '--topic', 'texts', '--partition', '2', '--message', 'x', ...at]), {
     code: 4,
     stderr: /partitions 0 to 1, not 2/
   })
@@ -95,7 +97,7 @@ t.test('consume asks again where a leader has just changed', async t => {
       for (const part of writer.finish()) socket.write(part)
     })
   })
-  t.match(await ringmq(['consume', '--topic', 'demo', '--broker', `${address.host}:${address.port}`]), {
+  t.match(await runHere(t, ['consume', '--topic', 'demo', '--broker', `${address.host}:${address.port}`]), {
     code: 0,
     stderr: ''
   })
@@ -168,11 +170,11 @@ t.test('lines come back byte for byte', async t => {
 })
 
 t.test('a key keeps its messages together', async t => {
-  await ringmq(['create-topic', '--topic', 'keyed', '--partitions', '4', ...at])
+  await runHere(t, ['create-topic', '--topic', 'keyed', '--partitions', '4', ...at])
   for (const key of ['a', 'b', 'a']) {
-    await ringmq(['produce', '--topic', 'keyed', '--key', key, '--message', `of ${key}`, ...at])
+    await runHere(t, ['produce', '--topic', 'keyed', '--key', key, '--message', `of ${key}`, ...at])
   }
-  const lines = (await ringmq(['consume', '--topic', 'keyed', '--json', ...at])).stdout.toString().trim().split('\n')
+  const lines = (await runHere(t, ['consume', '--topic', 'keyed', '--json', ...at])).stdout.trim().split('\n')
     .map(line => JSON.parse(line))
   t.equal(lines.length, 3)
   t.equal(new Set(lines.filter(line => line.key === 'a').map(({ partition }) => partition)).size, 1)
@@ -247,25 +249,28 @@ t.test('the address of a broker on ::1 can be used as it is printed', {
 })
 
 t.test('failures', async t => {
-  t.match(await ringmq(['list-topics', '--broker', '127.0.0.1:1']), {
+  t.match(await runHere(t, ['list-topics', '--broker', '127.0.0.1:1']), {
     code: 5,
     stderr: /^ringmq: cannot reach 127\.0\.0\.1:1 \(ECONNREFUSED\): .*\n$/
   })
-  t.match(await ringmq(['consume', '--topic', 'nowhere', ...at]), {
+  t.match(await runHere(t, ['consume', '--topic', 'nowhere', ...at]), {
     code: 4,
     stderr: /^ringmq: there is no topic nowhere.*\n$/
   })
-  t.match(await ringmq(['produce', '--topic', 'a b', '--message', 'x', ...at]), {
+  t.match(await runHere(t, ['produce', '--topic', 'a b', '--message', 'x', ...at]), {
     code: 7,
     stderr: /^ringmq: "a b" is not a valid topic name.*\n$/
   })
-  t.match(await ringmq(['produce', '--topic', 'x', '--file', 'no-such-file', ...at]), {
+  t.match(await runHere(t, ['produce', '--topic', 'x', '--file', 'no-such-file', ...at]), {
     code: 1,
     stderr: /^ringmq: cannot read no-such-file.*\n$/
   })
-  t.match(await ringmq(['produce', '--topic', 'x', '--message', 'x', '--acks', 'some', ...at]), {
+  t.match(await runHere(t, ['produce', '--topic', 'x', '--message', 'x', '--acks', 'some', ...at]), {
     code: 2,
     stderr: /--acks: "some" is not allowed/
   })
-  t.match(await ringmq(['produce', ...at]), { code: 2, stderr: /^ringmq: no topic named; use --help for examples\n$/ })
+  t.match(await runHere(t, ['produce', ...at]), {
+    code: 2,
+    stderr: /^ringmq: no topic named; use --help for examples\n$/
+  })
 })
