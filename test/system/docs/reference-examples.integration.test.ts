@@ -1,7 +1,7 @@
 /** The examples in the comments of the SDK, and those of the manual, are programs that compile. */
-import { spawnSync } from 'node:child_process'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import t, { type Test } from 'tap'
+import { API } from 'typescript-native/sync'
 import { modules } from '../../../scripts/reference/pages.ts'
 import { PublicTypes } from '../../../scripts/reference/public-types.ts'
 import { blocksOf, fileNameOf, pages, platformGuides, root } from './pages.ts'
@@ -49,13 +49,24 @@ function errorsIn (t: Test, files: Readonly<Record<string, string | Record<strin
       include: ['**/*']
     })
   })
-  const { status, stdout, stderr } = spawnSync(process.execPath, [
-    'node_modules/typescript-native/bin/tsc',
-    '-p',
-    directory
-  ], { encoding: 'utf8' })
-  return status === 0 ? stdout : `${stdout}${stderr}` || `status ${status}`
+  const api = new API({ cwd: root })
+  t.teardown(() => api.close())
+  const { program } = api.createSnapshot({ openProjects: [join(directory, 'tsconfig.json')] }).getProjects()[0]!
+  // `tsc` would also check all the sources that these files import.
+  const own = program.getSourceFileNames().filter(path => !relative(directory, path).startsWith('..'))
+  return [
+    ...program.getConfigFileParsingDiagnostics(),
+    ...program.getProgramDiagnostics(),
+    ...program.getSyntacticDiagnostics(own),
+    ...program.getSemanticDiagnostics(own)
+  ].map(({ fileName, startPosition, text }) => `${fileName}:${(startPosition?.line ?? 0) + 1}: ${text}`).join('\n')
 }
+
+t.test('wrong examples do not compile', async t => {
+  const wrong = 'const order = {}.toString()\norder.publish()'
+  const errors = errorsIn(t, { 'a.ts': wrong, page: { 'b.js': wrong, 'c.mjs': 'const = 1' } })
+  for (const error of [/a\.ts:2: .*publish/, /b\.js:2: .*publish/, /c\.mjs:1: /]) t.match(errors, error)
+})
 
 t.test('every example compiles', async t => {
   const types = new PublicTypes(modules)
