@@ -16,7 +16,14 @@ for (const [name, scenario] of Object.entries(scenarios)) {
 }
 
 /** The events that every seed of a shape has. `free-seeds.nightly.test.ts` runs more seeds, and finds rarer events. */
-const eventsOf = { workflows: ['signals'], groups: [], threads: [], archive: [], mistakes: [], backups: ['backups-checked'] }
+const eventsOf = {
+  workflows: ['signals'],
+  groups: [],
+  threads: [],
+  archive: [],
+  mistakes: [],
+  backups: ['backups-checked']
+}
 
 for (const [shape, events] of Object.entries(eventsOf)) {
   t.test(`a seed with --${shape} violates nothing, and gives the same run each time`, async t => {

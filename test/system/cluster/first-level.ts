@@ -3,18 +3,17 @@
  * With `?max=N` in this module's URL, they know the levels up to N.
  */
 import { registerHooks } from 'node:module'
-import '../../support/from-sources.ts'
 
-const versions = new URL('../../../src/base/versions.ts', import.meta.url).href
 const max = new URL(import.meta.url).searchParams.get('max') ?? '1'
-const range = /(featureRange = \{ min: 1, max: )\d+/
+const range = /(featureRange = \{\s+min: 1,\s+max: )\d+/
 
 registerHooks({
   load (url, context, nextLoad) {
     const loaded = nextLoad(url, context)
-    if (url !== versions) return loaded
+    if (!url.includes('/dist/bundles/')) return loaded
     const source = String(loaded.source)
-    if (!range.test(source)) throw new Error(`${versions} has no range of feature levels`)
+    if (!source.includes('const featureRange = ')) return loaded
+    if (!range.test(source)) throw new Error(`${url} has no range of feature levels`)
     return { ...loaded, source: source.replace(range, (_, start: string) => start + max) }
   }
 })

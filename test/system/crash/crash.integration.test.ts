@@ -5,7 +5,7 @@ import { recovery } from './broken-parts.ts'
 import { cases } from './cases.ts'
 
 t.setTimeout(600_000)
-// A new thread loads the sources for three CPU-seconds, which can take a minute here. The trial checks the time.
+// On an overloaded machine, a new thread can take long to start. The trial checks the time.
 override(t, recovery, { msMax: 120_000 })
 
 const few = { kills: 2, connections: 200, frames: 500, threads: 4, starts: 1, mib: 32, seed: 20_240_607, only: [] }

@@ -4,11 +4,10 @@
  * nothing of this.
  */
 import { writeSync } from 'node:fs'
-import '../../support/from-sources.ts'
-import { Partition } from '../../../src/actors/partition/partition.ts'
+import type { Partition } from '../../../src/actors/partition/partition.ts'
+import { patchClass } from '../../support/patch-class.cjs'
 import { faultWords } from './fault-words.ts'
 
-const receive = Partition.prototype.receive
 const hoard: unknown[] = []
 
 /** As real leaks do: some in each turn, until the heap is full. */
@@ -17,16 +16,19 @@ function eat (): void {
   setImmediate(eat)
 }
 
-Partition.prototype.receive = function (message, out, now) {
-  if (message.kind === 'append') {
-    const { records } = message
-    const text = Buffer.from(records.buffer, records.byteOffset, records.length)
-    if (text.includes(faultWords.throw)) throw new Error('told to throw')
-    if (text.includes(faultWords.hang)) {
-      writeSync(2, `${faultWords.hang}\n`) // a hanging thread says nothing else
-      for (;;);
+patchClass<typeof Partition>('Partition', ({ prototype }) => {
+  const { receive } = prototype
+  prototype.receive = function (message, out, now) {
+    if (message.kind === 'append') {
+      const { records } = message
+      const text = Buffer.from(records.buffer, records.byteOffset, records.length)
+      if (text.includes(faultWords.throw)) throw new Error('told to throw')
+      if (text.includes(faultWords.hang)) {
+        writeSync(2, `${faultWords.hang}\n`) // a hanging thread says nothing else
+        for (;;);
+      }
+      if (text.includes(faultWords.heap)) return eat()
     }
-    if (text.includes(faultWords.heap)) return eat()
+    receive.call(this, message, out, now)
   }
-  receive.call(this, message, out, now)
-}
+})

@@ -1,0 +1,1 @@
+export function patchClass<Class> (name: string, patch: (patched: Class) => void): void
