@@ -17,8 +17,8 @@ import { firstPartition, isAccepted } from '../kit/offsets.ts'
 import type { Handles, ProducerIdentity } from './contents.ts'
 import { dayMs, storeJobs } from './jobs.ts'
 
-/** The longest that a broker allows. They must last for the rest of the writing, and for the test. */
-export const transactionTimeoutMs = 15 * 60_000
+/** The longest that early releases allow. Transactions must last for the rest of the writing, and for the test. */
+export const timeouts = { transactionTimeoutMs: 15 * 60_000 }
 const sessionTimeoutMs = 30 * 60_000
 const inADay = { 'ringmq-delay-ms': String(dayMs) }
 
@@ -141,7 +141,7 @@ export class Store {
     const { raw } = this.#clients
     const [transactionalId, groupId, name] = [this.#name(value), this.#name(value), this.#name('ledger')]
     const { producerId, producerEpoch } =
-      await raw.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs }, isAccepted)
+      await raw.ask(initProducerId, 4, { transactionalId, ...timeouts }, isAccepted)
     const identity = { transactionalId, producerId, producerEpoch }
     if (protocol === 1) {
       await raw.ask(addPartitionsToTxn, 3, { ...identity, topics: [{ name, partitions: [0] }] }, firstPartition)

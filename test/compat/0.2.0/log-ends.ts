@@ -7,7 +7,7 @@ import { buildBatch } from '../../../src/record/records.ts'
 import { sleep } from '../../support/cluster-client.ts'
 import { until } from '../../support/until.ts'
 import type { ProducerIdentity } from '../0.1.0-second/contents.ts'
-import { createTopic, transactionTimeoutMs } from '../0.1.0-second/store.ts'
+import { createTopic, timeouts } from '../0.1.0-second/store.ts'
 import type { Checks, Prefix } from '../kit/copies.ts'
 import type { Clients } from '../kit/installation.ts'
 import { boundsOf, commit, fetchAt, firstPartition, isAccepted, type Place } from '../kit/offsets.ts'
@@ -52,7 +52,7 @@ export async function storeEnds (clients: Clients, prefix: Prefix): Promise<EndH
     await trim(topic, end)
     const transactionalId = `${prefix}-unfinished`
     const { producerId, producerEpoch } =
-      await raw.ask(apis.initProducerId, 4, { transactionalId, transactionTimeoutMs }, isAccepted)
+      await raw.ask(apis.initProducerId, 4, { transactionalId, ...timeouts }, isAccepted)
     const batch = { records: [{ value: 'open' }], attributes: 0x10, timestamp: Date.now(), baseSequence: 0 }
     const topics = [{ name: topic, partitions: [{ index: 0, records: buildBatch({ ...batch, producerId, producerEpoch }) }] }]
     const request = { transactionalId, acks: -1, timeoutMs: 10_000, topics }

@@ -13,21 +13,21 @@ import type { Checks, Prefix } from '../kit/copies.ts'
 import type { Clients } from '../kit/installation.ts'
 import { firstPartition } from '../kit/offsets.ts'
 
-const tiered = { 'remote.storage.enable': 'true', 'local.retention.ms': '1000' }
-const coldWord = 'offloaded'
+export const tiered = { 'remote.storage.enable': 'true', 'local.retention.ms': '1000' }
+export const coldWord = 'offloaded'
 
 /** These fill more than a segment. */
-const valuesOf = (word: string): string[] => Array.from({ length: 6 }, (_, index) => `${word} ${index}`.padEnd(200, '.'))
+export const valuesOf = (word: string): string[] => Array.from({ length: 6 }, (_, index) => `${word} ${index}`.padEnd(200, '.'))
 const kept = [...valuesOf(coldWord).slice(1), 'committed', ...valuesOf('local')]
 
-async function send ({ sdk }: Clients, topic: string, word: string): Promise<void> {
+export async function send ({ sdk }: Clients, topic: string, word: string): Promise<void> {
   for (const value of valuesOf(word)) await sdk.producer().send({ topic, value })
 }
 
 const archivedBytes = async ({ sdk }: Clients, topic: string): Promise<number> =>
   (await sdk.admin().getTopicStorage(topic))[0]?.archive?.archivedBytes ?? 0
 
-async function upload (clients: Clients, topic: string, word: string): Promise<void> {
+export async function upload (clients: Clients, topic: string, word: string): Promise<void> {
   const before = await archivedBytes(clients, topic)
   await send(clients, topic, word)
   await until(async () => await archivedBytes(clients, topic) > before, `${topic} has uploaded a segment`)
@@ -38,7 +38,7 @@ async function offsetAt ({ raw }: Clients, name: string, timestamp: number): Pro
   return (await raw.ask(apis.listOffsets, 8, { isolationLevel: 0, topics }, firstPartition)).offset
 }
 
-async function untilOffloaded (clients: Clients, topic: string): Promise<void> {
+export async function untilOffloaded (clients: Clients, topic: string): Promise<void> {
   const [latest, earliestLocal] = [-1, -4]
   const end = await offsetAt(clients, topic, latest)
   await until(async () => await sleep(1000).then(() => offsetAt(clients, topic, earliestLocal)) >= end, `${topic} is offloaded`)

@@ -7,7 +7,7 @@ import { joinShareGroup } from '../0.3.0/share-groups.ts'
 import type { Checks, Prefix } from '../kit/copies.ts'
 import type { Clients } from '../kit/installation.ts'
 
-const namesOf = (prefix: Prefix) =>
+export const namesOf = (prefix: Prefix) =>
   ({ group: `${prefix}-couriers`, topic: `${prefix}-deliveries`, letters: `${prefix}-deliveries.${prefix}-couriers.dlq` })
 
 /** `postponed` and `failed` wait for a day, and `dead` has used up its retry. */

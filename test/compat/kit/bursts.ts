@@ -11,7 +11,7 @@ import { until } from '../../support/until.ts'
 export const mib = 2 ** 20
 const partitions = [...Array(20).keys()]
 
-const valueOf = (partition: number, index: number, bytes: number): string =>
+export const valueOf = (partition: number, index: number, bytes: number): string =>
   `${partition} ${String(index).padEnd(bytes, 'x')}`
 
 export const journalsIn = (dataDir: string): string[] => globSync(join(dataDir, 'meta/journal-*'))
@@ -27,9 +27,12 @@ async function untilOpen (client: RawClient, topic: string): Promise<void> {
 
 /**
  * Creates a topic, and writes to it until its logs use the journal. Up to `burstsMax` bursts then make that grow.
+ * @param lastSizes  the sizes of further writes, which follow the bursts
  * @returns the size of each write
  */
-export async function writeBursts (client: RawClient, dataDir: string, topic: string, burstsMax: number): Promise<number[]> {
+export async function writeBursts (
+  client: RawClient, dataDir: string, topic: string, burstsMax: number, lastSizes: readonly number[] = []
+): Promise<number[]> {
   const sizes: number[] = []
   const write = async (bytes: number): Promise<void> => {
     const batches = partitions.map(index => ({ index, records: batchOf([valueOf(index, sizes.length, bytes)]) }))
@@ -44,6 +47,7 @@ export async function writeBursts (client: RawClient, dataDir: string, topic: st
   }, 'all logs use the journal')
   for (let i = 0; i < 3; i++) await write(50_000)
   for (let i = 0; i < burstsMax && !hasGrown(dataDir); i++) await write(150_000)
+  for (const bytes of lastSizes) await write(bytes)
   return sizes
 }
 

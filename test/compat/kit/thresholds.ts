@@ -18,16 +18,18 @@ export const withThresholds = (thresholds: readonly Threshold[]): Record<string,
   ({ [variable]: JSON.stringify(thresholds), NODE_OPTIONS: `--import ${import.meta.url}` })
 
 if (process.env[variable] !== undefined) {
-  await import('../../support/from-sources.ts')
   const thresholds = JSON.parse(process.env[variable]) as Threshold[]
+  // Thresholds in bundles let the broker run its build, which starts several times faster.
+  if (thresholds.some(([file]) => file.endsWith('.ts'))) await import('../../support/from-sources.ts')
   registerHooks({
     load (url, context, nextLoad) {
-      const loaded = nextLoad(url, context)
-      const [, usual, changed] = thresholds.find(([file]) => url.endsWith(file)) ?? []
-      if (usual === undefined) return loaded
-      const source = String(loaded.source)
-      if (!source.includes(usual)) throw new Error(`${url} does not contain ${usual}`)
-      return { ...loaded, source: source.replace(usual, changed!) }
+      let loaded = nextLoad(url, context)
+      for (const [, usual, changed] of thresholds.filter(([file]) => url.endsWith(file))) {
+        const source = String(loaded.source)
+        if (!source.includes(usual)) throw new Error(`${url} does not contain ${usual}`)
+        loaded = { ...loaded, source: source.replace(usual, changed) }
+      }
+      return loaded
     }
   })
 }
