@@ -93,6 +93,7 @@ t.test('the SDK, the command line and the HTTP API set a key rate', async t => {
   t.hasStrict([await api('GET /tubes/metered'), await json(t, 'jobs stats metered')], [{ bytes: 12 }, { bytes: 12 }])
   const started = [await queue.reserve('metered'), await queue.reserve('metered')]
   t.same(started.map(job => String(job!.body)).sort(), ['anna', 'bert'])
+  for (const job of started) await queue.delete(job!)
 })
 
 t.test('a released job holds its key until it is kicked', async t => {
@@ -104,6 +105,7 @@ t.test('a released job holds its key until it is kicked', async t => {
   await ringmq(t, `jobs kick --id ${holder}`)
   const started = [await queue.reserve('quotas'), await queue.reserve('quotas')]
   t.same(started.map(job => job!.id).sort((a, b) => a - b), [holder, next])
+  for (const job of started) await queue.delete(job!)
 })
 
 t.test('a task postpones with a hold, is cut off, and reports that it gives up', async t => {
@@ -172,6 +174,7 @@ t.test("a program's own contexts and administrators fit the new types", async t 
   await queue.put('contexts', 'anna')
   const context = contextOf((await queue.reserve('contexts'))!, { results: async () => [], children: async () => [] })
   t.same([new Context(), context].map(describeAttempt), ['3 true', '3 true'])
+  await queue.delete(context.job)
   const waiting = async (source: Pick<Retries | Admin, 'getRetryInfo'>) => (await source.getRetryInfo('nobody'))?.waiting
   t.same([await waiting(new Retries()), await waiting(admin)], [1, undefined])
 })
