@@ -38,10 +38,15 @@ const lint: Step = ['lint', [
   '--no-warn-ignored',
   ...lintFlags
 ]]
+/** The compiler keeps what it has checked, except in a complete check. */
+const typeCheck = (project: string, name: string): string[] => [
+  ...['node_modules/typescript-native/bin/tsc', '-p', project],
+  ...runsTests ? ['--incremental', '--tsBuildInfoFile', `.tap/${name}.tsbuildinfo`] : []
+]
 const others: readonly Step[] = [
   ['format', ['node_modules/dprint/bin.cjs', 'check']],
-  ['types', ['node_modules/typescript-native/bin/tsc', '-p', '.']],
-  ['types of the page', ['node_modules/typescript-native/bin/tsc', '-p', 'src/ui']],
+  ['types', typeCheck('.', 'all')],
+  ['types of the page', typeCheck('src/ui', 'page')],
   ['docs', ['scripts/docs-check.ts']]
 ]
 
