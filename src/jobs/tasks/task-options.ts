@@ -167,26 +167,19 @@ export interface TaskDefinition<
   readonly resultSerializer?: ResultSerializer<Result, Read> | undefined
 }
 
-/** A test may call a handler with a plain {@link TaskContext}, and a handler may read the other members unchecked. */
-interface EitherContext<Progress> extends TaskContext<Progress> {
-  readonly cutoff?: any
-  readonly postponements?: any
-  postpone(this: void, delay: Duration | Date, options?: PostponeOptions): Promise<void>
-}
-
 /**
  * The options in `ConstructorParameters<typeof Task>`. They take the same handlers as `new Task()`, but also serve as
  * a plain {@link TaskDefinition}.
  */
-export interface DerivedDefinition<T, Result, Progress, Read>
+export interface DerivedDefinition<T, Result, Progress, Read, Context>
   extends Omit<TaskDefinition<T, Result, Progress, Read>, 'handler'>
 {
-  /** The second signature is a method's, because only such a one accepts a handler that demands the whole context. */
+  /** A handler sees a whole context. A caller gets the default of `Given`, and so may pass a {@link TaskContext}. */
   readonly handler?:
-    (
-      ((value: T, context: JobContext<Progress>) => Result | PromiseLike<Result>) &
-      { handle(value: T, context: EitherContext<Progress>): Result | PromiseLike<Result> }['handle']
-    ) |
+    (<Given extends { readonly context: Context } = any>(
+      value: T,
+      context: Context | Given['context']
+    ) => Result | PromiseLike<Result>) |
     undefined
 }
 

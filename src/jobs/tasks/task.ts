@@ -75,7 +75,10 @@ export class Task<
     options: TaskDefinition<T, Result, Progress, Read, JobContext<Progress> | Fake['context']>
   )
   // No call needs this signature. It comes last, so that `ConstructorParameters` sees it.
-  constructor (queue: JobQueue, options: DerivedDefinition<T, Result, Progress, Read>)
+  constructor (
+    queue: JobQueue,
+    options: DerivedDefinition<T, Result, Progress, Read, JobContext<Progress> | Fake['context']>
+  )
   constructor (queue: JobQueue, options: object) {
     const core = coreOf(queue)
     const settings = taskSettings(options as TaskDefinition<unknown>)

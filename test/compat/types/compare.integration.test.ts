@@ -50,9 +50,9 @@ t.test('releases', { skip, timeout: 300_000 }, async t => {
   const generated = [types4, types5, types6].flatMap(types => [...optionUses(program, types), ...handlerUses(program, types)])
   const uses5 = [...partitionByUses, ...contextUses]
   const releases = [
-    ['0.4.0', types4, sharedOptionUses, []],
-    ['0.5.0', types5, [...uses5, ...constructorUses], []],
-    ['0.6.0', types6, [...sharedOptionUses, ...uses5, ...wholeContextUses], conflictingUses]
+    ['0.4.0', types4, sharedOptionUses, conflictingUses],
+    ['0.5.0', types5, [...uses5, ...constructorUses], conflictingUses],
+    ['0.6.0', types6, [...sharedOptionUses, ...uses5, ...wholeContextUses], []]
   ] as const
   const errors = errorsOf(today, [...methodUses, ...releases.flatMap(([, , written]) => written), ...generated.flatMap(([, uses]) => uses)])
   t.strictSame(generated.filter(([, uses]) => uses.every(use => errors.has(use))), [], 'each options type and handler has a valid use')
@@ -64,7 +64,7 @@ t.test('releases', { skip, timeout: 300_000 }, async t => {
   }
 
   // `constructorUses` and the generated uses show what the two signatures of this constructor keep.
-  const task = ['Task.constructor(options).handler: has a new signature', 'Task.constructor: has a new signature']
+  const task = ['Task.constructor: has a new signature']
   t.strictSame(compareExports(program, types4, today), task, "today's exports keep the types of version 0.4.0")
   t.strictSame(compareExports(program, types5, today), [
     // Programs of version 0.4.0 need it, and `partitionByUses` shows that those of 0.5.0 do not notice.
@@ -75,5 +75,5 @@ t.test('releases', { skip, timeout: 300_000 }, async t => {
     'StrictRingMQ.producer(options).partitionBy: has a new signature',
     ...task
   ], "today's exports keep the types of version 0.5.0")
-  t.strictSame(compareExports(program, types6, today), task.slice(1), "today's exports keep the types of version 0.6.0")
+  t.strictSame(compareExports(program, types6, today), task, "today's exports keep the types of version 0.6.0")
 })

@@ -156,13 +156,10 @@ export const constructorUses = [
 ]
 
 /**
- * These compile with version 0.6.0, in which a derived handler's context is a `JobContext`. In version 0.5.0 it is a
- * `TaskContext`, and no type is both.
+ * This compiles up to version 0.5.0, in which a derived handler's context is a `TaskContext`. In version 0.6.0 it is a
+ * `JobContext`, and no type is both.
  */
-export const conflictingUses = [
-  `(context: Parameters<${ofHandler}>[1]): jobs.JobContext => context`,
-  `(): ${ofHandler} => (_0, context): any => take<jobs.JobContext>(context)`
-]
+export const conflictingUses = [`(context: jobs.TaskContext): Parameters<${ofHandler}>[1] => context`]
 
 /** A handler without annotations gets the whole context. */
 export const wholeContextUses = [
@@ -170,6 +167,8 @@ export const wholeContextUses = [
   'client.retryingConsumer(ofGroup).forEach((_, context) => is<mq.MessageContext>()(context))',
   "new jobs.Task(anything, { topic: 't', handler: (_: Order, context) => is<jobs.JobContext>()(context) })",
   "new jobs.Task<Order>(anything, { topic: 't', handler: (_, { postpone }) => postpone('1s', { holdKey: true }) })",
+  `(context: Parameters<${ofHandler}>[1]) => is<jobs.JobContext>()(context)`,
+  `(): ${ofHandler} => (_, context) => take<jobs.JobContext>({ ...context, postponements: 2 })`,
   `(...all: ${ofTask}) => is<jobs.Task<Order>>()(new jobs.Task(...all))`,
   `(make: (...all: ${ofTask}) => void) => make(anything, { topic: 't', handler: ({ id }, { cutoff, postpone, postponements }) => ` +
   "cutoff.aborted || postpone(id * postponements, { holdKey: true }) })",
