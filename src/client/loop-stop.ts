@@ -51,8 +51,6 @@ export interface LoopCallers {
   readonly closers: readonly Caller[]
   /** Whether the loop is outside its backlog while no timeout bounds the wait. */
   readonly usesGrace: () => boolean
-  /** The calls whose handlers would take the end of the grace for the end of the messages, and so need an error. */
-  readonly untold?: readonly Caller[]
 }
 
 export class LoopStop {
@@ -60,7 +58,6 @@ export class LoopStop {
   readonly signal: AbortSignal
   readonly #ended = new AbortController()
   #callers: LoopCallers | undefined
-  #isGraceOver = false
 
   /**
    * Must be followed by {@link end}.
@@ -77,17 +74,16 @@ export class LoopStop {
 
   /**
    * Call it when the client's close has ended the loop, before the program sees that end.
-   * @throws RingMQError  CLOSED, if a handler is still running that cannot be told in another way
+   * @throws RingMQError  CLOSED, if a guest is still running that cannot be told in another way
    */
   tellCallers (): void {
     if (this.#callers === undefined) return
-    const { own, guests, closers, untold = [] } = this.#callers
+    const { own, guests, closers } = this.#callers
     const reason = new RingMQError('CLOSED', 'the client was closed while a handler was still reading from it')
     for (const caller of [...own, ...guests]) {
       if (caller.isRunning && !closers.includes(caller)) caller.cutShort?.(reason)
     }
     if (guests.some(({ isRunning, cutShort }) => isRunning && cutShort === undefined)) throw reason
-    if (this.#isGraceOver && untold.some(({ isRunning }) => isRunning)) throw reason
   }
 
   async #follow (draining: AbortSignal, callersOf: () => LoopCallers): Promise<void> {
@@ -106,7 +102,6 @@ export class LoopStop {
       if (this.signal.aborted) return
       if (usesGrace()) usedMs += loopGrace.sampleMs
     }
-    this.#isGraceOver = true
     warnOnce('close has ended a reader or consumer inside a running handler; to wait longer, give close a timeout')
   }
 }

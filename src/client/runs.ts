@@ -136,10 +136,9 @@ export class Runs {
 
   /**
    * Returns the stop for a reader, a consumer's `for await` or `poll`, or its `run`, that the caller begins now.
-   * @param kind  a `nested reader` is the loop of a reader that begins {@link isWithinHandler}
    * @param isInBacklog  see {@link PulledRun}. Without it, the new loop has no backlog.
    */
-  stopOf (kind: 'reader' | 'nested reader' | 'pull' | 'run', isInBacklog?: () => boolean): LoopStop {
+  stopOf (kind: 'reader' | 'pull' | 'run', isInBacklog?: () => boolean): LoopStop {
     const [runs, job] = [callers.getStore() ?? [], currentJob.getStore()]
     // The body of a `for await` has no context. A reader that begins and is stopped in one iteration may be inside it.
     const bodies = (kind === 'reader' ? [...this.#runs] : []).map(run => ({ run, iteration: run.pulled?.iteration() }))
@@ -149,10 +148,6 @@ export class Runs {
       const { closers, timeoutMs } = this.#firstClose!
       const usesGrace = (): boolean => timeoutMs === Infinity && isInBacklog?.() !== true
       const own: Caller[] = runs.filter(run => this.#runs.has(run))
-      // Such a loop may outlast its handler and serve others, so it goes on while any of them runs.
-      if (kind === 'nested reader') {
-        return { own: [...this.#runs], untold: own, guests: [], guestMsMax: 0, closers, usesGrace }
-      }
       for (const { run, iteration } of bodies) if (run.pulled!.iteration() === iteration) own.push(run)
       // While another client's consumer is not stopping, the handler that began the loop may have ended long ago.
       const guests: Caller[] = runs.filter(run => !this.#runs.has(run) && run.stop.aborted)

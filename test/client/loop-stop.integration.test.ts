@@ -137,7 +137,6 @@ t.test('a close without a timeout', async t => {
     ['job', 'reader'],
     ['job', 'loop'],
     ['job', 'poll'],
-    ['forEach', 'reader'],
     ['forEach', 'loop']
   ] as const
   for (const [outer, inner] of relays) {
@@ -163,12 +162,26 @@ t.test('a close without a timeout', async t => {
       await client.close()
       t.equal(old, count)
       if (tube !== undefined) t.equal((await connect(t).jobs().stats(tube)).ready, 1, 'the job runs again')
-      if (tube !== undefined || inner !== 'reader') return await t.resolves(reading!)
-      await t.rejects(reading!, { code: 'CLOSED' })
-      const offsets = (await connect(t).admin().getGroupInfo(group))?.offsets ?? []
-      t.same(offsets.filter(({ offset }) => offset > 0), [], "the handler's message is delivered again")
+      await t.resolves(reading!)
     })
   }
+
+  t.test("lets a consumer's handler wait for a reply beyond the grace", async t => {
+    const [client, topic, begun] = [connect(t), `replies-${++names}`, Promise.withResolvers<void>()]
+    await client.admin().createTopic({ name: topic })
+    let reply: unknown
+    client.consumer({ group: topic, topics: ['starts'] }).forEach(async () => {
+      const next = client.reader({ topic })[Symbol.asyncIterator]().next()
+      begun.resolve()
+      reply = String((await next).value?.value)
+    })
+    await begun.promise
+    const closed = client.close()
+    await sleep(2 * loopGrace.msMax)
+    await producer.send({ topic, value: 'paid' })
+    await closed
+    t.equal(reply, 'paid')
+  })
 
   t.test('ends a loop that keeps seeking back', async t => {
     const [client, begun] = [connect(t), Promise.withResolvers<void>()]

@@ -152,7 +152,6 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
     let current: ConsumedMessage | undefined
     let byClient: LoopStop | undefined
     let endRun: (() => void) | undefined
-    let isNested = false
     let backlog: LoopBacklog | undefined
     const loop = {
       iteration: () => current,
@@ -163,13 +162,16 @@ export class Reader<Key = Buffer, Value = Buffer> implements AsyncIterable<Consu
       // keep going after `close` was called, while any other loop ends.
       const { draining, isWithinHandler } = this.#clientRuns
       current = undefined
-      if (byClient === undefined) isNested = isWithinHandler
-      const { signal } = byClient ??= this.#clientRuns.stopOf(isNested ? 'nested reader' : 'reader', loop.isInBacklog)
-      // A nested loop waits for all runs, so its own run must not wait for it.
-      if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun(isNested ? draining : signal, loop)
+      if (!isWithinHandler) byClient ??= this.#clientRuns.stopOf('reader', loop.isInBacklog)
+      if (!isWithinHandler && !draining.aborted) endRun ??= this.#beginRun(byClient!.signal, loop)
       if (stop === undefined) {
         const { admission } = await this.#open()
-        stop = AbortSignal.any([left.signal, this.#closed.signal, admission.closing, signal])
+        stop = AbortSignal.any([
+          left.signal,
+          this.#closed.signal,
+          admission.closing,
+          ...byClient ? [byClient.signal] : []
+        ])
         stop.addEventListener('abort', () => {
           isStopped = true
           byClient?.end()
