@@ -13,14 +13,16 @@ export interface DueRange {
 }
 
 /** Returns the first `limit` delayed messages, ordered by due time and then id. Held messages sort by expiry time. */
-export function firstDue (rows: Rows, { fromMs, afterOffset, untilMs }: DueRange, limit: number): number[] {
+export function firstDue (
+  rows: Rows,
+  { fromMs, afterOffset, untilMs }: DueRange,
+  limit: number,
+  dueOf: (row: number) => number
+): number[] {
   const until = untilMs === -1 ? Infinity : untilMs
-  const first = new First(
-    limit,
-    (a, b) => rows.due(a) !== rows.due(b) ? rows.due(a) < rows.due(b) : rows.id(a) < rows.id(b)
-  )
+  const first = new First(limit, (a, b) => (dueOf(a) - dueOf(b) || rows.id(a) - rows.id(b)) < 0)
   for (let row = 0; row < rows.end; row++) {
-    const due = rows.due(row)
+    const due = dueOf(row)
     if (
       !isDelayed(rows.state(row)) || due < fromMs || due >= until ||
       (due === fromMs && rows.id(row) <= afterOffset)
@@ -31,10 +33,10 @@ export function firstDue (rows: Rows, { fromMs, afterOffset, untilMs }: DueRange
 }
 
 /** Returns the earliest due time of any delayed message, or -1 if there is none. */
-export function nextDue (rows: Rows): number {
+export function nextDue (rows: Rows, dueOf: (row: number) => number): number {
   let next = Infinity
   for (let row = 0; row < rows.end; row++) {
-    if (rows.state(row) === RowState.waiting && rows.due(row) < next) next = rows.due(row)
+    if (rows.state(row) === RowState.waiting) next = Math.min(next, dueOf(row))
   }
   return next === Infinity ? -1 : next
 }

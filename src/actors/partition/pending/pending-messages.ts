@@ -380,7 +380,7 @@ export class PendingMessages extends Pending {
       pendingBytes: rows?.bytes ?? 0,
       ...this.#counts,
       failed: this.#deliveries.failed,
-      nextDueMs: rows === undefined ? -1 : nextDue(rows)
+      nextDueMs: rows === undefined ? -1 : nextDue(rows, row => this.time.shownDueOf(rows, row))
     }
   }
 

@@ -180,7 +180,7 @@ export class Queries {
     const { rows } = store
     const row = ownId === null ? rows.find(offset) : findByKey(rows, ownId, action)
     const isGone = statusOf(rows, row) === undefined
-    const describe = (): PendingMessage => isGone ? describeGone(offset, ownId, store) : describeRow(row, store)
+    const describe = (): PendingMessage => isGone ? describeGone(offset, ownId, store) : this.#describe(row, store)
     const key = isHalf(rows, row) ? '' : ownId ?? (isGone ? '' : rows.rare(row).idempotencyKey)
     // Earlier cancels, releases and replacements for this idempotency key must take effect first. If this message is
     // itself waiting to replace another, wait for the later ones too.
@@ -207,6 +207,10 @@ export class Queries {
     else this.#respondOne(open, index, describe(), out)
   }
 
+  #describe (row: number, store: PendingStore): PendingMessage {
+    return { ...describeRow(row, store), dueMs: this.#time.shownDueOf(store.rows, row) }
+  }
+
   /** Performs the requested action on an unlocked message. Responds once the change has reached the store. */
   #change (open: Open, index: number, row: number, store: PendingStore, out: Outbox): void {
     const { action, messages } = open.request
@@ -214,13 +218,18 @@ export class Queries {
     const { rows } = store
     const time = this.#time
     if (action === 'reschedule' && dueMs > time.wallMs + this.#limits().delayMsMax) {
-      return this.#respondOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.POLICY_VIOLATION }, out)
+      return this.#respondOne(
+        open,
+        index,
+        { ...this.#describe(row, store), errorCode: ErrorCode.POLICY_VIOLATION },
+        out
+      )
     }
     if (!this.#replica.canAppend) {
       return this.#respondOne(
         open,
         index,
-        { ...describeRow(row, store), errorCode: ErrorCode.KAFKA_STORAGE_ERROR },
+        { ...this.#describe(row, store), errorCode: ErrorCode.KAFKA_STORAGE_ERROR },
         out
       )
     }
@@ -242,7 +251,7 @@ export class Queries {
       if (outcome !== undefined) return this.#respondOne(open, index, describeGone(id, ownId, store), out)
       // The message is still pending. After a `commit`, that means its body could not be read or appended.
       const errorCode = action === 'commit' ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
-      this.#respondOne(open, index, { ...describeRow(row, store), errorCode }, out)
+      this.#respondOne(open, index, { ...this.#describe(row, store), errorCode }, out)
     })
   }
 
@@ -270,8 +279,9 @@ export class Queries {
     totals: PendingTotals,
     out: Outbox
   ): void {
-    const messages = firstDue(store.rows, range, Math.min(range.limit, listedMax)).map(row => {
-      const message = describeRow(row, store)
+    const dueOf = (row: number): number => this.#time.shownDueOf(store.rows, row)
+    const messages = firstDue(store.rows, range, Math.min(range.limit, listedMax), dueOf).map(row => {
+      const message = this.#describe(row, store)
       return this.#signals.awaitsTransaction(message.ownId ?? '') ? { ...message, awaitsTransaction: true } : message
     })
     out.tell<PendingListed>(replyTo, {
@@ -296,7 +306,7 @@ export class Queries {
   #listHalves ({ replyTo, correlation, ...wanted }: HalfList, store: PendingStore, out: Outbox): void {
     const { rows } = store
     const [prepared, inDoubt] = [rows.countIn(RowState.prepared), rows.countIn(RowState.inDoubt)]
-    const messages = firstHalves(rows, wanted, Math.min(wanted.limit, listedMax)).map(row => describeRow(row, store))
+    const messages = firstHalves(rows, wanted, Math.min(wanted.limit, listedMax)).map(row => this.#describe(row, store))
     out.tell<HalfListed>(replyTo, {
       kind: 'half-listed',
       correlation,

@@ -34,6 +34,11 @@ export class QueueTime {
     return this.leadMs > 0 && followsMachine(rows, row) ? this.leadMs : 0
   }
 
+  /** Returns a row's due time by the clock that clients' dates go by, so that a client can give it back. */
+  shownDueOf (rows: Rows, row: number): number {
+    return rows.due(row) + this.leadOf(rows, row) - this.leadMs
+  }
+
   /** The date for deliveries. It ignores a forward jump of the clock until that has lasted. */
   get dueMs (): DueMs {
     return this.doubt?.dateMs ?? this.wallMs as number

@@ -44,10 +44,11 @@ const ticksAt = (node: Replying): number[] =>
 /** Returns brokers whose date is `leadMs` ahead of their machines' clocks, at one second past a minute of those. */
 async function start (leadMs: number, more: PartitionClusterOptions = {}) {
   let isEstimate = false
+  let backMs = 0
   const clockJump = (now: number): UnconfirmedJump | undefined => {
     if (!isEstimate) return undefined
     const dateMs = Math.floor(cluster.scheduler.clock.wallMs()) + leadMs
-    return { dateMs, latestMs: dateMs, offsetMs: dateMs - now, leftMs: Infinity, leadMs }
+    return { dateMs, latestMs: dateMs, offsetMs: dateMs - now, leftMs: Infinity, leadMs: leadMs + backMs }
   }
   const options = { initial: [1], timing: { tickMs: 200 }, partition: { clockJump }, ...more }
   const { cluster, leader } = await (more.holdsJobs === true ? setUpJobs : setUp)(options)
@@ -56,7 +57,9 @@ async function start (leadMs: number, more: PartitionClusterOptions = {}) {
   const runTo = async (ms: number): Promise<void> => await cluster.run(startMs + ms - clock.wallMs())
   await runTo(1000)
   cluster.aheadMs = leadMs
-  const begin = (): void => {
+  /** Begins the estimate, with machines' clocks that have gone back by `ms`. */
+  const begin = (ms = 0): void => {
+    backMs = ms
     isEstimate = true
   }
   /** Ends the estimate with clocks that are set forward by `ms`. */
@@ -194,6 +197,34 @@ t.test('the clock was behind, and is set: a message comes at its date, and a sch
   t.same(values(site.leader), ['dated', 'run'])
   t.same(ticksAt(site.leader), [startMs + behindMs + minuteMs])
   t.same(cluster.scheduleWarnings, [])
+  await site.done()
+})
+
+t.test('a machine without a battery boots with an earlier date: its schedule goes on, and has missed no run', async t => {
+  const { site, startMs, runTo, begin } = await start(24 * hourMs)
+  begin()
+  await site.call(set({ every: '1m' }))
+  await runTo(minuteMs + marginMs)
+  await site.leader.stop()
+  begin(hourMs)
+  site.leader.start()
+  await runTo(2 * minuteMs + marginMs)
+  t.same(ticksAt(site.leader), [startMs + minuteMs, startMs + 24 * hourMs + 2 * minuteMs])
+  await site.done()
+})
+
+t.test('the due time of a duration can be given back as a date', async t => {
+  const { cluster, site, runTo, begin } = await start(24 * hourMs)
+  begin()
+  const [offset] = await put(cluster, site.leader, later('snoozed', 10_000))
+  const { dueMs } = (await site.call(ask('query', offset!))).messages[0]
+  const range = { fromMs: dueMs, afterOffset: -1, untilMs: dueMs + 1, limit: 9 }
+  t.match(await site.call({ kind: 'pending-list', ...range }), { messages: [{ dueMs }], nextDueMs: dueMs })
+  await site.call(ask('reschedule', offset!, dueMs + 10_000))
+  await runTo(20_000)
+  t.same(values(site.leader), [])
+  await runTo(21_000 + marginMs)
+  t.same(values(site.leader), ['snoozed'])
   await site.done()
 })
 

@@ -152,7 +152,7 @@ export class ScheduleTable {
   leadOf (schedule: Schedule): number {
     const { store, time } = this.#parts
     const row = time.leadMs > 0 ? this.rowOf(schedule) : -1
-    return row === -1 ? 0 : time.leadOf(store().rows, row)
+    return row === -1 || this.#hasGoneBack(row) ? 0 : time.leadOf(store().rows, row)
   }
 
   /** Returns the machine's date if the schedule goes by that, and otherwise `dateMs`. */
@@ -234,14 +234,14 @@ export class ScheduleTable {
   correctionOf (schedule: Schedule): Plan | undefined {
     const [{ store, time, shiftOf }, row] = [this.#parts, this.rowOf(schedule)]
     const { rows } = store()
+    if (this.#hasGoneBack(row)) return this.#planFrom(schedule, time.dueMs)
     // The dates that a wrong machine's clock has skipped are no outage, so the runs in between were not missed.
     const wasBehind = this.#behindMs > 0 && followsMachine(rows, row)
     const beganMs = rows.optional.number(row, wasBehind ? 'sinceMs' : 'beganMs')
     if (beganMs === 0 || (time.doubt !== undefined && !wasBehind)) return undefined
-    const [before, shiftMs] = [this.progressionOf(schedule), wasBehind ? Math.round(this.#behindMs) : shiftOf(row)]
-    const position = schedule.timetable!.after(beganMs + shiftMs, before.position.utcOffsetMs)
-    const next = Math.abs(shiftMs) > skewMsMax ? { ...before, position, backlogMs: 0, freshMs: 0 } : before
-    return { tickMs: undefined, missedTicks: 0, next }
+    const shiftMs = wasBehind ? Math.round(this.#behindMs) : shiftOf(row)
+    if (Math.abs(shiftMs) > skewMsMax) return this.#planFrom(schedule, beganMs + shiftMs)
+    return { tickMs: undefined, missedTicks: 0, next: this.progressionOf(schedule) }
   }
 
   describe (schedule: Schedule, dateMs: number): SeenSchedule {
@@ -297,6 +297,18 @@ export class ScheduleTable {
       assert(schedule.rule === rows.optional.text(row, 'rule'), 'a queued schedule follows its stored rule')
       assert(schedule.rank >= this.first!.rank, 'the first schedule is due first')
     }
+  }
+
+  #planFrom (schedule: Schedule, dateMs: number): Plan {
+    const before = this.progressionOf(schedule)
+    const position = schedule.timetable!.after(dateMs, before.position.utcOffsetMs)
+    return { tickMs: undefined, missedTicks: 0, next: { ...before, position, backlogMs: 0, freshMs: 0 } }
+  }
+
+  /** A machine without a battery boots with the same date again. Its schedules then return to the estimate. */
+  #hasGoneBack (row: number): boolean {
+    const [{ rows }, { time }] = [this.#parts.store(), this.#parts]
+    return time.leadOf(rows, row) > 0 && rows.optional.number(row, 'sinceMs') > time.dueMs - time.leadMs + skewMsMax
   }
 
   /** A schedule that goes by the machine's clock keeps doing so until the estimate ends. */
