@@ -22,10 +22,11 @@ function isDay (day: string): boolean {
 const numberPatterns = [
   // %Y%m%d, and as much of %H%M%S as follows
   /^(?<year>19[7-9]\d|20\d\d)(?<month>\d\d)(?<day>\d\d)(?<time>(?:\d\d){0,3})$/,
-  // The other formats have fewer years, so that fewer ordinary numbers pass for them: %y%m%d, %d%m%Y, %m%d%Y, %Y%m, %Y.
+  // The other formats have fewer years, so that fewer ordinary numbers pass for them: %y%m%d, %d%m%Y and %m%d%Y, both
+  // also with %y, and then %Y%m and %Y.
   /^(?<year>[23]\d)(?<month>\d\d)(?<day>\d\d)(?<time>(?:\d\d){2,3})?$/,
-  /^(?<day>\d\d?)(?<month>\d\d)(?<year>20[23]\d)$/,
-  /^(?<month>\d\d?)(?<day>\d\d)(?<year>20[23]\d)$/,
+  /^(?<day>\d\d?)(?<month>\d\d)(?<year>(?:20)?[23]\d)$/,
+  /^(?<month>\d\d?)(?<day>\d\d)(?<year>(?:20)?[23]\d)$/,
   /^(?<year>20[23]\d)(?<month>\d\d)?$/
 ]
 

@@ -31,6 +31,10 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
 
 /** A --before offset this large is probably a time. It is rejected unless some partition reaches that far. */
 const secondsLeast = 1e9
+/** So is one that begins with a year, such as the day of a year or a mistyped date. */
+const dateLike = /^20(2[1-9]|3\d)\d{3,4}$/
+/** The least number that has the eight digits of a whole date. */
+const wholeDateLeast = 1e7
 /** Scripts for Kafka give the largest offset to mean all messages. */
 const largestOffset = String(2n ** 63n - 1n)
 
@@ -91,7 +95,10 @@ function checkOffset (text: string, offset: number, topic: string, ranges: Reado
   const passed = [...ranges].filter(([, { end }]) => offset > end)
   if (passed.length === 0) return
   const ms = momentInNumber(offset)
-  if (ms !== undefined || (offset >= secondsLeast && offset < Infinity && passed.length === ranges.size)) {
+  const isBeyondAll = passed.length === ranges.size
+  // A short number that one partition has reached reads as a time only by chance.
+  const isTime = (ms !== undefined || dateLike.test(text)) && (isBeyondAll || offset >= wholeDateLeast)
+  if (isTime || (isBeyondAll && offset >= secondsLeast && offset < Infinity)) {
     throw new CliError(
       `--before ${text}: partition ${passed[0]![0]} of ${topic} has no such offset yet; ` +
         'a time looks like 2026-12-01T08:00:00Z; ' +

@@ -171,16 +171,19 @@ t.test('a number that reads as a time deletes nothing, and any other offset beyo
     202612311830: '2026-12-31T18:30:00Z',
     1798741800: '2026-12-31T18:30:00Z',
     1798741800123: '2026-12-31T18:30:00.123Z',
+    '010127': '2027-01-01',
+    2026365: 'TIME',
+    20261232: 'TIME',
     5000000000: 'TIME'
   }
   for (const [number, time] of Object.entries(spellings)) {
     t.match(await deleteBefore(number), { code: 2, stderr: `use --before ${time} for a time, or --before latest` })
   }
   t.match(await deleteBefore('1798741800123456789'), { code: 2 }, 'nanoseconds')
-  t.match(await deleteBefore('2026'), { code: 2, stderr: /partition 1 of dated has no such offset.* --partition\n$/ })
-  t.equal((await readAll(client, 'dated', 0, 0)).length, 2030, 'not even in the partition that has the offset')
+  t.equal((await readAll(client, 'dated', 0, 0)).length, 2030)
   t.equal((await readAll(client, 'dated', 1, 0)).length, 1)
-  t.match(await deleteBefore('2026', '--partition', '0'), { code: 0, stdout: /│ 0 +│ 0 +│ 2026 +│/ })
+  t.match(await deleteBefore('2026', '--partition', '1'), { code: 2 }, 'a year')
+  t.match(await deleteBefore('2026'), { code: 0, stdout: /│ 0 +│ 0 +│ 2026 +│/ }, 'unless a partition has that offset')
 
   for (const offset of ['999999999', '99999999', '9223372036854775807']) {
     for (const partition of [0, 1]) await append(client, 'dated', partition, batchOf(['c']))
