@@ -58,7 +58,12 @@ const coverage = flags.coverage ? new (await import('./coverage/collector.ts')).
 const minuteMs = flags.coverage ? 180_000 : 60_000
 // One more than there are cores, as many files wait for timers.
 const jobs = flags.jobs ?? availableParallelism() + 1
-const options = { jobs, maySkip, fileMsMax: minutesMax.file * minuteMs, print: (line: string) => console.log(line) }
+const options = {
+  jobs,
+  maySkip: (reason: string) => maySkip(reason, flags.skips === false ? { CI: 'true' } : process.env),
+  fileMsMax: minutesMax.file * minuteMs,
+  print: (line: string) => console.log(line)
+}
 
 const failedFiles: string[] = []
 const firstStageLeft = new Set(files.some(isSecondStage) ? files.filter(file => !isSecondStage(file)) : [])

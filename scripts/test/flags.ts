@@ -12,6 +12,7 @@ export interface Flags {
   readonly short: boolean
   readonly jobs?: number
   readonly again?: true
+  readonly skips?: boolean
   readonly sources?: true
   readonly coverage?: true
   readonly saveCosts?: true
@@ -29,6 +30,7 @@ export function readFlags (last: Results): Flags {
     .option('--shard <i/n>', 'run one of n parts of the tiers')
     .option('--jobs <count>', 'how many processes run at the same time', Number)
     .option('--again', "leave out the files that have passed with the same inputs; takes the last run's tiers")
+    .option('--no-skips', 'count a skipped test as failed, as CI does')
     .option('--sources', 'load the modules of src one by one, and not from a bundle')
     .option('--coverage', 'measure which lines of src run')
     .option('--save-costs', 'record the CPU times of the files that have passed')

@@ -30,7 +30,14 @@ export function runsOf (name: string, size: 'short' | 'full'): Run[] {
     throw new Error(`"${name}" is no file of the nightly tier, and none of these trials: ${releaseTrials.join(', ')}`)
   }
   const msMax = 60_000 * minutesMax.short
-  return files.map(file => ({ title: file, args: ['scripts/test.ts', file], needs: [], msMax, isAlone: false }))
+  // A file that has skipped its subject must not be kept as passed.
+  return files.map(file => ({
+    title: file,
+    args: ['scripts/test.ts', '--no-skips', file],
+    needs: [],
+    msMax,
+    isAlone: false
+  }))
 }
 
 function runsOfTrial (name: string, size: 'short' | 'full'): Run[] {

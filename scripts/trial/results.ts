@@ -11,6 +11,8 @@ export interface Kept {
   readonly digest: string
   /** When the test last passed, on any inputs. */
   readonly passedAt?: string | undefined
+  /** Whether it has ever failed on these inputs. A later pass does not disprove a rare fault. */
+  readonly hasFailed?: true | undefined
   /** How long the test is known to take at least. */
   readonly seconds: number
 }
@@ -43,6 +45,7 @@ export function outcomeOf ({ outcome, reason, log }: Result): string {
 /** Lists the tests that have not passed on the present files, and counts all. */
 export function tableOf (results: readonly Result[], kept: Readonly<Record<string, Kept>>): string {
   const open = results.filter(({ outcome }) => outcome !== 'passed')
+  const flaky = results.filter(({ title, outcome }) => outcome === 'passed' && kept[title]?.hasFailed)
   const width = Math.max(0, ...open.map(({ title }) => title.length))
   const row = (title: string, lastPass: string, outcome: string): string =>
     `${title.padEnd(width)}  ${lastPass.padEnd(10)}  ${outcome}`
@@ -50,6 +53,7 @@ export function tableOf (results: readonly Result[], kept: Readonly<Record<strin
   return [
     ...open.length > 0 ? ['These have not passed on the present files:', row('', 'last pass', 'outcome')] : [],
     ...open.map(result => row(result.title, kept[result.title]?.passedAt?.slice(0, 10) ?? 'never', outcomeOf(result))),
+    ...flaky.map(({ title }) => `${title} has passed, but has also failed on the present files.`),
     counts.join(', ')
   ].join('\n')
 }

@@ -82,6 +82,7 @@ async function attempt (run: Run, last: Kept | undefined, options: SeriesOptions
     // A stop does not disprove an earlier failure.
     outcome: outcome === 'stopped' && last?.digest === digest && last.outcome === 'failed' ? 'failed' : outcome,
     digest,
+    hasFailed: outcome === 'failed' || (last?.digest === digest && last.hasFailed) || undefined,
     passedAt: outcome === 'passed' ? startedAt : last?.passedAt,
     seconds: outcome === 'stopped' ? Math.max(seconds, last?.seconds ?? 0) : seconds
   })

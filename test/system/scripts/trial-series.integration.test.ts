@@ -62,6 +62,18 @@ t.test('only a pass on the same inputs is not repeated', async t => {
   t.equal(await eventsOf([good], { ...options, digestOf: () => 'second' }), '+good -good')
 })
 
+t.test('a pass does not hide a failure on the same inputs', async t => {
+  const options = optionsOf(t)
+  const tableAfter = async (code: string, digest: string): Promise<string> =>
+    tableOf(
+      await runSeries([runOf('rare', code)], { ...options, digestOf: () => digest }),
+      readKept(options.resultsFile)
+    )
+  await tableAfter('process.exit(1)', 'first')
+  t.match(await tableAfter('0', 'first'), /^rare has passed, but has also failed/)
+  t.equal(await tableAfter('0', 'second'), 'passed: 1')
+})
+
 t.test('the test whose last pass is oldest runs first, and one that has failed on these inputs last', async t => {
   const options = optionsOf(t)
   const earlier = { outcome: 'passed', digest: 'earlier', seconds: 1 } as const
