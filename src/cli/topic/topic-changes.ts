@@ -99,10 +99,12 @@ function checkOffset (text: string, offset: number, topic: string, ranges: Reado
   // A short number that one partition has reached reads as a time only by chance.
   const isTime = (ms !== undefined || dateLike.test(text)) && (isBeyondAll || offset >= wholeDateLeast)
   if (isTime || (isBeyondAll && offset >= secondsLeast && offset < Infinity)) {
+    // A short number can be read in several ways, and the wrong one could delete everything.
+    const time = ms === undefined || offset < wholeDateLeast ? 'TIME' : momentAsText(ms)
     throw new CliError(
       `--before ${text}: partition ${passed[0]![0]} of ${topic} has no such offset yet; ` +
         'a time looks like 2026-12-01T08:00:00Z; ' +
-        `use --before ${ms === undefined ? 'TIME' : momentAsText(ms)} for a time, or --before latest for all messages` +
+        `use --before ${time} for a time, or --before latest for all messages` +
         (passed.length < ranges.size ? '; for an offset, choose a partition that has it with --partition' : ''),
       exitCode.usage
     )

@@ -171,7 +171,7 @@ t.test('a number that reads as a time deletes nothing, and any other offset beyo
     202612311830: '2026-12-31T18:30:00Z',
     1798741800: '2026-12-31T18:30:00Z',
     1798741800123: '2026-12-31T18:30:00.123Z',
-    '010127': '2027-01-01',
+    '010127': 'TIME',
     2026365: 'TIME',
     20261232: 'TIME',
     5000000000: 'TIME'

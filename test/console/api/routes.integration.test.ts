@@ -316,7 +316,7 @@ t.test('a truncation refuses a recent time in place of an offset', async t => {
   await ok('POST /topics/dated/messages', 'a')
   const pastMs = Date.now() - 3 * 86_400_000
   const day = Number(new Date(pastMs).toISOString().slice(0, 10).replaceAll('-', ''))
-  for (const below of [day, pastMs, Math.floor(pastMs / 1000)]) {
+  for (const below of [day, 20200101, pastMs, Math.floor(pastMs / 1000)]) {
     t.equal((await api('POST /topics/dated/truncate', { below })).status, 400)
   }
   for (const below of [1e9, 2 ** 31 - 1, 1e12, 20991231]) {

@@ -117,12 +117,12 @@ export const topicRoutes = [
   })
 ]
 
-/** Refuses a number that reads as a time of the last five years. No program chooses one to mean all messages. */
+/** Refuses a number that reads as a past date or a recent time. No program chooses one to mean all messages. */
 function refuseTime (below: number): void {
   const ms = momentInNumber(below) ?? NaN
   const ageMs = systemClock.wallMs() - ms
   // A time that has only just passed means all messages too.
-  if (ageMs > 60_000 && ageMs < 5 * 365 * 86_400_000) {
+  if (ageMs > 60_000 && (below < 1e9 || ageMs < 5 * 365 * 86_400_000)) {
     throw invalid(
       `body.below: no partition has offset ${below} yet, and a time such as ${momentAsText(ms)} is not allowed; ` +
         'give an offset, or "end" for all messages'

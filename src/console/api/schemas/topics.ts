@@ -193,7 +193,7 @@ export const truncateTopic = endpoint({
     below: doc(
       v.union([v.literal('end'), whole()]),
       'The first offset to keep, or `end` to keep nothing. A number that no partition has reached is refused if it ' +
-        'reads as a time of the last five years, such as 20261231.'
+        'reads as a past date, such as 20261231, or as a time of the last five years.'
     ),
     partitions: v.optional(v.array(int32())),
     count: counting,
