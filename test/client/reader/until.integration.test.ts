@@ -62,10 +62,10 @@ t.test('markers, aborted messages and waiting messages at the end hold up no loo
 })
 
 t.test('a loop waits for the messages behind an open transaction', async t => {
-  const { topic, send, reader } = await newTopic()
+  const { topic, reader } = await newTopic()
   const loop = reader[Symbol.asyncIterator]()
   const later = client.reader({ topic, from: { time: time + 1 }, until: 'end' })
-  await send('a')
+  await client.producer().send({ topic, value: 'a', timestamp: time })
   await client.producer({ transactionalId: topic }).transaction(async tx => {
     await tx.send({ topic, value: 'b', timestamp: time })
     await client.producer().send({ topic, value: 'c' })
