@@ -15,6 +15,7 @@ export interface Failure {
 export interface Finding {
   /** The assertion's name and its line of code, or the error's message and fields. */
   readonly text: string
+  readonly isThrown: boolean
   /** Whether it has compared lists or objects, and not single values. */
   readonly comparesStructures: boolean
 }
@@ -35,13 +36,14 @@ export function detailsOf (diagnostics: Readonly<Record<string, unknown>> | null
 }
 
 export function findingOf (name: string, diagnostics: Readonly<Record<string, unknown>> | null): Finding {
-  const { source, diff } = diagnostics ?? {}
+  const { source, diff, tapCaught } = diagnostics ?? {}
   // tap shows the lines around the failed one, and draws an arrow below it.
   const lines = linesOf(source)
   const code = lines[lines.findIndex(line => /^-*\^$/.test(line)) - 1]
   const fields = detailsOf(diagnostics).filter(line => !line.startsWith('at '))
   return {
     text: [name, code, ...fields].join('\n'),
+    isThrown: tapCaught !== undefined,
     comparesStructures: linesOf(diff).some(line => /[[{,]$/.test(line))
   }
 }

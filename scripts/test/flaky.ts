@@ -16,7 +16,7 @@ const strictPaths =
 const strictImports = /^import .*'\S*[/-](sim\/.*|checker|history|ledger|model|kills)\.ts'$/m
 /** The titles of tests which promise that no message is lost, duplicated or reordered. */
 const deliveryPromise = /\b(los[est]|duplicat|twice|once\b|in order|reorder)/i
-/** An assertion or a wait with one of these words may have missed a message. */
+/** A wait, or an assertion or its test, with one of these words may have missed a message. */
 const deliveryWords =
   /message|record|job|offset|values|deliver|receiv|arriv|consum|handled|seen|missing|order|\.(length|size)\b/i
 /** A broker that a test has killed is not noted as crashed, but its clients notice. */
@@ -31,9 +31,10 @@ function whyItCounts (file: string, failures: readonly Failure[], crash: string 
   for (const { title, finding } of failures) {
     if (finding === undefined) return 'its process has died, hung or skipped a test'
     if (brokerGone.test(finding.text)) return 'a broker may have crashed'
+    const tests = title.slice(file.length)
     // The `message` of an error's cause is only the name of a field.
-    const isOfDelivery = deliveryWords.test(finding.text.replace(/^ *message:/gm, ''))
-    if (isOfDelivery || finding.comparesStructures || deliveryPromise.test(title.slice(file.length))) {
+    const text = `${finding.text.replace(/^ *message:/gm, '')} ${finding.isThrown ? '' : tests}`
+    if (deliveryWords.test(text) || finding.comparesStructures || deliveryPromise.test(tests)) {
       return 'a message may have been lost, duplicated or reordered'
     }
   }

@@ -16,8 +16,8 @@
  */
 import { hash } from 'node:crypto'
 import { availableParallelism, tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { parseArgs } from 'node:util'
+import { join, relative } from 'node:path'
+import { Command } from 'commander'
 import { useCurrentBuild } from '../build/current.mjs'
 import { Inputs, readTree } from '../test/inputs.ts'
 import { isLacking } from './needs.ts'
@@ -25,17 +25,29 @@ import { type Run, runsOf } from './plan.ts'
 import { exitCodeOf, readKept, resultsFile, tableOf } from './results.ts'
 import { runSeries } from './series.ts'
 
+interface Flags {
+  readonly minutes?: string
+  readonly short?: true
+  readonly afresh?: true
+  readonly shard: string
+}
+
 function readArguments (): { runs: Run[], afresh: boolean, msMax: number } {
   try {
-    const { values: { minutes, short, afresh, shard }, positionals: names } = parseArgs({
-      allowPositionals: true,
-      options: {
-        minutes: { type: 'string' },
-        short: { type: 'boolean', default: false },
-        afresh: { type: 'boolean', default: false },
-        shard: { type: 'string', default: '1/1' }
-      }
-    })
+    const command = new Command('npm run test:long --')
+      .argument('[names...]', 'trials, or files of the nightly tier')
+      .option('--minutes <n>', 'stop after this time; 0 only lists what has not passed')
+      .option('--short', 'run a short round of each trial')
+      .option('--afresh', 'also repeat what has passed on the same files')
+      .option('--shard <i/n>', 'run one of n parts', '1/1')
+      .showHelpAfterError()
+      .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
+      .parse()
+    // npm keeps such a flag for itself, and the run would then take hours.
+    const kept = command.options.find(option => process.env[`npm_config_${option.name()}`] !== undefined)
+    if (kept !== undefined) throw new Error(`Write flags after --, as in: npm run test:long -- ${kept.long}`)
+    const { minutes, short, afresh = false, shard } = command.opts<Flags>()
+    const names = command.args.map(name => relative('', name).replaceAll('\\', '/'))
     if (minutes !== undefined && !/^\d{1,4}(\.\d+)?$/.test(minutes)) {
       throw new Error(`--minutes takes a number below 10000, not "${minutes}".`)
     }

@@ -64,6 +64,10 @@ export async function runSeries (runs: readonly Run[], options: SeriesOptions): 
     running.set(run, ended)
   }
   await Promise.all(running.values())
+  const keptCount = [...results.values()].filter(({ outcome, log }) => outcome === 'passed' && log === undefined).length
+  if (keptCount > 0) {
+    print(`Not repeated, because they have passed on the same files: ${keptCount}. --afresh repeats them.`)
+  }
   return runs.map(run => results.get(run)!)
 }
 

@@ -41,10 +41,13 @@ t.test('a file that passes twice alone is excused, and named with its first fail
   const { flaky, lines } = await judge(t, {
     'provokes.ts': atFirst(`t.throws(() => assert(false, 'on purpose'), /purpose/)`)
       .replace('t.test', `const { assert } = ${importOf('src/base/assert.ts')}\nt.test`),
-    'race.ts': atFirst(race)
+    'race.ts': atFirst(race),
+    'election.ts': atFirst("await t.test('a reader gets the messages', async () => {\nthrow new Error('no leader')\n})")
   })
-  t.same(flaky, ['race.ts'])
-  t.match(lines, [/^flaky {3}race.ts has passed twice alone.*\nnot ok {2}race.ts > a step > the state\n[^]*\+starting/])
+  t.same(flaky, ['race.ts', 'election.ts'])
+  t.match(lines.slice(0, 1), [
+    /^flaky {3}race.ts has passed twice alone.*\nnot ok {2}race.ts > a step > the state\n[^]*\+starting/
+  ])
 })
 
 t.test('a file that fails in its second run alone is broken, and then no file is excused', async t => {
@@ -70,7 +73,8 @@ t.test('a failure that may be a lost, duplicated or reordered message is not exc
     'list.ts': atFirst("t.same(['b', 'a'], ['a', 'b'])"),
     'count.ts': atFirst('const received = 9\nt.equal(received, 10)'),
     'wait.ts': atFirst("throw new Error('not within 120 s: the last message')"),
-    'title.ts': atFirst("await t.test('nothing is lost', async t => t.ok(false))")
+    'title.ts': atFirst("await t.test('nothing is lost', async () => { throw new Error('no leader') })"),
+    'joined.ts': atFirst("await t.test('a reader gets the messages', async t => {\nt.equal('ac', 'abc')\n})")
   }
   const { lines } = await judge(t, files)
   t.match(lines, Object.keys(files).map(name => `failed  ${name} passes alone, but is not excused: a message may`))

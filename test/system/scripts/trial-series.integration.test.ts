@@ -39,7 +39,9 @@ function optionsOf (t: Test): SeriesOptions {
 /** Returns `+TITLE` for each start of a run, and `-TITLE` for each end. */
 async function eventsOf (runs: readonly Run[], options: SeriesOptions): Promise<string> {
   const events: string[] = []
-  const print = (line: string): number => events.push((line.includes(': node') ? '+' : '-') + line.split(':')[0])
+  const print = (line: string): void => {
+    if (!line.startsWith('Not repeated')) events.push((line.includes(': node') ? '+' : '-') + line.split(':')[0])
+  }
   await runSeries(runs, { ...options, print })
   return events.join(' ')
 }
