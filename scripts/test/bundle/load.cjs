@@ -28,8 +28,17 @@ exports.importFromBundle = filename => {
       const path = url.slice(root.length)
       const found = url.startsWith(`${root}src/`) && exportsOf(path)
       if (!found) return nextLoad(url, context)
+      restoreNames(found)
       const source = `export const { ${Object.keys(found)} } = globalThis[Symbol.for('bundled source')]('${path}')`
       return { format: 'module', source, shortCircuit: true }
     }
   })
+}
+
+/** The bundler renames some classes, and tap compares errors by name. Its own option for that would slow every closure. */
+function restoreNames (moduleExports) {
+  for (const [name, value] of Object.entries(moduleExports)) {
+    const isRenamed = typeof value === 'function' && value.name !== name && value.name.replace(/^_|\d+$/g, '') === name
+    if (isRenamed) Object.defineProperty(value, 'name', { value: name })
+  }
 }
