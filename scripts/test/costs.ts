@@ -12,7 +12,7 @@ export const costsFile = 'scripts/test/cpu-seconds.json'
 /** These stand for the files that are not recorded. They are above the average, so that recording a file pays. */
 const usualCpuSeconds = { fast: 1, integration: 9, deep: 60, clients: 60, nightly: 60 }
 /** The most that all tests of `.ci/run` may cost together. To add more, make others cheaper or nightly. */
-export const gateCpuSecondsMax = 6600
+export const gateCpuSecondsMax = 5450
 
 export const recordedCpuSeconds: Readonly<Record<string, number>> = committed
 

@@ -11,7 +11,7 @@ import { withFolders } from './inputs.ts'
 
 const cheapSecondsBelow = 10
 /** The CPU time of the expensive files. With it, the whole short run takes less than 20 minutes on two cores. */
-const expensiveSecondsMax = 400
+const expensiveSecondsMax = 250
 /** A commit with more paths, such as a renaming, says nothing about what belongs together. */
 const commitPathsMax = 40
 

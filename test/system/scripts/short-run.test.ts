@@ -3,7 +3,7 @@ import t from 'tap'
 import { type Evidence, shortRunOf } from '../../../scripts/test/short-run.ts'
 
 /** Only one expensive file fits into a short run. */
-const costOf = (file: string): number => file.includes('cheap') ? 9.9 : 300
+const costOf = (file: string): number => file.includes('cheap') ? 9.9 : 200
 const places = {
   'test/log/cheap.test.ts': [],
   'test/log/segments/a.test.ts': ['test/support/kit.ts'],
