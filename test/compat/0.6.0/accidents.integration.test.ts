@@ -61,9 +61,10 @@ t.test('uploads go on to the store that the operator has accepted', async t => {
 t.test('delays and retention that began under an estimated date count from the true one', async t => {
   const { delayed, job } = archive.readJson<Doubts>('estimated')
   const { sdk, jobs } = await open(t, 'estimated', 10 * dayMs)
-  const words = async (): Promise<string[]> => (await committed(sdk, 'orders')).map(value => value.replace(/\.+/, ''))
-  await until(async () => !(await words()).includes('before'), 'the older message has expired')
-  t.same(await words(), ['during', 'during'])
+  // Reading instead could ask for an offset that retention has just deleted.
+  const start = async (): Promise<number> => (await sdk.admin().getTopicInfo('orders')).partitions[0]!.start
+  await until(async () => await start() > 0, 'the older message has expired')
+  t.same((await committed(sdk, 'orders')).map(value => value.replace(/\.+/, '')), ['during', 'during'])
   const { state, due } = await sdk.delayedProducer().query(delayed)
   t.same([state, Math.round((due!.getTime() - Date.now()) / dayMs)], ['waiting', 1])
   t.hasStrict(await jobs.find(job), { state: 'delayed' })
