@@ -124,7 +124,12 @@ export async function writeEstimated (t: Test, archive: Archive, root: string): 
 /** The copy of a member's folder has started beside its original, and has noted that. */
 export async function writeCopy (t: Test, archive: Archive, root: string): Promise<void> {
   const [dataDir, copy, flags] = [await temporaryFolder(t), await temporaryFolder(t), memberFlags(await freePort())]
-  await (await BrokerProcess.start({ dataDir, root, flags })).signal('SIGTERM')
+  const founder = await BrokerProcess.start({ dataDir, root, flags })
+  t.teardown(async () => await founder.kill())
+  // A copy writes its note only if its metadata has reached this level.
+  const status = (): string => ringmq(root, 'cluster', 'status', '--json', '--broker', founder.address)
+  await until(() => JSON.parse(status()).featureLevel === 17, 'the cluster reaches level 17')
+  await founder.signal('SIGTERM')
   const original = await BrokerProcess.start({ dataDir, root, flags })
   t.teardown(async () => await original.kill())
   cpSync(dataDir, copy, { recursive: true, filter: path => !path.endsWith('/lock') })
