@@ -1,4 +1,4 @@
-/** The simulator's mutants test it rather than the broker, so CI runs only a part of them for each change. */
+/** Mutants test the simulator and the models rather than the broker, so CI runs only a part of them for each change. */
 import { sourcesDigest } from '../../scripts/build/current.mjs'
 
 const parts = 8

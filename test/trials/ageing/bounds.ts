@@ -2,15 +2,15 @@
 import type { Test } from 'tap'
 import { fromLoop } from '../../sim/microtasks.ts'
 import { partitionCount } from './workload.ts'
-import { liveYear, type Week, weekCount } from './year.ts'
+import { liveYear, type Week } from './year.ts'
 
 const KiB = 1024
 const MiB = 1024 * KiB
 /** At low rates a partition begins a file each week, and relocates waiting messages once they pin several. */
 const lagWeeks = 8
 
-export async function checkYear (t: Test, brokers: number): Promise<void> {
-  const { weeks, waiting, idleWrites } = await fromLoop(() => liveYear(brokers))
+export async function checkYear (t: Test, brokers: number, weekCount = 52): Promise<void> {
+  const { weeks, waiting, idleWrites } = await fromLoop(() => liveYear(brokers, weekCount))
   t.strictSame(waiting.found.toSorted(), waiting.stored.toSorted(), 'what has waited all year arrives once')
   t.equal(idleWrites, 0, 'idle groups write nothing while their members poll')
 

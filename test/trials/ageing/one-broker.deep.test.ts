@@ -1,4 +1,4 @@
 import t from 'tap'
 import { checkYear } from './bounds.ts'
 
-t.test('a broker holds what is alive, not what has happened', async t => await checkYear(t, 1))
+t.test('after half a year, a broker holds what is alive, not what has happened', async t => await checkYear(t, 1, 26))

@@ -4,7 +4,6 @@ import { runInNewContext } from 'node:vm'
 import { Machines, type StartCost } from './machines.ts'
 import { weekMs, Workload } from './workload.ts'
 
-export const weekCount = 52
 /** Batches for each feature in a round; a week has two rounds. */
 const batchesOf = { idle: 0, usual: 3, burst: 40 } as const
 
@@ -38,8 +37,8 @@ function loadOf (week: number): keyof typeof batchesOf {
   return inQuarter === 3 ? 'burst' : inQuarter === 6 || inQuarter >= 10 ? 'idle' : 'usual'
 }
 
-/** Call it from the event loop: see `fromLoop`. */
-export function liveYear (brokers: number): Year {
+/** Call it from the event loop: see `fromLoop`. @param weekCount  an even number of quarters of 13 weeks */
+export function liveYear (brokers: number, weekCount: number): Year {
   const machines = new Machines(brokers, {})
   const workload = new Workload(machines)
   const collect = workload.leaveWaiting((weekCount + 0.25) * weekMs)

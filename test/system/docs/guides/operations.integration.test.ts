@@ -17,13 +17,16 @@ const kafkaConfigs = async (): Promise<Record<string, string>> => ({
   'kafka-configs.sh': `java ${lightJavaFlags.join(' ')} -cp '${await kafkaClasspath()}' ${kafkaTool.configs}`
 })
 
+/** These pages start many brokers, and each thread of a broker loads all its code. */
+const small = `${noJobsPort}; export RINGMQ_THREADS=1`
+
 t.setTimeout(1_200_000)
 
 t.test('the security guides', needs('openssl', 'kcat'), async t => {
   await followGuide(t, 'docs/security/quick-start.md', {
     continuedBy: ['docs/security/clients.md', 'docs/security/rights.md', 'docs/guides/quotas.md'],
     broker: false,
-    before: noJobsPort,
+    before: small,
     repeat: /^node /,
     outcomes: {
       'Keep teams apart': '$ sed s/orders/shop-new/ shop.mjs > team.mjs\n$ node team.mjs\nsent'
@@ -64,7 +67,7 @@ t.test('a restore', needs('jq'), async t => {
   const produce = "ringmq produce orders 'a lamp'"
   await followGuide(t, 'docs/operations/restore.md', {
     ...ownBrokers,
-    before: `${noJobsPort}\n${saveSettings}\n${withArchive}`,
+    before: `${small}\n${saveSettings}\n${withArchive}`,
     replace: { [produce]: `ringmq topic create orders ${tiered} && ${produce} && archived 'a lamp'` }
   })
 })
@@ -88,16 +91,16 @@ t.test('short benchmarks, with RingMQ in the place of Kafka', async t => {
 })
 
 t.test('certificates and secrets', needs('openssl'), async t => {
-  await followGuide(t, 'docs/security/logins.md', { ...ownBrokers, before: noJobsPort })
+  await followGuide(t, 'docs/security/logins.md', { ...ownBrokers, before: small })
   await followGuide(t, 'docs/security/certificates.md', {
     ...ownBrokers,
-    before: `${noJobsPort}; bash '${join(import.meta.dirname, 'company-certificates.sh')}'`
+    before: `${small}; bash '${join(import.meta.dirname, 'company-certificates.sh')}'`
   })
   const migration = 'Turning security on in a running cluster'
   await followGuide(t, 'docs/security/brokers.md', {
     ...ownBrokers,
     continuedBy: ['docs/security/rotation.md', 'docs/security/migrate.md'],
-    before: `${noJobsPort}; export RINGMQ_PROFILE=security/profile.yaml
+    before: `${small}; export RINGMQ_PROFILE=security/profile.yaml
       ringmq security init security localhost:9092
       ringmq broker --security on --security-dir security/broker --data-dir secure-data &`,
     given: {
@@ -121,7 +124,7 @@ t.test('a cluster that changes', needs('jq', 'java', 'mvn'), async t => {
   await followGuide(t, 'docs/operations/cluster.md', {
     ...ownBrokers,
     continuedBy: ['docs/operations/rebalance.md', 'docs/operations/cluster-changes.md'],
-    before: noJobsPort,
+    before: small,
     replace: { 'port 9095': `port ${port}`, ':7004': `:${port + 1}`, ...await kafkaConfigs() },
     repeat: /cluster (status|remove)/
   })
@@ -130,13 +133,13 @@ t.test('a cluster that changes', needs('jq', 'java', 'mvn'), async t => {
 t.test('a secured cluster', needs('openssl'), async t => {
   await followGuide(t, 'docs/security/cluster.md', {
     ...ownBrokers,
-    before: noJobsPort,
+    before: small,
     repeat: / status|send.mjs paid/
   })
 })
 
 t.test('racks', async t => {
-  const before = `${noJobsPort}\n${saveSettings}`
+  const before = `${small}\n${saveSettings}`
   await followGuide(t, 'docs/operations/racks.md', { broker: false, before, repeat: /topic create/ })
 })
 

@@ -1,5 +1,6 @@
 /** Every way that a few pending messages can go: see model.ts. `npm run trial pending-model` goes further. */
 import t from 'tap'
+import { sampleOf } from '../../../../support/mutant-sample.ts'
 import { mutants } from './mutants.ts'
 import { loadPending } from './machine.ts'
 import { explore, type Outcome } from './model.ts'
@@ -25,7 +26,7 @@ t.test('nothing goes wrong', async t => {
 })
 
 t.test('planted bugs are found', async t => {
-  for (const [name, { changes, scenario: from, budget, found }] of Object.entries(mutants)) {
+  for (const [name, { changes, scenario: from, budget, found }] of sampleOf(Object.entries(mutants))) {
     const scenario = scenarios[from]!
     const Pending = await loadPending([...scenario.changes ?? [], ...changes])
     const outcome = explore({
