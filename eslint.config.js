@@ -35,7 +35,7 @@ export default [
   {
     // This code can run in a user's process, for example under Jest.
     files: ['src/**/*.ts'],
-    ignores: ['src/{cli,console,ui}/**', 'src/base/host/**'],
+    ignores: ['src/cli/**', 'src/console/{*,api/**,ui/**}', 'src/base/host/**'],
     rules: {
       'no-restricted-globals': [
         'error',

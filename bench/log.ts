@@ -11,11 +11,11 @@ import { systemClock } from '../src/base/clock.ts'
 import { crc32c } from '../src/base/encoding/crc32c.ts'
 import type { Effect, EffectSink, Message } from '../src/base/effect.ts'
 import type { Offset, Term } from '../src/base/ids.ts'
-import { BlockPool } from '../src/log/writing/block-pool.ts'
-import { diskQuotas, RealDisk } from '../src/disk/real-disk.ts'
-import { defaultLogConfig, type FlushMode, Log, type LogMessage } from '../src/log/log.ts'
-import { SegmentReader } from '../src/log/reading/segment-reader.ts'
-import { buildBatch } from '../src/record/records.ts'
+import { BlockPool } from '../src/storage/log/writing/block-pool.ts'
+import { diskQuotas, RealDisk } from '../src/storage/disk/real-disk.ts'
+import { defaultLogConfig, type FlushMode, Log, type LogMessage } from '../src/storage/log/log.ts'
+import { SegmentReader } from '../src/storage/log/reading/segment-reader.ts'
+import { buildBatch } from '../src/protocol/record/records.ts'
 import {
   BatchFault,
   lastOffsetDeltaOf,
@@ -23,7 +23,7 @@ import {
   nextOffsetOf,
   validateBatch,
   batchBytesOf
-} from '../src/record/record-batch.ts'
+} from '../src/protocol/record/record-batch.ts'
 
 const { values: flags } = parseArgs({
   options: { smoke: { type: 'boolean', default: false }, directory: { type: 'string' }, only: { type: 'string' } }

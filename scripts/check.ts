@@ -46,7 +46,7 @@ const typeCheck = (project: string, name: string): string[] => [
 const others: readonly Step[] = [
   ['format', ['node_modules/dprint/bin.cjs', 'check']],
   ['types', typeCheck('.', 'all')],
-  ['types of the page', typeCheck('src/ui', 'page')],
+  ['types of the page', typeCheck('src/console/ui', 'page')],
   ['docs', ['scripts/docs-check.ts']]
 ]
 

@@ -52,7 +52,7 @@ export const trials: Readonly<Record<string, Program>> = {
   },
   codecs: {
     about: 'compares the Avro and Protobuf codecs with avsc and protoc, and feeds them damaged messages',
-    command: '--max-old-space-size=96 --max-semi-space-size=8 test/schemas/codecs/run.ts',
+    command: '--max-old-space-size=96 --max-semi-space-size=8 test/console/schemas/codecs/run.ts',
     short: '--schemas 500 --damaged 3000 --values 1',
     needs: ['protoc']
   },
@@ -268,7 +268,7 @@ export const trials: Readonly<Record<string, Program>> = {
   },
   salvage: {
     about: 'kills a broker under transactions, and compares each salvage with a restart',
-    command: 'test/recovery/outcomes/run.ts',
+    command: 'test/backup/outcomes/run.ts',
     short: '--kills 3'
   },
   redeploys: {
@@ -360,7 +360,7 @@ export const trials: Readonly<Record<string, Program>> = {
   },
   'raft-model': {
     about: 'explores the states of Raft',
-    command: 'test/raft/explore.ts',
+    command: 'test/replication/raft/explore.ts',
     short: '--states 5000'
   },
   'pending-model': {
@@ -370,7 +370,7 @@ export const trials: Readonly<Record<string, Program>> = {
   },
   'balance-model': {
     about: 'checks on 2,000 seeds that moves between threads settle',
-    command: 'test/balance/run-model.ts',
+    command: 'test/broker/thread-balance/run-model.ts',
     short: '--seeds 100'
   },
   'job-model': {
@@ -484,11 +484,11 @@ const docs: Choices = {
 const record: Choices = {
   transcripts: {
     about: "records Raft's behaviour in the transcripts that its tests expect; review the diff",
-    command: 'test/raft/transcripts.test.ts --rewrite'
+    command: 'test/replication/raft/transcripts.test.ts --rewrite'
   },
   'log-transcripts': {
     about: "records the log's use of its disk in the transcripts that its tests expect; review the diff",
-    command: 'test/log/transcripts.test.ts --rewrite'
+    command: 'test/storage/log/transcripts.test.ts --rewrite'
   },
   clients: {
     about: 'records the requests of each client for `npm run docs compatibility`',

@@ -1,7 +1,7 @@
 /** Writes the tables of docs/reference/protocol.md, between their marks, from the definitions in src/protocol/apis. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { ownApiKey } from '../src/base/metrics/metrics.ts'
+import { ownApiKey } from '../src/protocol/domain/versions.ts'
 import { routedApis } from '../src/net/kafka/routes.ts'
 import type { AnyApi } from '../src/protocol/api.ts'
 import { apis } from '../src/protocol/apis.ts'

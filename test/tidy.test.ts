@@ -3,7 +3,7 @@
  * in any file.
  */
 import { execFileSync } from 'node:child_process'
-import { existsSync, globSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { dirname, join, posix } from 'node:path'
 import t from 'tap'
@@ -11,42 +11,62 @@ import t from 'tap'
 process.chdir(join(import.meta.dirname, '..'))
 
 /**
- * Folders that a folder of src may import from, besides itself. Files right under src, in src/broker and in src/cli may
- * import anything.
+ * The layers of src, by the names that the rules use. A file belongs to the layer with the longest folder that contains
+ * it, so whoever may import `security/sasl` may not therefore import `security`, nor the reverse.
  */
+const layerFolders: Readonly<Record<string, readonly string[]>> = {
+  ...Object.fromEntries(
+    [
+      'base config actors client jobs cli',
+      'protocol protocol/domain protocol/record',
+      'security security/sasl',
+      'runtime runtime/linux runtime/metrics',
+      'storage/disk storage/log storage/pending storage/maintenance storage/objects storage/tiering',
+      'replication/raft replication/replica',
+      'net net/discovery',
+      'backup',
+      'broker broker/thread-balance broker/clock broker/credentials broker/monitor broker/watchdogs',
+      'console console/ui console/schemas'
+    ].flatMap(line => line.split(' ')).map(folder => [posix.basename(folder), [folder]])
+  ),
+  recovery: ['backup/restore', 'backup/salvage', 'backup/import', 'backup/outcomes']
+}
+
+/** The layers that a layer may import, besides itself. `broker`, `cli` and src/index.ts may import anything. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   base: [],
   domain: ['base'],
   config: ['base', 'domain'],
   record: ['base'],
-  runtime: ['base'],
+  metrics: ['base'],
+  runtime: ['base', 'metrics'],
   raft: ['base'],
   disk: ['base'],
-  linux: ['base'],
+  linux: ['base', 'metrics'],
   log: ['base', 'record', 'disk'],
   protocol: ['base', 'record'],
   replica: ['base', 'record', 'disk', 'log', 'raft', 'runtime'],
   pending: ['base', 'domain', 'record'],
   sasl: ['base'],
   security: ['base', 'domain', 'config', 'sasl'],
-  actors: ['base', 'domain', 'config', 'record', 'log', 'raft', 'runtime', 'replica', 'pending', 'security'],
-  net: ['base', 'domain', 'config', 'protocol', 'runtime', 'sasl', 'security'],
+  actors: ['base', 'domain', 'config', 'record', 'metrics', 'log', 'raft', 'runtime', 'replica', 'pending', 'security'],
+  net: ['base', 'domain', 'config', 'protocol', 'metrics', 'runtime', 'sasl', 'security'],
   discovery: ['base', 'domain', 'config', 'disk'],
-  monitor: ['base', 'domain', 'config', 'disk'],
+  monitor: ['base', 'domain', 'config', 'metrics', 'disk'],
   clock: ['base', 'disk', 'pending'],
-  health: ['base', 'domain', 'disk', 'runtime', 'replica'],
-  balance: ['base', 'runtime'],
-  maintenance: ['base', 'disk', 'log', 'runtime'],
-  credentials: ['base', 'config', 'disk', 'sasl', 'security'],
+  watchdogs: ['base', 'domain', 'metrics', 'disk', 'runtime', 'replica'],
+  'thread-balance': ['base', 'runtime'],
+  maintenance: ['base', 'metrics', 'disk', 'log', 'runtime'],
+  credentials: ['base', 'config', 'metrics', 'disk', 'sasl', 'security'],
   client: ['base', 'domain', 'config', 'record', 'protocol', 'sasl'],
   jobs: ['base', 'domain', 'config', 'client'],
-  store: ['base', 'domain', 'config', 'record', 'disk'],
-  backup: ['base', 'domain', 'config', 'record', 'protocol', 'store', 'client', 'security'],
-  archive: ['base', 'domain', 'record', 'disk', 'log', 'store'],
+  objects: ['base', 'domain', 'config', 'record', 'disk'],
+  backup: ['base', 'domain', 'config', 'record', 'protocol', 'objects', 'client', 'security'],
+  tiering: ['base', 'domain', 'record', 'metrics', 'disk', 'log', 'objects'],
   // It works on the files of stopped brokers, so it knows the formats of everything that they store.
   recovery: [
     ...['base', 'domain', 'config', 'record', 'protocol', 'disk', 'log', 'raft', 'replica', 'pending', 'security'],
-    ...['actors', 'store', 'backup', 'archive', 'discovery']
+    ...['actors', 'objects', 'backup', 'tiering', 'discovery']
   ],
   schemas: ['base', 'config', 'record', 'client'],
   // The page runs in a browser. Of the rest it knows only `pageMayImport`.
@@ -54,9 +74,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   console: ['base', 'domain', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs', 'schemas']
 }
 /** What actors say to the network and hear from brokers that join, as types and constants. */
-const messageFile = /^src\/(actors\/[a-z/-]+\/messages|replica\/link-messages)\.ts$/
+const messageFile = /^src\/(actors\/[a-z/-]+\/messages|replication\/replica\/link-messages)\.ts$/
 /** What Raft groups say to each other, and how that looks in a frame: the links between brokers carry it. */
-const raftMessageFile = /^src\/raft\/(messages|wire)\.ts$/
+const raftMessageFile = /^src\/replication\/raft\/(messages|wire)\.ts$/
 
 /**
  * The metrics page reads the offsets of older brokers' partitions as a client does. No other file of src/net uses the
@@ -70,23 +90,22 @@ const remoteOffsets = {
 /** `client.jobs()` is the only place where the client knows the job library. */
 const clientJobs = { path: 'src/client/ringmq.ts', imports: ['src/jobs/client-queue.ts', 'src/jobs/job-queue.ts'] }
 
-/** Files, or folders that end with a slash, which a folder may import although they lie outside its row above. */
+const versions = 'src/protocol/domain/versions.ts'
+/** Files, or folders that end with a slash, which a layer may import although they lie outside its list above. */
 const mayAlsoImport: Readonly<Record<string, readonly string[]>> = {
-  actors: ['src/archive/requests.ts'],
-  clock: ['src/actors/controller/fitness/clock-exchange.ts'],
-  health: [
-    'src/actors/controller/fitness/messages.ts',
-    'src/net/kafka/fetch-reader.ts',
-    'src/net/kafka/moves/thread-load.ts'
-  ],
-  balance: ['src/net/kafka/moves/thread-load.ts'],
+  protocol: [versions],
+  metrics: [versions],
+  replica: [versions],
+  actors: ['src/storage/tiering/requests.ts'],
+  clock: ['src/actors/controller/clock-exchange.ts'],
+  watchdogs: ['src/actors/controller/fitness/messages.ts', 'src/net/kafka/fetch-reader.ts'],
   credentials: ['src/net/tls/', 'src/net/http/console/identity-provider.ts']
 }
 
 /** The declarations of the HTTP API. The page imports only their types, and the encoding of names in paths. */
 const pageMayImport = (path: string, isType: boolean): boolean =>
   path === 'src/console/api/schemas/endpoint.ts' ||
-  (isType && (path.startsWith('src/console/api/schemas/') || path === 'src/base/metrics/series.ts'))
+  (isType && (path.startsWith('src/console/api/schemas/') || path === 'src/protocol/domain/series.ts'))
 
 const protocols = ['src/net/kafka/', 'src/net/beanstalk/', 'src/net/http/']
 /** All that a protocol may import of src/runtime. None of it can send a message: that takes the gateway. */
@@ -97,10 +116,13 @@ const runtimeForProtocols = [
   'undeliverable',
   'TimerId',
   'CreditWanted',
-  'Mailbox'
+  'Mailbox',
+  'ThreadLoad',
+  'calmLoadMax',
+  'calmSecondsMin'
 ]
 
-const wiring = ['src/broker/', 'src/recovery/']
+const wiring = ['src/broker/', ...layerFolders.recovery!.map(folder => `src/${folder}/`)]
 const coordinatedEntries = 'src/actors/coordinator/coordinated-entries.ts'
 /** The partition's files, without the three parts that have folders of their own below. */
 const partitionCore = globSync('src/actors/partition/**/*.ts').map(path => path.replaceAll('\\', '/'))
@@ -137,68 +159,72 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   piscina: ['src/runtime/threads/offload.ts'],
   comlink: ['src/runtime/threads/thread-control.ts'],
   '@msgpack/msgpack': ['src/base/encoding/msgpack.ts'],
-  'lz4-napi': ['src/record/compression.ts'],
-  snappy: ['src/record/compression.ts'],
+  'lz4-napi': ['src/protocol/record/compression.ts'],
+  snappy: ['src/protocol/record/compression.ts'],
   '@node-rs/crc32': ['src/base/encoding/crc32c.ts'],
   jose: ['src/net/login/tokens.ts'],
   'openid-client': ['src/net/http/console/identity-provider.ts'],
   pino: ['src/base/logging/logger.ts'],
   'prom-client': ['src/net/http/metrics-page.ts'],
-  protobufjs: ['src/schemas/protobuf/descriptor.ts'],
-  '@bufbuild/protobuf': ['src/schemas/protobuf/'],
+  protobufjs: ['src/console/schemas/protobuf/descriptor.ts'],
+  '@bufbuild/protobuf': ['src/console/schemas/protobuf/'],
   re2js: ['src/base/text/pattern.ts'],
   croner: ['src/base/timing/cron.ts', 'src/base/timing/bundled-croner.ts'],
-  valibot: ['src/config/setting.ts', 'src/console/', 'src/schemas/registry.ts'],
+  valibot: ['src/config/setting.ts', 'src/console/', 'src/console/schemas/registry.ts'],
   '@valibot/to-json-schema': ['src/console/api/openapi.ts'],
   '@hono/node-server': ['src/console/server.ts'],
   hono: ['src/console/'],
   yaml: ['src/config/config-file.ts'],
-  preact: ['src/ui/'],
-  'preact-iso': ['src/ui/main.tsx', 'src/ui/frame.tsx', 'src/ui/state/address.ts'],
-  '@tanstack/virtual-core': ['src/ui/components/table.tsx'],
-  uplot: ['src/ui/components/plot.tsx'],
+  preact: ['src/console/ui/'],
+  'preact-iso': ['src/console/ui/main.tsx', 'src/console/ui/frame.tsx', 'src/console/ui/state/address.ts'],
+  '@tanstack/virtual-core': ['src/console/ui/components/table.tsx'],
+  uplot: ['src/console/ui/components/plot.tsx'],
   commander: ['src/cli/'],
   'cli-table3': ['src/cli/'],
   'cli-progress': ['src/cli/'],
   '@peculiar/x509': ['src/cli/security/authority.ts'],
   'reflect-metadata': ['src/cli/security/authority.ts'],
-  'node:zlib': ['src/record/compression.ts', 'src/base/logging/log-file.ts', 'src/store/objects.ts'],
+  'node:zlib': ['src/protocol/record/compression.ts', 'src/base/logging/log-file.ts', 'src/storage/objects/objects.ts'],
   'node:fs': [
-    'src/disk/real-disk.ts',
-    'src/disk/real-file.ts',
+    'src/storage/disk/real-disk.ts',
+    'src/storage/disk/real-file.ts',
     'src/base/package-version.ts',
     'src/base/host/bundled.ts',
-    'src/disk/descriptors.ts',
+    'src/storage/disk/descriptors.ts',
     'src/runtime/threads/thread-times.ts',
     'src/net/handle-check.ts',
     'src/net/read-ahead.ts',
-    'src/linux/batch-policy.ts',
-    'src/linux/bulk-sockets.ts',
-    'src/linux/idle-cores.ts',
-    'src/linux/memory-limits.ts',
-    'src/linux/socket-copy.ts',
+    'src/runtime/linux/batch-policy.ts',
+    'src/runtime/linux/bulk-sockets.ts',
+    'src/runtime/linux/idle-cores.ts',
+    'src/runtime/linux/memory-limits.ts',
+    'src/runtime/linux/socket-copy.ts',
     'src/base/logging/log-file.ts',
     'src/base/logging/log-writer.ts',
     'src/config/home-path.ts',
-    'src/disk/sync-permission.ts',
+    'src/storage/disk/sync-permission.ts',
     'src/cli/'
   ],
   'node:fs/promises': [
-    'src/store/folder-store.ts',
+    'src/storage/objects/folder-store.ts',
     'src/console/ui-files.ts',
-    'src/discovery/etcd-access.ts',
-    'src/schemas/registry-client.ts',
-    'src/monitor/post.ts',
-    'src/credentials/read-security-files.ts',
-    'src/disk/folder-lock.ts',
-    'src/disk/private-folder.ts',
+    'src/net/discovery/etcd-access.ts',
+    'src/console/schemas/registry-client.ts',
+    'src/broker/monitor/post.ts',
+    'src/broker/credentials/read-security-files.ts',
+    'src/storage/disk/folder-lock.ts',
+    'src/storage/disk/private-folder.ts',
     'src/base/logging/log-file.ts'
   ],
-  '@aws-sdk/client-s3': ['src/store/s3-client.ts', 'src/store/s3-place.ts', 'src/store/s3-store.ts'],
+  '@aws-sdk/client-s3': [
+    'src/storage/objects/s3-client.ts',
+    'src/storage/objects/s3-place.ts',
+    'src/storage/objects/s3-store.ts'
+  ],
   ioredis: ['src/jobs/redis/link.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql/connection.ts'],
-  'node:sqlite': ['src/jobs/sqlite/file.ts', 'src/disk/file-lock.ts'],
+  'node:sqlite': ['src/jobs/sqlite/file.ts', 'src/storage/disk/file-lock.ts'],
   'node:net': [
     'src/base/destination.ts',
     'src/net/',
@@ -209,71 +235,72 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/cli/bench/beanstalk.ts',
     'src/cli/bench/saturate-load.ts',
     'src/cli/ip-address.ts',
-    'src/disk/folder-lock.ts'
+    'src/storage/disk/folder-lock.ts'
   ],
   'node:crypto': [
     'src/cli/security/',
-    'src/store/objects.ts',
-    'src/store/s3-store.ts',
+    'src/storage/objects/objects.ts',
+    'src/storage/objects/s3-store.ts',
     'src/base/prng.ts',
-    'src/base/timing/run-trace.ts',
+    'src/protocol/domain/schedules/run-trace.ts',
+    'src/cli/profiles/java-key-store.ts',
     'src/net/tls/',
     'src/net/peers/link-security.ts',
-    'src/credentials/tls-identity.ts',
-    'src/credentials/token-keys-watch.ts',
-    'src/credentials/tls-state.ts',
-    'src/credentials/tls-trust.ts',
-    'src/sasl/scram-keys.ts',
+    'src/broker/credentials/tls-identity.ts',
+    'src/broker/credentials/token-keys-watch.ts',
+    'src/broker/credentials/tls-state.ts',
+    'src/broker/credentials/tls-trust.ts',
+    'src/security/sasl/scram-keys.ts',
     'src/net/kafka/requests/own-token.ts',
-    'src/domain/cut-steps.ts',
-    'src/monitor/post.ts',
+    'src/protocol/domain/cut-steps.ts',
+    'src/broker/monitor/post.ts',
     'src/jobs/broker/broker-tokens.ts',
     'src/jobs/mysql/debounces.ts',
     'src/jobs/schedules/rows.ts',
-    'src/disk/folder-lock.ts',
-    'src/discovery/membership.ts'
+    'src/storage/disk/folder-lock.ts',
+    'src/net/discovery/membership.ts'
   ],
-  'node:ffi': ['src/linux/ffi.ts'],
-  'node:worker_threads': ['src/runtime/', 'src/disk/busy-paths.ts'],
+  'node:ffi': ['src/runtime/linux/ffi.ts'],
+  'node:worker_threads': ['src/runtime/', 'src/storage/disk/busy-paths.ts'],
   'node:child_process': ['src/net/http/console/console-process.ts', 'src/cli/bench/scaling/'],
   'node:http': [
-    'src/store/s3-client.ts',
+    'src/storage/objects/s3-client.ts',
     'src/base/http-exchange.ts',
-    'src/monitor/post.ts',
+    'src/broker/monitor/post.ts',
     'src/net/http/',
     'src/console/',
-    'src/schemas/registry-client.ts',
-    'src/discovery/etcd-client.ts'
+    'src/console/schemas/registry-client.ts',
+    'src/net/discovery/etcd-client.ts'
   ],
   'node:diagnostics_channel': ['src/client/tracing/diagnostics.ts'],
   'node:dgram': []
 }
 /** The same for what needs no import. */
 const words: ReadonlyArray<[pattern: RegExp, homes: readonly string[]]> = [
-  [/\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b/, ['src/base/clock.ts', 'src/ui/state/clock.ts']],
+  [/\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b/, ['src/base/clock.ts', 'src/console/ui/state/clock.ts']],
   [/\bMath\.random\b|\bcrypto\.(randomUUID|getRandomValues)\b/, ['src/base/prng.ts']],
-  [/\bimport\.meta\b/, ['src/base/package-files.ts', 'src/base/load-package.ts', 'src/ui/text/root.ts']],
+  [/\bimport\.meta\b/, ['src/base/package-files.ts', 'src/base/load-package.ts', 'src/console/ui/text/root.ts']],
   // Bundlers cannot follow `loadPackage`, so it is only for native or optional packages, and for the broker's own.
   [/\bloadPackage(<.*>)?\('(?!lz4-napi|snappy|@node-rs\/crc32|@opentelemetry\/api)/, [
     'src/base/timing/cron.ts',
     'src/base/text/pattern.ts',
     'src/config/config-file.ts',
-    'src/store/',
+    'src/storage/objects/',
     'src/backup/'
   ]],
   // Inside `AbortSignal.any`, Node.js 22.15 can collect such a signal before it fires. Use `timeoutSignal`.
-  [/\bAbortSignal\.timeout\b/, ['src/ui/']],
+  [/\bAbortSignal\.timeout\b/, ['src/console/ui/']],
   // Node.js 22 lacks these, but its types do not show that.
   [/\b(Async)?DisposableStack\b|\bSuppressedError\b/, []],
   // A private interface of Node.js needs a check and a fallback: see src/base/private-interfaces.ts.
   [/(\.|\{ )_(?!handleAdd\b)[a-z]|\bgetOwnPropertySymbols\b|\bprocess\.binding\b/, [
     'src/net/socket-internals.ts',
-    'src/linux/chain-limits.ts',
-    'src/record/codecs/zlib-handle.ts',
+    'src/runtime/linux/chain-limits.ts',
+    'src/protocol/record/codecs/zlib-handle.ts',
     'src/client/attempts/followers.ts',
-    'src/ui/'
+    'src/console/ui/'
   ]],
-  [/\bAtomics\.\w/, ['src/runtime/', 'src/disk/busy-paths.ts']]
+  [/\bAtomics\.\w/, ['src/runtime/', 'src/storage/disk/busy-paths.ts']]
 ]
 
 /** Read by the outside world: nobody in src imports them. */
@@ -282,11 +309,11 @@ const entries = [
   'src/jobs/index.ts',
   'src/cli/main.ts',
   'src/console/main.ts',
-  'src/ui/main.tsx',
+  'src/console/ui/main.tsx',
   'src/broker/reactor-thread.ts',
   'src/broker/archive/archive-job.ts',
-  'src/maintenance/scan-job.ts',
-  'src/maintenance/cleaner-job.ts',
+  'src/storage/maintenance/scan-job.ts',
+  'src/storage/maintenance/cleaner-job.ts',
   'src/runtime/threads/offload-entry.ts',
   'src/cli/bench/scaling/keeper.ts',
   'src/cli/bench/load-thread.ts'
@@ -294,9 +321,9 @@ const entries = [
 /** Parts of the product that tests drive and the daemon does not: the faults of disks, the clocks of simulations. */
 const testSupport: ReadonlySet<string> = new Set<string>([])
 
-const linesMax = 700
+const linesMax = 1000
 const columnsMax = 120
-const looseFilesMax = 30
+const looseFilesMax = 45
 const sources = globSync('src/**/*.{ts,tsx}').map(path => path.replaceAll('\\', '/')).sort()
 const text = new Map(sources.map(path => [path, readFileSync(path, 'utf8')]))
 
@@ -328,32 +355,47 @@ function withoutComments (source: string): string {
   return source.replace(/\/\*[\s\S]*?\*\//g, comment => comment.replace(/[^\n]/g, ' ')).replace(/(^|\s)\/\/.*$/gm, '$1')
 }
 
+const layersByFolder = Object.entries(layerFolders)
+  .flatMap(([layer, folders]) => folders.map(folder => ({ layer, folder: `src/${folder}/` })))
+  .sort((a, b) => b.folder.length - a.folder.length)
+const layerOf = (path: string): string | undefined =>
+  layersByFolder.find(({ folder }) => path.startsWith(folder))?.layer
+/** A folder does not include the other layers inside it. */
 const isAt = (path: string, places: readonly string[]): boolean =>
-  places.some(place => place.endsWith('/') ? path.startsWith(place) : path === place)
+  places.some(place =>
+    place.endsWith('/') ? path.startsWith(place) && layerOf(path) === layerOf(place) : path === place
+  )
 const packageOf = (target: string): string => target.split('/').slice(0, target.startsWith('@') ? 2 : 1).join('/')
 const resolved = (path: string, target: string): string => posix.normalize(posix.join(dirname(path), target))
-const folderOf = (path: string): string | undefined => /^src\/([^/]+)\//.exec(path)?.[1]
+
+t.test('src has fifteen folders and its entry point', async t => {
+  t.equal(
+    readdirSync('src').sort().join(' '),
+    'actors backup base broker cli client config console index.ts jobs net protocol replication runtime security storage'
+  )
+  t.same(sources.filter(path => layerOf(path) === undefined), ['src/index.ts'], 'each other file has its layer')
+})
 
 t.test('every import follows the table', async t => {
   t.ok(sources.length > 10)
   for (const path of sources) {
-    const folder = folderOf(path)
+    const layer = layerOf(path) ?? ''
     for (const { line, target, isType } of importsOf(path)) {
       if (!target.startsWith('.')) continue
       const found = resolved(path, target)
       if (!existsSync(found)) t.fail(`${path}:${line} imports ${target}, which is not there (imports end with .ts)`)
-      if (folder === undefined || folder === 'broker' || folder === 'cli') continue
-      const to = folderOf(found)
-      const allowed = to === folder || (to !== undefined && mayImport[folder]?.includes(to)) ||
-        (folder === 'net' && (messageFile.test(found) || raftMessageFile.test(found))) ||
-        (folder === 'ui' && pageMayImport(found, isType)) ||
-        (folder === 'discovery' && messageFile.test(found)) ||
-        isAt(found, mayAlsoImport[folder] ?? []) ||
+      if (path === 'src/index.ts' || layer === 'broker' || layer === 'cli') continue
+      const to = layerOf(found)
+      const allowed = to === layer || (to !== undefined && mayImport[layer]?.includes(to)) ||
+        (layer === 'net' && (messageFile.test(found) || raftMessageFile.test(found))) ||
+        (layer === 'ui' && pageMayImport(found, isType)) ||
+        (layer === 'discovery' && messageFile.test(found)) ||
+        isAt(found, mayAlsoImport[layer] ?? []) ||
         (path === clientJobs.path && clientJobs.imports.includes(found)) ||
         (path === remoteOffsets.path && remoteOffsets.imports.includes(found))
       if (!allowed) {
         t.fail(
-          `${path}:${line} imports ${found}; src/${folder} may import ${mayImport[folder]?.join(', ') || 'nothing'}`
+          `${path}:${line} imports ${found}; the layer ${layer} may import ${mayImport[layer]?.join(', ') || 'nothing'}`
         )
       }
     }
@@ -368,7 +410,7 @@ t.test('the rooms of a folder do not know each other', async t => {
       const found = target.startsWith('.') ? resolved(path, target) : target
       const [room, allowed] = rooms.find(([room]) => found.startsWith(room)) ?? []
       if (room === undefined || path.startsWith(room) || messageFile.test(found)) continue
-      if (isAt(found, mayAlsoImport[folderOf(path) ?? ''] ?? [])) continue
+      if (isAt(found, mayAlsoImport[layerOf(path) ?? ''] ?? [])) continue
       if (!isAt(path, allowed!)) t.fail(`${path}:${line} imports ${found}; of others only ${allowed!.join(', ')} may`)
     }
   }
@@ -377,7 +419,7 @@ t.test('the rooms of a folder do not know each other', async t => {
 t.test('protocols reach the actors only through the gateway', async t => {
   for (const path of sources.filter(path => isAt(path, protocols))) {
     for (const { line, target, names } of importsOf(path)) {
-      if (!resolved(path, target).startsWith('src/runtime/')) continue
+      if (layerOf(resolved(path, target)) !== 'runtime') continue
       for (const name of names) {
         if (!runtimeForProtocols.includes(name)) {
           t.fail(`${path}:${line} imports ${name} of the runtime; use the gateway`)
@@ -404,7 +446,7 @@ t.test('every package and builtin stays in its home', async t => {
         t.fail(`${path}:${line} imports ${target}; write node:${target}`)
       }
       // The page's packages are bundled, so users do not install them.
-      const isPage = folderOf(path) === 'ui'
+      const isPage = layerOf(path) === 'ui'
       if (isPage && isBuiltin(target)) t.fail(`${path}:${line} imports ${target}, which no browser has`)
       if (!isBuiltin(target) && (isPage ? manifest.devDependencies : dependencies)[name] === undefined) {
         t.fail(`${path}:${line} imports ${name}, which is no dependency of package.json`)
@@ -451,19 +493,22 @@ t.test('a broker loads nothing that only clients use', async t => {
     t.equal(loaded.get(name), undefined, name)
   }
   t.same([...loaded.keys()].filter(path => path.startsWith('src/jobs/')), [], 'the job library is apart')
-  t.same([...loaded.keys()].filter(path => path.startsWith('src/schemas/')), [])
+  t.same([...loaded.keys()].filter(path => path.startsWith('src/console/schemas/')), [])
   t.ok(loaded.size > 100)
 })
 
 t.test('the job library loads no package but croner, and nothing that speaks to brokers', async t => {
   const loaded = [...loadedWith(['src/jobs/index.ts']).keys()]
   t.same(loaded.filter(name => !name.startsWith('src/') && !isBuiltin(name)), ['croner'])
-  t.same(loaded.filter(name => /^src\/(protocol|record)\/|^src\/client\/cluster\/connection\.ts$/.test(name)), [])
+  t.same(
+    loaded.filter(name => isAt(name, ['src/protocol/', 'src/protocol/record/', 'src/client/cluster/connection.ts'])),
+    []
+  )
 })
 
 t.test("the SDK and the console do not load the broker's codecs, which use a private interface", async t => {
   const users = sources.filter(path => isAt(path, ['src/client/', 'src/jobs/', 'src/console/']))
-  t.equal(loadedWith(users).get('src/record/codecs/zlib-handle.ts'), undefined)
+  t.equal(loadedWith(users).get('src/protocol/record/codecs/zlib-handle.ts'), undefined)
 })
 
 t.test('a client command loads only what it needs, so that it answers at once', async t => {

@@ -2,7 +2,7 @@
  * A consumer as a member of a group, with short patience: it joins, heartbeats every 100 ms, and can commit and fetch
  * offsets all the time. So what is measured with it is the brokers' part.
  */
-import { ErrorCode, errorName } from '../../src/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../src/protocol/api.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { heartbeat } from '../../src/protocol/apis/heartbeat.ts'

@@ -3,12 +3,12 @@
  * takes, and what groups cost that only say that they live.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { heartbeat } from '../../src/protocol/apis/heartbeat.ts'
 import { joinGroup } from '../../src/protocol/apis/join-group.ts'
 import { syncGroup } from '../../src/protocol/apis/sync-group.ts'
-import { groupsTopic } from '../../src/domain/internal-topics.ts'
+import { groupsTopic } from '../../src/protocol/domain/internal-topics.ts'
 import { RawClient } from '../../test/support/raw-client.ts'
 import { ClusterClient } from '../../test/support/cluster-client.ts'
 import { median } from '../harness.ts'

@@ -1,8 +1,8 @@
 /** The brokers whose compaction is measured, with their default settings. */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { RealDisk } from '../../src/disk/real-disk.ts'
-import { cleanedName, readCleaned } from '../../src/log/compaction/cleaned-file.ts'
+import { RealDisk } from '../../src/storage/disk/real-disk.ts'
+import { cleanedName, readCleaned } from '../../src/storage/log/compaction/cleaned-file.ts'
 import { startKafka } from '../../test/support/programs/kafka.ts'
 import type { Server } from '../../test/support/process-stats.ts'
 import { answersKafka, dataFolder, startRingmq } from '../../test/support/programs/subjects.ts'

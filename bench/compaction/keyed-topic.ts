@@ -1,6 +1,6 @@
 /** A topic of one partition that is filled with keyed records, and that knows which of them compaction must leave. */
 import { seededRandom } from '../../src/base/prng.ts'
-import { readRecords } from '../../src/record/records.ts'
+import { readRecords } from '../../src/protocol/record/records.ts'
 import { seed } from '../harness.ts'
 import type { Client } from '../../test/support/wire/client.ts'
 import { type Fetcher, forRecords } from '../loads/fetch.ts'

@@ -12,7 +12,7 @@
  */
 import { loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { KeyMap } from '../../src/log/compaction/key-map.ts'
+import { KeyMap } from '../../src/storage/log/compaction/key-map.ts'
 import { benchOptions, figure, settleDisk, wants } from '../harness.ts'
 import { Client } from '../../test/support/wire/client.ts'
 import { Fetcher } from '../loads/fetch.ts'

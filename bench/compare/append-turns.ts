@@ -1,5 +1,5 @@
 /** Short turns of prebuilt produce requests. */
-import { Codec, compress, decompress } from '../../src/record/compression.ts'
+import { Codec, compress, decompress } from '../../src/protocol/record/compression.ts'
 import { median } from '../harness.ts'
 import { openAppends } from '../loads/append.ts'
 import { Client } from '../../test/support/wire/client.ts'

@@ -1,8 +1,8 @@
 /** The topics and groups that the benchmarks of share groups read. */
 import { seededRandom } from '../../src/base/prng.ts'
 import type { RingMQ } from '../../src/client/index.ts'
-import { groupPartition } from '../../src/domain/group-partition.ts'
-import { groupsTopic } from '../../src/domain/internal-topics.ts'
+import { groupPartition } from '../../src/protocol/domain/group-partition.ts'
+import { groupsTopic } from '../../src/protocol/domain/internal-topics.ts'
 import { seed } from '../harness.ts'
 
 export interface Backlog {

@@ -8,10 +8,10 @@ export async function bundlePage (root, folder) {
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: [
-      { in: 'src/ui/main.tsx', out: 'console' },
-      { in: 'src/ui/styles/console.css', out: 'console' },
-      { in: 'src/ui/index.html', out: 'index' },
-      { in: 'src/ui/icon.svg', out: 'icon' }
+      { in: 'src/console/ui/main.tsx', out: 'console' },
+      { in: 'src/console/ui/styles/console.css', out: 'console' },
+      { in: 'src/console/ui/index.html', out: 'index' },
+      { in: 'src/console/ui/icon.svg', out: 'icon' }
     ],
     loader: { '.html': 'copy', '.svg': 'copy' },
     outdir,

@@ -27,7 +27,7 @@ export class Collector {
     execFileSync(process.execPath, [join(root, 'scripts/build.mjs'), '--maps', join(folder, 'dist')], {
       stdio: 'inherit'
     })
-    for (const file of globSync('src/**/*.ts', { cwd: root, exclude: ['src/ui/**', '**/*.d.ts'] }).sort()) {
+    for (const file of globSync('src/**/*.ts', { cwd: root, exclude: ['src/console/ui/**', '**/*.d.ts'] }).sort()) {
       const probes = sourceProbes(file, readFileSync(join(root, file), 'utf8'))
       this.#probes.set(file, probes)
       this.#coverage.set(file, new Map(probes.map(({ line }) => [line, false])))

@@ -2,7 +2,7 @@
 import { stringify } from 'yaml'
 import type { MonitorConfig } from '../../src/config/monitor-settings.ts'
 import { exactDuration } from '../../src/base/text/units.ts'
-import { alertRules, type Rule } from '../../src/monitor/rules.ts'
+import { alertRules, type Rule } from '../../src/broker/monitor/rules.ts'
 
 /** Only Prometheus can tell these, because all other rules need a broker that responds. */
 const scrapeRules = (forMs: number) =>

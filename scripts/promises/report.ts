@@ -10,7 +10,8 @@ import type { Statement } from './statement.ts'
 const manual = /^(README|SECURITY|docs\/(?!internals\/|changes\/).*)\.md$/
 /** The folders that test only internals or tools, in any release. All others count as public, so a new one is read. */
 const internalFolders = 'actors ageing balance base bench disk domain growth linux log pending raft random-mutants ' +
-  'record replica runtime scripts sim support'
+  'record replica replication runtime scripts sim support broker/thread-balance protocol/(domain|record) ' +
+  'storage/(disk|log|pending)'
 const internalTests = new RegExp(`^test/(system/|trials/)?(${internalFolders.replaceAll(' ', '|')})/`)
 
 const git = (root: string, args: string[], input?: string): Buffer =>

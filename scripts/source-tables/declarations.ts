@@ -4,7 +4,7 @@ import { markdownTable } from '../marked-tables.ts'
 
 const messageSources = [
   'src/actors/**/*messages.ts',
-  'src/replica/*-messages.ts',
+  'src/replication/replica/*-messages.ts',
   'src/net/gateway/*.ts',
   'src/runtime/{actor,actors/system-messages}.ts'
 ]

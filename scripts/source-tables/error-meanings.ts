@@ -1,5 +1,5 @@
 /** What each of Kafka's error codes means when a RingMQ broker returns it, or null if none does. */
-import type { ErrorName } from '../../src/domain/error-code.ts'
+import type { ErrorName } from '../../src/protocol/domain/error-code.ts'
 
 export const errorMeanings: Readonly<Record<Exclude<ErrorName, 'NONE'>, string | null>> = {
   UNKNOWN_SERVER_ERROR:

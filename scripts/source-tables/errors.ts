@@ -1,6 +1,6 @@
 /** A section for each error code of Kafka's protocol that brokers return. */
 import { readFileSync } from 'node:fs'
-import { ErrorCode, type ErrorName, isRetriable } from '../../src/domain/error-code.ts'
+import { ErrorCode, type ErrorName, isRetriable } from '../../src/protocol/domain/error-code.ts'
 import { blocks, bullets, code, type Tables } from '../marked-tables.ts'
 import { anchorOf } from '../site/contents.ts'
 import { errorMeanings } from './error-meanings.ts'

@@ -1,6 +1,6 @@
 /** Lists the metrics by reading the page of a broker with every role, so that the reference cannot miss one. */
-import { createMetrics } from '../../src/base/metrics/metrics.ts'
-import { gaugesOf } from '../../src/monitor/gauges.ts'
+import { createMetrics } from '../../src/runtime/metrics/metrics.ts'
+import { gaugesOf } from '../../src/broker/monitor/gauges.ts'
 import { metricsPage } from '../../src/net/http/metrics-page.ts'
 import { bullets } from '../marked-tables.ts'
 

@@ -2,7 +2,7 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { featureLevels } from '../../src/base/versions.ts'
+import { featureLevels } from '../../src/protocol/domain/versions.ts'
 import { roles } from '../../src/cli/acl/acl-program.ts'
 import { cases } from '../../test/system/cluster/cases.ts'
 import { compactionCases } from '../../test/system/cluster/compaction/cases.ts'
@@ -45,26 +45,34 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
   'docs/reference/errors.md': errorTables,
   'docs/reference/metrics.md': { metrics: metricList },
   'docs/reference/performance.md': performanceTables,
-  'docs/reference/protocol.md': figuresOf('src/protocol/frame.ts', 'src/net/peers/frames.ts', 'src/raft/wire.ts'),
+  'docs/reference/protocol.md': figuresOf(
+    'src/protocol/frame.ts',
+    'src/net/peers/frames.ts',
+    'src/replication/raft/wire.ts'
+  ),
   'docs/internals/actor-messages.md': { messages: actorMessageTables },
   'docs/internals/controller.md': { records: metadataRecordTable },
   'docs/internals/decisions/README.md': { decisions: decisionList },
-  'docs/internals/raft.md': figuresOf('src/raft/follower.ts', 'src/raft/progress.ts', 'src/raft/membership.ts'),
+  'docs/internals/raft.md': figuresOf(
+    'src/replication/raft/follower.ts',
+    'src/replication/raft/progress.ts',
+    'src/replication/raft/membership.ts'
+  ),
   'docs/internals/storage.md': figuresOf(
-    'src/disk/data-directory.ts',
+    'src/storage/disk/data-directory.ts',
     'src/actors/partition/cleanup/compaction-bounds.ts',
-    'src/record/record-batch.ts',
-    'src/log/recovery/checkpoint.ts',
-    'src/disk/checked-file.ts',
-    'src/disk/hard-state-store.ts',
-    'src/pending/entries.ts',
-    'src/pending/entry-notes.ts',
-    'src/pending/body.ts',
-    'src/pending/packs.ts',
-    'src/pending/rows-file.ts',
-    'src/record/transaction-marker.ts',
-    'src/record/control-record.ts',
-    'src/log/journal/journal-format.ts'
+    'src/protocol/record/record-batch.ts',
+    'src/storage/log/recovery/checkpoint.ts',
+    'src/storage/disk/checked-file.ts',
+    'src/storage/disk/hard-state-store.ts',
+    'src/storage/pending/entries.ts',
+    'src/storage/pending/entry-notes.ts',
+    'src/storage/pending/body.ts',
+    'src/storage/pending/packs.ts',
+    'src/storage/pending/rows-file.ts',
+    'src/protocol/record/transaction-marker.ts',
+    'src/protocol/record/control-record.ts',
+    'src/storage/log/journal/journal-format.ts'
   ),
   'docs/internals/invariants.md': { invariants: invariantTables, shapes: shapeSections },
   'docs/internals/trials.md': { trials: trialSections, cases: caseTable }

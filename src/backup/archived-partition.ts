@@ -6,13 +6,13 @@ import {
   generationFolder,
   partitionFolder,
   partsOfName
-} from '../domain/archive.ts'
-import { getIndex } from '../store/archive-index.ts'
-import { readArchiveNotes } from '../store/archive-notes.ts'
-import { ifDamaged } from '../store/backup-error.ts'
-import { getObject } from '../store/objects.ts'
-import { type Candidate, chainOf, describeChunk } from '../store/rebuilt-index.ts'
-import type { Store } from '../store/store.ts'
+} from '../protocol/domain/archive.ts'
+import { getIndex } from '../storage/objects/archive-index.ts'
+import { readArchiveNotes } from '../storage/objects/archive-notes.ts'
+import { ifDamaged } from '../storage/objects/backup-error.ts'
+import { getObject } from '../storage/objects/objects.ts'
+import { type Candidate, chainOf, describeChunk } from '../storage/objects/rebuilt-index.ts'
+import type { Store } from '../storage/objects/store.ts'
 import type { PartitionName } from './manifest.ts'
 
 export type ArchivedObject = Candidate & { readonly isIndex: boolean, readonly modifiedMs: number }

@@ -1,7 +1,7 @@
 /** The archives that one command uses. Each is opened at its first use, because most commands need none. */
-import { BackupError } from '../store/backup-error.ts'
-import { checkRecordedUrl } from '../store/s3-place.ts'
-import type { Store } from '../store/store.ts'
+import { BackupError } from '../storage/objects/backup-error.ts'
+import { checkRecordedUrl } from '../storage/objects/s3-place.ts'
+import type { Store } from '../storage/objects/store.ts'
 
 export type OpenArchive = (url: string, options: { readonly create: boolean }) => Promise<Store>
 

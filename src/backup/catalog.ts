@@ -5,13 +5,13 @@
  */
 import { version } from '../base/package-version.ts'
 import type { RandomSource } from '../base/prng.ts'
-import { featureRange } from '../base/versions.ts'
-import { BackupError, ifDamaged, ifDenied, ObjectArchived } from '../store/backup-error.ts'
+import { featureRange } from '../protocol/domain/versions.ts'
+import { BackupError, ifDamaged, ifDenied, ObjectArchived } from '../storage/objects/backup-error.ts'
 import type { Manifest } from './manifest.ts'
 import { manifestName, manifestsFolder, newBackupId, spareOf, sparesFolder, timeInId } from './names.ts'
-import { getDocument, putDocument } from '../store/objects.ts'
+import { getDocument, putDocument } from '../storage/objects/objects.ts'
 import { formatFor } from './manifest-objects.ts'
-import type { Store } from '../store/store.ts'
+import type { Store } from '../storage/objects/store.ts'
 
 /** How many ids an error suggests. */
 const suggestionsMax = 5

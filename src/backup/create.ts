@@ -3,14 +3,14 @@
  * Copying first keeps the cut short, which matters because the brokers delete and compact nothing while it lasts.
  */
 import { version } from '../base/package-version.ts'
-import type { BackupNote, NotedStore } from '../domain/backup-note.ts'
-import { BackupError } from '../store/backup-error.ts'
+import type { BackupNote, NotedStore } from '../protocol/domain/backup-note.ts'
+import { BackupError } from '../storage/objects/backup-error.ts'
 import { listBackups, type ListedBackup, nextBackupId, writeManifest } from './catalog.ts'
 import { Copier, type CopierOptions } from './copy/copier.ts'
 import { Draft } from './copy/draft.ts'
 import { type ArchiveOf, HistoryCopier, noArchive } from './copy/history-copier.ts'
 import { archivedChunks, type Manifest, type PartitionCopy } from './manifest.ts'
-import { sha256Of, sizeOf } from '../store/objects.ts'
+import { sha256Of, sizeOf } from '../storage/objects/objects.ts'
 import { bytesOf, checkPresent } from './manifest-objects.ts'
 import {
   type ClusterSource,
@@ -21,7 +21,7 @@ import {
   type SourcePartition,
   unlessDeleted
 } from './source.ts'
-import type { Store } from '../store/store.ts'
+import type { Store } from '../storage/objects/store.ts'
 
 /** A pass over the logs that takes this long is repeated before the cut, because much may have arrived meanwhile. */
 const longPassMs = 60_000

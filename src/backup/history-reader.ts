@@ -1,17 +1,17 @@
 /** Reads the history of a tiered partition: from the backup as far as that holds it, and otherwise from an archive. */
 import { inOrder } from '../base/overlap.ts'
-import { isGap } from '../record/gap-batch.ts'
-import { baseOffsetOf, isTransactional, producerIdOf } from '../record/record-batch.ts'
-import { isMarker, markerOf } from '../record/transaction-marker.ts'
-import { batchesOf, type Range } from '../store/batches.ts'
-import { getObject } from '../store/objects.ts'
-import type { Store } from '../store/store.ts'
+import { isGap } from '../protocol/record/gap-batch.ts'
+import { baseOffsetOf, isTransactional, producerIdOf } from '../protocol/record/record-batch.ts'
+import { isMarker, markerOf } from '../protocol/record/transaction-marker.ts'
+import { batchesOf, type Range } from '../storage/objects/batches.ts'
+import { getObject } from '../storage/objects/objects.ts'
+import type { Store } from '../storage/objects/store.ts'
 import { ArchivedPartition, isLostRow, type ReadChunk } from './archived-partition.ts'
 import { overlap, without } from './assembly/holdings.ts'
 import { lostHistory, lostMark, type Span, spansOf } from './history.ts'
 import type { Loss } from './losses.ts'
 import type { PartitionCopy } from './manifest.ts'
-import { storedBatches } from './outcomes.ts'
+import { storedBatches } from './apply-outcomes.ts'
 
 export interface HistorySources {
   readonly store: Store

@@ -1,9 +1,9 @@
 /** Describes the history of a tiered partition in a backup: its rows, their transactions and their losses. */
-import { type ArchiveChunk, type ArchiveIndex, partitionFolder } from '../domain/archive.ts'
-import { baseOffsetOf, isTransactional, producerIdOf } from '../record/record-batch.ts'
-import { isMarker, markerOf } from '../record/transaction-marker.ts'
+import { type ArchiveChunk, type ArchiveIndex, partitionFolder } from '../protocol/domain/archive.ts'
+import { baseOffsetOf, isTransactional, producerIdOf } from '../protocol/record/record-batch.ts'
+import { isMarker, markerOf } from '../protocol/record/transaction-marker.ts'
 import { without } from './assembly/holdings.ts'
-import { batchesOf, type Range } from '../store/batches.ts'
+import { batchesOf, type Range } from '../storage/objects/batches.ts'
 import type { Loss } from './losses.ts'
 import type { PartitionCopy, PartitionName } from './manifest.ts'
 

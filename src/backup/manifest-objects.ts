@@ -1,7 +1,7 @@
 /** The objects of a store that belong to one backup. */
-import { BackupError } from '../store/backup-error.ts'
-import { damaged, sizeOf, type StoredObject } from '../store/objects.ts'
-import type { Store } from '../store/store.ts'
+import { BackupError } from '../storage/objects/backup-error.ts'
+import { damaged, sizeOf, type StoredObject } from '../storage/objects/objects.ts'
+import type { Store } from '../storage/objects/store.ts'
 import { archivedChunks, type Manifest, type PartitionCopy } from './manifest.ts'
 import { dataFolder } from './names.ts'
 

@@ -1,10 +1,10 @@
 /** A manifest describes one backup: which objects of the store belong to it, and how they form the cluster's logs. */
 import type { Offset, Term, TopicId } from '../base/ids.ts'
 import type { SecurityMode } from '../config/listeners.ts'
-import type { ArchiveChunk, ArchiveIndex } from '../domain/archive.ts'
-import type { Marker } from '../record/transaction-marker.ts'
-import type { Chunk, LogEnd } from '../store/batches.ts'
-import type { StoredObject } from '../store/objects.ts'
+import type { ArchiveChunk, ArchiveIndex } from '../protocol/domain/archive.ts'
+import type { Marker } from '../protocol/record/transaction-marker.ts'
+import type { Chunk, LogEnd } from '../storage/objects/batches.ts'
+import type { StoredObject } from '../storage/objects/objects.ts'
 import type { Loss } from './losses.ts'
 
 export interface PartitionName {

@@ -1,11 +1,11 @@
 /** What a backup is copied from: single logs, and a running cluster. See docs/internals/backup.md. */
 import type { Offset, Term, TopicId } from '../base/ids.ts'
 import type { RandomSource } from '../base/prng.ts'
-import type { StoreNote } from '../domain/backup-note.ts'
-import type { ListedHistory } from '../domain/cut-steps.ts'
+import type { StoreNote } from '../protocol/domain/backup-note.ts'
+import type { ListedHistory } from '../protocol/domain/cut-steps.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../protocol/api.ts'
 import type { ArchivedHistory, LogBounds, Manifest, PartitionName, Pass } from './manifest.ts'
-import type { LogEnd } from '../store/batches.ts'
+import type { LogEnd } from '../storage/objects/batches.ts'
 
 /** One replica's log at one moment. */
 export interface LogStatus {

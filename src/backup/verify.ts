@@ -1,15 +1,15 @@
 /** Downloads and checks a backup. It marks damaged objects in the store, so that the next backup replaces them. */
 import { CheckedReader } from './assembly/checked-reader.ts'
-import { ObjectArchived } from '../store/backup-error.ts'
+import { ObjectArchived } from '../storage/objects/backup-error.ts'
 import { manifestProblem, readManifest } from './catalog.ts'
 import { forEach } from '../base/overlap.ts'
 import { copyTuning } from './copy/tuning.ts'
 import { archivedChunks, type Manifest, type PartitionCopy } from './manifest.ts'
-import type { Chunk } from '../store/batches.ts'
-import type { StoredObject } from '../store/objects.ts'
+import type { Chunk } from '../storage/objects/batches.ts'
+import type { StoredObject } from '../storage/objects/objects.ts'
 import { archiveSuffix, damageSuffix, dataFolder } from './names.ts'
 import { objectsOf } from './manifest-objects.ts'
-import type { Store } from '../store/store.ts'
+import type { Store } from '../storage/objects/store.ts'
 
 export interface Verification {
   /** A sentence for each damaged or missing part. The backup is intact if there is none. */

@@ -2,7 +2,7 @@
  * Names the versions of a document that changes, such as a draft or an inventory. No object is ever replaced, so each
  * version is an object `STEM.NUMBER.json`. A plain `STEM.json`, as RingMQ wrote it before 0.4.0, is version 0.
  */
-import type { ListedObject, Store } from '../store/store.ts'
+import type { ListedObject, Store } from '../storage/objects/store.ts'
 
 export interface Version extends ListedObject {
   readonly stem: string

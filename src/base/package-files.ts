@@ -11,9 +11,9 @@ type Entry =
   'cli/bench/scaling/keeper' |
   'cli/main' |
   'console/main' |
-  'maintenance/cleaner-job' |
-  'maintenance/scan-job' |
-  'runtime/threads/offload-entry'
+  'runtime/threads/offload-entry' |
+  'storage/maintenance/cleaner-job' |
+  'storage/maintenance/scan-job'
 
 // Bundlers would take `new URL(…, import.meta.url)` for an asset to copy.
 const ownUrl = import.meta.url

@@ -8,7 +8,7 @@
  */
 import { closeRuntime } from './main/close-runtime.ts'
 import { awaitPartitions } from './main/await-partitions.ts'
-import { createLinkWindows } from '../replica/catch-up/link-window.ts'
+import { createLinkWindows } from '../replication/replica/catch-up/link-window.ts'
 import { shownSettings } from '../config/shown-settings.ts'
 import type { NodeFlags } from '../base/node-flags.ts'
 import { brokerConfig, type BrokerConfig } from '../config/config.ts'
@@ -18,25 +18,25 @@ import { formatAddress } from '../base/address.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { loggerOptions, openLog, type Logger, type LoggerOptions } from '../base/logging/logger.ts'
 import { createSharedLevel } from '../base/logging/shared-level.ts'
-import { createMetrics, MetricRow, metricRows, metrics } from '../base/metrics/metrics.ts'
+import { createMetrics, MetricRow, metricRows, metrics } from '../runtime/metrics/metrics.ts'
 import { realTimers } from '../base/host/real-timers.ts'
 import { cryptoRandom } from '../base/prng.ts'
-import { createTopicMetrics } from '../base/metrics/topic-metrics.ts'
-import { featureRange } from '../base/versions.ts'
+import { createTopicMetrics } from '../runtime/metrics/topic-metrics.ts'
+import { featureRange } from '../protocol/domain/versions.ts'
 import { type BrokerClock, brokerClock, openClock } from './broker-clock.ts'
-import { createClockWords, GuardedClock } from '../clock/guarded-clock.ts'
+import { createClockWords, GuardedClock } from './clock/guarded-clock.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import { entryUrl } from '../base/package-files.ts'
 import { version } from '../base/package-version.ts'
-import { type Discovery, openDiscovery } from '../discovery/discovery.ts'
-import type { DiscoveryMetrics } from '../discovery/etcd-registration.ts'
-import { findMembership } from '../discovery/find-membership.ts'
-import type { Membership } from '../discovery/membership.ts'
-import { raftAddresses } from '../discovery/newcomer.ts'
-import type { PeerCalls } from '../discovery/peer-calls.ts'
-import { watchFolder } from '../health/folder-watch.ts'
-import type { DataDirectory } from '../disk/data-directory.ts'
-import { Descriptors } from '../disk/descriptors.ts'
+import { type Discovery, openDiscovery } from '../net/discovery/discovery.ts'
+import type { DiscoveryMetrics } from '../net/discovery/etcd-registration.ts'
+import { findMembership } from '../net/discovery/find-membership.ts'
+import type { Membership } from '../net/discovery/membership.ts'
+import { raftAddresses } from '../net/discovery/newcomer.ts'
+import type { PeerCalls } from '../net/discovery/peer-calls.ts'
+import { watchFolder } from './watchdogs/folder-watch.ts'
+import type { DataDirectory } from '../storage/disk/data-directory.ts'
+import { Descriptors } from '../storage/disk/descriptors.ts'
 import { advertisedAddresses, HeldPorts, type ReservedListener, reserveListeners } from './main/listener-ports.ts'
 import { ConsoleProcess } from '../net/http/console/console-process.ts'
 import { newLocalSocket } from '../net/local-socket.ts'
@@ -63,11 +63,11 @@ import {
 } from './security/main-security.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
-import { logRuntimeEvents } from '../health/runtime-events.ts'
+import { logRuntimeEvents } from './watchdogs/runtime-events.ts'
 import type { ArchiveThread } from './archive/archive-thread.ts'
 import type { RecordSecured } from './main/open-directory.ts'
 import type { MainRequest } from './main-request.ts'
-import type { SharedScans } from '../maintenance/shared-scans.ts'
+import type { SharedScans } from '../storage/maintenance/shared-scans.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createConnectionCounts } from '../runtime/threads/connection-counts.ts'
 import { createSharedSlots } from '../runtime/threads/shared-slots.ts'
@@ -273,7 +273,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       if (archive === undefined) stopped.signal.throwIfAborted()
       return await (archive ??= new ArchiveThread(known, flags)).run(request.call)
     }
-    const { SharedScans } = await import('../maintenance/shared-scans.ts')
+    const { SharedScans } = await import('../storage/maintenance/shared-scans.ts')
     return await (scans ??= new SharedScans(config.dataDir, threads, flags)).run(request)
   }
   const endMemory = hooks.ownsProcess === true
@@ -477,7 +477,7 @@ async function findPlace (
       features: featureRange
     }
     const membership = directory !== undefined && (config.restoreFrom !== '' || await directory.isRestoring())
-      ? await (await import('../recovery/restore/open-restore.ts')).openRestore(
+      ? await (await import('../backup/restore/open-restore.ts')).openRestore(
         { ...options, directory, lowerSecurity, topicDefaults },
         poolSize()
       ).findMembership()

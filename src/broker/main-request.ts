@@ -1,7 +1,7 @@
 /** What a reactor can ask of the main thread, which holds the data folder and starts and stops the broker. */
-import type { ArchiveCall } from '../archive/archive-service.ts'
-import type { Loan } from '../disk/reserve.ts'
-import type { SharedScan } from '../maintenance/shared-scans.ts'
+import type { ArchiveCall } from '../storage/tiering/archive-service.ts'
+import type { Loan } from '../storage/disk/reserve.ts'
+import type { SharedScan } from '../storage/maintenance/shared-scans.ts'
 
 export type MainRequest =
   SharedScan |

@@ -1,6 +1,6 @@
 /** The parts that all client commands share: flags, configuration file, log, connection and error handling. */
 import { existsSync, readFileSync } from 'node:fs'
-import { SeveralCauses } from '../store/backup-error.ts'
+import { SeveralCauses } from '../storage/objects/backup-error.ts'
 import { formatAddress, parseBroker } from '../base/address.ts'
 import { type ClientConfig, loadClient, type LoadedClientConfig } from '../config/client-config.ts'
 import type { ConfigFile } from '../config/config-file.ts'

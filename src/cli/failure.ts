@@ -1,6 +1,6 @@
 /** Turns any error into an exit code and one line that says what failed, where, and what to try. */
-import { BackupError, SeveralCauses } from '../store/backup-error.ts'
-import { lostMajorityAdvice } from '../domain/controller-refusals.ts'
+import { BackupError, SeveralCauses } from '../storage/objects/backup-error.ts'
+import { lostMajorityAdvice } from '../protocol/domain/controller-refusals.ts'
 import { ConfigError } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'
 import { AccessError } from '../client/errors/access-error.ts'

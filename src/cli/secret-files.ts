@@ -14,8 +14,8 @@ import {
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { decodeText, markedEncoding } from '../base/text/text-encoding.ts'
-import { whenFreeNow } from '../disk/busy-paths.ts'
-import { syncProblem } from '../disk/sync-permission.ts'
+import { whenFreeNow } from '../storage/disk/busy-paths.ts'
+import { syncProblem } from '../storage/disk/sync-permission.ts'
 import { CliError, exitCode } from './failure.ts'
 
 export interface NewFile {

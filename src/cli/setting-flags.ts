@@ -2,7 +2,7 @@
 import { suggestion } from '../base/text/nearest.ts'
 import { BrokerError } from '../client/errors/broker-error.ts'
 import { withoutUnit } from '../config/topic-config.ts'
-import { ErrorCode } from '../domain/error-code.ts'
+import { ErrorCode } from '../protocol/domain/error-code.ts'
 import type { ClientFlags } from './client-session.ts'
 import { CliError, exitCode } from './failure.ts'
 import { printNote } from './terminal/output.ts'

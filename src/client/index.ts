@@ -28,7 +28,7 @@ export type { ReleasedSlots, ReleaseSlotsOptions } from './ordered/slot-release.
 export type { Acl, AclFilter, AclOperation } from './admin/acls.ts'
 export type { AlertList, MissingPart, NewSilence, UnavailableSource } from './admin/monitor-admin.ts'
 export type { ListedAlert } from './admin/monitor-merge.ts'
-export type { Alert, Silence } from '../domain/alert.ts'
+export type { Alert, Silence } from '../protocol/domain/alert.ts'
 export type { Quota, QuotaChanges, QuotaEntity, QuotaName } from './admin/quotas.ts'
 export type {
   PartitionMove,
@@ -37,8 +37,8 @@ export type {
   RebalancePlan,
   RebalanceProgress
 } from './admin/rebalancer.ts'
-export type { MoveWait, WaitingMoves } from '../domain/placement/move-waits.ts'
-export type { ExposedPartition } from '../domain/placement/risks.ts'
+export type { MoveWait, WaitingMoves } from '../protocol/domain/placement/move-waits.ts'
+export type { ExposedPartition } from '../protocol/domain/placement/risks.ts'
 export type { UserOptions, UserSummary } from './admin/security-admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'
 export type { WorkContext } from './consumer/reading.ts'
@@ -93,7 +93,7 @@ export type {
 } from './delayed/delayed-producer.ts'
 export type { ScheduleTiming } from './schedule-timing.ts'
 export type { Schedule, ScheduleName, ScheduleTick, ScheduleWithMessage } from './schedules/schedule.ts'
-export type { Timing } from '../base/timing/timing.ts'
+export type { Timing } from '../protocol/domain/schedules/timing.ts'
 export type {
   CommitEvent,
   ConnectionEvent,
@@ -146,7 +146,7 @@ export type {
   TransactionResult
 } from './half/transaction-producer.ts'
 export type { RingMQErrorCode } from './errors/error.ts'
-export type { ErrorName } from '../domain/error-code.ts'
+export type { ErrorName } from '../protocol/domain/error-code.ts'
 export type { BrokerInfo } from './cluster/cluster.ts'
 export type { RetryInfo } from './admin/group-retries.ts'
 export type { BlockedKey } from './admin/blocked-keys.ts'

@@ -1,6 +1,6 @@
 /** The options that say when a schedule of messages or jobs runs, and their validation. */
 import { normalCron } from '../base/timing/cron.ts'
-import { defaultWindowMs, missedPolicies, overlapPolicies, type Timing } from '../base/timing/timing.ts'
+import { defaultWindowMs, missedPolicies, overlapPolicies, type Timing } from '../protocol/domain/schedules/timing.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem, requireObject } from './arguments.ts'
 import { invalidArgument } from './errors/error.ts'
 

@@ -2,7 +2,7 @@
  * The retention of tiered topics. What their leader expires is gone for all replicas, so one broker's own settings must
  * not decide it. Each broker registers them, and keeps a message for as long as any broker would.
  */
-import type { Grace } from '../domain/archive.ts'
+import type { Grace } from '../protocol/domain/archive.ts'
 import { isTiered } from './tiering.ts'
 
 type Config = Readonly<Record<string, string>>

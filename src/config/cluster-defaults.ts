@@ -3,8 +3,8 @@
  * each broker. As in Kafka, the metadata stores them as settings of all brokers, so `retention.ms` is stored as
  * `log.retention.ms`.
  */
-import { claimSetting } from '../domain/dead-letters.ts'
-import { isInternal } from '../domain/internal-topics.ts'
+import { claimSetting } from '../protocol/domain/dead-letters.ts'
+import { isInternal } from '../protocol/domain/internal-topics.ts'
 import { allBrokers, type BrokerConfigs } from './replication-rates.ts'
 import { type TopicSetting, topicSettings } from './topic-config.ts'
 

@@ -3,7 +3,7 @@
  * no guide here: `log.retention.hours` has another unit than `log.retention_ms`, and `log.dir` is not `log_dir`.
  */
 import { editDistance, nearest, words } from '../base/text/nearest.ts'
-import { groupSettingDefinitions } from '../domain/group-settings.ts'
+import { groupSettingDefinitions } from '../protocol/domain/group-settings.ts'
 import { topicSettings } from './topic-config.ts'
 
 /** A name that ends with `*` is a prefix. `key` is null if no broker setting corresponds. */

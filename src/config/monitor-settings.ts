@@ -1,5 +1,5 @@
 /** The broker settings for history, alerts and webhooks. */
-import { ruleNames } from '../domain/alert.ts'
+import { ruleNames } from '../protocol/domain/alert.ts'
 import { suggestion } from '../base/text/nearest.ts'
 import { parseText } from './config-file.ts'
 import {

@@ -13,7 +13,7 @@ export { asDuration, asError, asSize, hasCode, type KnownErrorCode } from '../cl
 export type { Duration, Size } from '../client/arguments.ts'
 export type { AttemptContext, StandIn } from '../client/attempts/contexts.ts'
 export type { GiveUpListener } from '../client/attempts/retry-rules.ts'
-export type { JobTick, Timing } from '../base/timing/timing.ts'
+export type { JobTick, Timing } from '../protocol/domain/schedules/timing.ts'
 export type { JobScheduleTiming, ScheduleTiming } from '../client/schedule-timing.ts'
 export { BrokerStorage } from './broker/broker-storage.ts'
 export type { BrokerStorageOptions } from './broker/broker-storage.ts'

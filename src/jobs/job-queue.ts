@@ -1,7 +1,7 @@
 /** The public job queue. It validates arguments, and delegates the jobs to a storage. */
 import { copyArgument } from '../base/copy-argument.ts'
 import { libraryVersion, recogniseCopies, sharedByCopies } from '../base/host/copies.ts'
-import { searchBounds } from '../domain/job-search.ts'
+import { searchBounds } from '../protocol/domain/job-search.ts'
 import { unlessAborted } from '../client/arguments.ts'
 import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'

@@ -1,5 +1,5 @@
 /** The totals and the recent rates of one connection. Its server feeds it every few seconds, off the hot path. */
-import type { TrafficCounts } from '../base/metrics/traffic.ts'
+import type { TrafficCounts } from '../protocol/domain/traffic.ts'
 
 export interface Traffic {
   readonly read: number

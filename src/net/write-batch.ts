@@ -10,7 +10,7 @@ import { descriptorOf } from './socket-internals.ts'
 export const batchedBytesMax = 8 * 1024
 export const batchMemoryBytes = 64 * 1024
 
-/** Writes to several non-blocking sockets in one call. `SendRing` in src/linux implements this interface. */
+/** Writes to several non-blocking sockets in one call. `SendRing` in src/runtime/linux implements this interface. */
 export interface Sender {
   readonly sendsMax: number
   readonly memory: Uint8Array

@@ -1,5 +1,5 @@
 /** All APIs that have codecs, ordered by key, with the job APIs last. The broker offers those it has routes for. */
-import { ownApiKey } from '../base/metrics/metrics.ts'
+import { ownApiKey } from './domain/versions.ts'
 import type { AnyApi } from './api.ts'
 import * as jobApis from './apis/jobs.ts'
 import { addOffsetsToTxn } from './apis/add-offsets-to-txn.ts'

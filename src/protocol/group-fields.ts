@@ -1,7 +1,7 @@
 /** The fields and codes that the APIs of consumer groups (KIP-848) and share groups (KIP-932) have in common. */
 import { array, bool, int8, int16, int32, saturatedInt64, string, struct, uuid } from './schema.ts'
 
-export { AcknowledgeType } from '../record/acknowledge-type.ts'
+export { AcknowledgeType } from './record/acknowledge-type.ts'
 
 /** The epochs that open and close a share session. Any other epoch continues it. */
 export const ShareSessionEpoch = { open: 0, close: -1 } as const

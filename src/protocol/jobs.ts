@@ -1,5 +1,5 @@
 /** The fields and codes that the job APIs share. */
-import { jobControlLevel, schedulesLevelProblem } from '../base/versions.ts'
+import { jobControlLevel, schedulesLevelProblem } from './domain/versions.ts'
 import { bool, byteString, int16, int32, int64, int8, string, struct } from './schema.ts'
 
 /** The most jobs or ids in one list of a request. */

@@ -3,7 +3,7 @@
  * is full. Bursts outrun the measurement, so an allocation beyond the pools first claims its bytes here.
  */
 import { assert } from '../base/assert.ts'
-import type { MemoryUse } from '../base/metrics/memory-uses.ts'
+import type { MemoryUse } from './metrics/memory-uses.ts'
 import { nodeScheduler, type Scheduler } from './actors/scheduler.ts'
 import { type Fullness, fullnessLevels, MemoryBoard } from './memory-board.ts'
 

@@ -8,7 +8,7 @@ import {
   Permission,
   ResourceType,
   wildcard
-} from '../domain/acl.ts'
+} from '../protocol/domain/acl.ts'
 import { aclKey, nameLengthMax } from './tables.ts'
 
 /** Returns why this ACL cannot be stored, or undefined if it can. */

@@ -2,7 +2,7 @@
  * Decides what the ACLs allow, as Kafka's StandardAuthorizer does: an operation needs an ACL that allows it and none
  * that denies it. The exemptions for super users and the security mode `migrate` are in the gateway's `Rights`.
  */
-import { type Acl, anyPrincipal, Operation, PatternType, Permission, wildcard } from '../domain/acl.ts'
+import { type Acl, anyPrincipal, Operation, PatternType, Permission, wildcard } from '../protocol/domain/acl.ts'
 import { canonicalAddress } from './ip-address.ts'
 import { nameLengthMax } from './tables.ts'
 

@@ -1,5 +1,5 @@
 /** Identifies a client for authorization, quotas and the audit log. */
-import type { SaslMechanism } from '../sasl/mechanisms.ts'
+import type { SaslMechanism } from './sasl/mechanisms.ts'
 
 /**
  * How a client got its principal: by SASL (HTTP Basic counts as PLAIN, and Bearer as OAUTHBEARER), by its certificate,

@@ -1,5 +1,5 @@
 /** The changes that clients request to users, ACLs and quotas. The active controller logs them as metadata records. */
-import type { Acl, AclFilter } from '../domain/acl.ts'
+import type { Acl, AclFilter } from '../protocol/domain/acl.ts'
 import type { QuotaEntity, QuotaValues } from './quota.ts'
 import type { CredentialRemoved, CredentialSet } from './records.ts'
 

@@ -1,6 +1,6 @@
 /** Checks the preconditions of each way to log in, for `security status` and the alert `LoginUnavailable`. */
 import type { ListenerConfig } from '../config/listeners.ts'
-import { isScram } from '../sasl/mechanisms.ts'
+import { isScram } from './sasl/mechanisms.ts'
 import { principalOf } from './caller.ts'
 import { type FileContents, previousInUse } from './security-files.ts'
 import { spellingProblem } from './subject-spelling.ts'

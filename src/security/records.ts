@@ -1,7 +1,7 @@
 /** The records of the metadata log that change users, ACLs and quotas. Since feature level 10. */
-import type { Acl } from '../domain/acl.ts'
-import type { ScramMechanism } from '../sasl/mechanisms.ts'
-import type { ScramVerifier } from '../sasl/scram-keys.ts'
+import type { Acl } from '../protocol/domain/acl.ts'
+import type { ScramMechanism } from './sasl/mechanisms.ts'
+import type { ScramVerifier } from './sasl/scram-keys.ts'
 import type { Quota } from './quota.ts'
 
 interface Authored {

@@ -2,9 +2,9 @@
  * The users, ACLs and quotas that result from the metadata log. The controller has them as part of its state, and each
  * thread has a copy. Entries are replaced and never modified, so copies can share them.
  */
-import type { Acl } from '../domain/acl.ts'
-import type { ScramMechanism } from '../sasl/mechanisms.ts'
-import type { ScramVerifier } from '../sasl/scram-keys.ts'
+import type { Acl } from '../protocol/domain/acl.ts'
+import type { ScramMechanism } from './sasl/mechanisms.ts'
+import type { ScramVerifier } from './sasl/scram-keys.ts'
 import { entityKey, type Quota } from './quota.ts'
 import type { CredentialRemoved, CredentialSet, SecurityRecord } from './records.ts'
 

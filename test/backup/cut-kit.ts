@@ -3,11 +3,11 @@ import type { Test } from 'tap'
 import { clusterWaits } from '../../src/backup/cluster/brokers.ts'
 import { clusterPort } from '../../src/backup/cluster/cluster-port.ts'
 import { RunningCluster } from '../../src/backup/cluster/running-cluster.ts'
-import { batchesOf } from '../../src/store/batches.ts'
+import { batchesOf } from '../../src/storage/objects/batches.ts'
 import type { ClusterPort, LogSource } from '../../src/backup/source.ts'
 import type { Offset } from '../../src/base/ids.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
-import { isControl, nextOffsetOf } from '../../src/record/record-batch.ts'
+import { isControl, nextOffsetOf } from '../../src/protocol/record/record-batch.ts'
 import { recordsIn } from '../broker/requests.ts'
 
 export interface Cutter {

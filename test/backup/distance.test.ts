@@ -4,9 +4,9 @@ import t from 'tap'
 import { Brokers } from '../../src/backup/cluster/brokers.ts'
 import { CutAttempt } from '../../src/backup/cluster/cut-attempt.ts'
 import type { ClusterPort } from '../../src/backup/source.ts'
-import { cutLimits } from '../../src/domain/cut-steps.ts'
-import { ErrorCode } from '../../src/domain/error-code.ts'
-import { groupsTopic, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
+import { cutLimits } from '../../src/protocol/domain/cut-steps.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
+import { groupsTopic, jobsTopic, transactionsTopic } from '../../src/protocol/domain/internal-topics.ts'
 import { World } from './copy/kit.ts'
 
 const topics = [transactionsTopic.holds, groupsTopic.holds, jobsTopic.holds, '']

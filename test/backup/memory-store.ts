@@ -1,5 +1,5 @@
 /** A store in memory, for tests that control its time or make its requests fail. */
-import type { ListedObject, NameSpan, Store } from '../../src/store/store.ts'
+import type { ListedObject, NameSpan, Store } from '../../src/storage/objects/store.ts'
 
 export class MemoryStore implements Store {
   readonly url = 'memory'

@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import t from 'tap'
 import { readManifest } from '../../src/backup/catalog.ts'
 import type { Loss } from '../../src/backup/losses.ts'
-import { openStore } from '../../src/store/open-store.ts'
+import { openStore } from '../../src/storage/objects/open-store.ts'
 import { RingMQ } from '../../src/index.ts'
 import { openBroker, temporaryFolder } from '../broker/kit.ts'
-import { Site } from '../recovery/salvage/kit.ts'
+import { Site } from './salvage/kit.ts'
 import { ringmq } from '../cli/kit.ts'
 
 t.setTimeout(300_000)

@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { Archives } from '../../src/backup/archives.ts'
 import { valueWithoutSecrets } from '../../src/base/text/secrets.ts'
-import { openStore } from '../../src/store/open-store.ts'
-import { renewalPace } from '../../src/store/s3-client.ts'
+import { openStore } from '../../src/storage/objects/open-store.ts'
+import { renewalPace } from '../../src/storage/objects/s3-client.ts'
 import { override } from '../support/override.ts'
 
 const content = Buffer.from('content')

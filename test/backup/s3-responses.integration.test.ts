@@ -6,9 +6,9 @@ import { createServer, type IncomingMessage, type OutgoingHttpHeaders, setGlobal
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
-import { ObjectArchived, ObjectLocked, StoreFull } from '../../src/store/backup-error.ts'
-import { openStore } from '../../src/store/open-store.ts'
-import type { Store } from '../../src/store/store.ts'
+import { ObjectArchived, ObjectLocked, StoreFull } from '../../src/storage/objects/backup-error.ts'
+import { openStore } from '../../src/storage/objects/open-store.ts'
+import type { Store } from '../../src/storage/objects/store.ts'
 import { namesIn } from './store-contract.ts'
 
 type Response = [status: number, body: string, headers?: OutgoingHttpHeaders]

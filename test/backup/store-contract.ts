@@ -1,7 +1,7 @@
 /** What every kind of store must do. */
 import { randomBytes } from 'node:crypto'
 import type { Test } from 'tap'
-import type { Store } from '../../src/store/store.ts'
+import type { Store } from '../../src/storage/objects/store.ts'
 
 export async function namesIn (store: Store, folder: string): Promise<string[]> {
   return (await Array.fromAsync(store.list(folder), ({ name }) => name)).sort()

@@ -10,10 +10,10 @@ import * as create from '../../src/backup/create.ts'
 import type { ClusterPort } from '../../src/backup/source.ts'
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.ts'
 import { RingMQ, startBroker } from '../../src/index.ts'
-import { openStore } from '../../src/store/open-store.ts'
+import { openStore } from '../../src/storage/objects/open-store.ts'
 import { runHere } from '../cli/in-process.ts'
 import { openRelease, withoutRelease } from '../compat/0.6.0/release.ts'
-import { Site } from '../recovery/salvage/kit.ts'
+import { Site } from './salvage/kit.ts'
 import { cutterOf } from './cut-kit.ts'
 
 t.setTimeout(600_000)

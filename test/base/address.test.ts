@@ -1,6 +1,6 @@
 import t from 'tap'
 import { hostPattern } from '../../src/base/address.ts'
-import { readDiscovered, readJoinResponse, readJoinRequest } from '../../src/discovery/responses.ts'
+import { readDiscovered, readJoinResponse, readJoinRequest } from '../../src/net/discovery/responses.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

@@ -1,6 +1,6 @@
 /** Consume, process, produce: offsets that count with the transaction in which the results are. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import type { Broker } from '../../src/index.ts'
 import { endTxn } from '../../src/protocol/apis/end-txn.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'

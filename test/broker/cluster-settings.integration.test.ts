@@ -1,6 +1,6 @@
 /** What an operator sets up in a cluster of real brokers holds: the settings of topics, and the removal of a broker. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { runHere } from '../cli/in-process.ts'
 import { until } from '../support/until.ts'

@@ -1,13 +1,13 @@
 /** Reads of a log with transactions, at the isolation levels read_committed and read_uncommitted. */
 import { join } from 'node:path'
 import t from 'tap'
-import { isControl } from '../../src/record/record-batch.ts'
-import { buildBatch } from '../../src/record/records.ts'
-import { markerBatch } from '../../src/record/transaction-marker.ts'
+import { isControl } from '../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../src/protocol/record/records.ts'
+import { markerBatch } from '../../src/protocol/record/transaction-marker.ts'
 import { listOffsets } from '../../src/protocol/apis/list-offsets.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { SparseLog } from '../system/kafka-clients/sparse-log.ts'
-import { splitBatches } from '../log/kit.ts'
+import { splitBatches } from '../storage/log/kit.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { createTopic, fetchFrom, partitionsOf, recordsIn, whenLed } from './requests.ts'
 

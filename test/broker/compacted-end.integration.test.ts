@@ -1,6 +1,6 @@
 /** Clients see a compacted topic end at its last record, as in Kafka, although hidden batches may follow it. */
 import t from 'tap'
-import { buildBatch } from '../../src/record/records.ts'
+import { buildBatch } from '../../src/protocol/record/records.ts'
 import { RingMQ } from '../../src/client/index.ts'
 import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'

@@ -1,6 +1,6 @@
 /** Tests what a compacted topic accepts and rejects, through the protocol, the SDK and the CLI. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { RingMQ } from '../../src/index.ts'
 import { runHere } from '../cli/in-process.ts'
 import { commit, half, prepare } from './halves.ts'

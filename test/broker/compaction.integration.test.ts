@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises'
 import t from 'tap'
 import type { Broker } from '../../src/index.ts'
-import { buildBatch } from '../../src/record/records.ts'
+import { buildBatch } from '../../src/protocol/record/records.ts'
 import { until } from '../support/until.ts'
 import { Brokers } from '../support/brokers.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'

@@ -1,8 +1,8 @@
 /** Conditions and chains through a whole broker in virtual time, from the SDK and from kafkajs. */
 import t from 'tap'
 import { RingMQ } from '../../src/index.ts'
-import { readRecords } from '../../src/record/records.ts'
-import { batchBytesOf, batchHeaderBytes, recordCountOf } from '../../src/record/record-batch.ts'
+import { readRecords } from '../../src/protocol/record/records.ts'
+import { batchBytesOf, batchHeaderBytes, recordCountOf } from '../../src/protocol/record/record-batch.ts'
 import kafkajs from '../support/kafkajs.ts'
 import { until } from '../support/until.ts'
 import { openBroker, openClient } from './kit.ts'

@@ -1,7 +1,7 @@
 /** Connections and partitions of a broker with two threads find each other. */
 import t, { type Test } from 'tap'
 import type { Broker, BrokerOptions } from '../../src/index.ts'
-import { ffiProblem } from '../../src/linux/ffi.ts'
+import { ffiProblem } from '../../src/runtime/linux/ffi.ts'
 import { apiVersions } from '../../src/protocol/apis/api-versions.ts'
 import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'

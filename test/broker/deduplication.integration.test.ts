@@ -1,8 +1,8 @@
 /** Topics with `ringmq.dedup` in a broker that runs, and clients that read on behind what was left out. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { startBroker } from '../../src/index.ts'
-import { buildBatch, type RecordInput } from '../../src/record/records.ts'
+import { buildBatch, type RecordInput } from '../../src/protocol/record/records.ts'
 import type { Sample } from '../system/kafka-clients/client.ts'
 import { kafkaJs } from '../system/kafka-clients/kafkajs.ts'
 import { platformatic } from '../system/kafka-clients/platformatic.ts'

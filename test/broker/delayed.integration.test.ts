@@ -2,11 +2,11 @@
  * Delayed messages at the protocol's level, in a broker that runs: what comes when, and what becomes of what was put.
  */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { startBroker } from '../../src/index.ts'
 import { delayedReschedule } from '../../src/protocol/apis/delayed-reschedule.ts'
 import { describeLogDirs } from '../../src/protocol/apis/describe-log-dirs.ts'
-import { buildBatch, type RecordInput } from '../../src/record/records.ts'
+import { buildBatch, type RecordInput } from '../../src/protocol/record/records.ts'
 import { eventually, until } from '../support/until.ts'
 import { metricsText, openBroker, openClient, temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'

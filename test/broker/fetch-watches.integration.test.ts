@@ -1,6 +1,6 @@
 /** What a fetch session learns about the partitions that its requests do not name. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { deleteRecords } from '../../src/protocol/apis/delete-records.ts'
 import { openBroker, openClient } from './kit.ts'
 import { append, batchOf, createTopic, deleteTopic, openFetchSession, recordsIn } from './requests.ts'

@@ -1,6 +1,6 @@
 /** Fetch at the protocol's level: limits, long polls, sessions, fencing. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { fetch } from '../../src/protocol/apis/fetch.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import {

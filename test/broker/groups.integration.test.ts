@@ -1,7 +1,7 @@
 /** Consumer groups of a broker with a folder: what was committed is there after a restart. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
-import { groupsTopic } from '../../src/domain/internal-topics.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
+import { groupsTopic } from '../../src/protocol/domain/internal-topics.ts'
 import type { ResponseOf } from '../../src/protocol/api.ts'
 import { deleteRecords } from '../../src/protocol/apis/delete-records.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'

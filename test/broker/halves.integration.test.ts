@@ -1,7 +1,7 @@
 /** Half messages at the protocol level, in a running broker: delivery, checks and decisions. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
-import { PendingStatus } from '../../src/domain/pending-status.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
+import { PendingStatus } from '../../src/protocol/domain/pending-status.ts'
 import { startBroker } from '../../src/index.ts'
 import { check, commit, half, prepare, rollBack, states } from './halves.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'

@@ -5,7 +5,7 @@ import { halfCommit } from '../../src/protocol/apis/half-commit.ts'
 import { halfPrepare } from '../../src/protocol/apis/half-prepare.ts'
 import { halfRollback } from '../../src/protocol/apis/half-rollback.ts'
 import { halfState } from '../../src/protocol/apis/half-state.ts'
-import { buildBatch, type BatchInput, type RecordInput } from '../../src/record/records.ts'
+import { buildBatch, type BatchInput, type RecordInput } from '../../src/protocol/record/records.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { batchTimestampMs, recordsIn } from './requests.ts'
 

@@ -1,7 +1,7 @@
 /** How clients see a log that ends in hidden batches, such as delayed messages that are not due yet. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
-import { buildBatch } from '../../src/record/records.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
+import { buildBatch } from '../../src/protocol/record/records.ts'
 import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn, whenLed } from './requests.ts'

@@ -3,7 +3,7 @@
  * has an epoch of its own.
  */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { describeProducers } from '../../src/protocol/apis/describe-producers.ts'
 import { endTxn } from '../../src/protocol/apis/end-txn.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'

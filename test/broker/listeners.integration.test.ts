@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import type { Broker, ListenerEntry } from '../../src/index.ts'
 import { apiVersions } from '../../src/protocol/apis/api-versions.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'

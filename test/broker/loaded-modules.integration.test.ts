@@ -11,12 +11,12 @@ import { temporaryFolder } from './kit.ts'
 const security = new RegExp([
   '^node:(tls|https)$',
   '/node_modules/(jose|@peculiar)/',
-  '/src/(sasl|net/tls|net/login|net/kafka/login|net/kafka/rights)/',
+  '/src/(security/sasl|net/tls|net/login|net/kafka/login|net/kafka/rights)/',
   '/src/net/(kafka/lazy-routes|peers/link-security|beanstalk/(admission|command-rights))\\.ts',
   '/src/net/gateway/(rights|security-cache|quotas|throttle)\\.ts',
   '/src/security/(authorizer|audit-log|audit-findings|quota-buckets)\\.ts',
   '/src/broker/security/(reactor-security|open-(tls|logins|audit))\\.ts',
-  '/src/credentials/'
+  '/src/broker/credentials/'
 ].join('|'))
 
 /** Adds the source files to a file of the build, in which a comment names each of them. */
@@ -58,7 +58,11 @@ t.test('a standalone broker with security off', async t => {
   t.same(await loaded(security), [[], [], []], 'loads neither TLS nor the security modules')
   t.same(await threadsWith(/^node:net$/), [true, true, true], 'the probe sees built-in modules')
   t.same(await threadsWith(/peer-links\.ts/), [false, false, false], 'loads no links')
-  t.same(await threadsWith(/actor-system\.ts|\/src\/log\//), [false, true, true], 'only reactors load actors and logs')
+  t.same(
+    await threadsWith(/actor-system\.ts|\/src\/storage\/log\//),
+    [false, true, true],
+    'only reactors load actors and logs'
+  )
   t.same(await threadsWith(/controller\/controller\.ts/), [false, true, false], 'one thread loads the controller')
   t.same(
     await threadsWith(/(transaction-coordinator|job-queue|timetable)\.ts|croner|^node:zlib$/),
@@ -66,7 +70,7 @@ t.test('a standalone broker with security off', async t => {
     'loads no unused code'
   )
   const tiering =
-    /\/src\/archive\/|(archiver|cold-reads|archive-(support|thread))\.ts|\/store\/(?!backup-error)|piscina/
+    /\/storage\/tiering\/|(archiver|cold-reads|archive-(support|thread))\.ts|\/storage\/objects\/(?!backup-error)|piscina/
   t.same(await loaded(tiering), [[], [], []], 'loads no code for tiered topics')
   t.notOk(existsSync(join(folder, '3')), 'and starts no helper thread')
   t.same(await threadsWith(/package-version/), [true, true, true], 'reads its version before an upgrade can change it')

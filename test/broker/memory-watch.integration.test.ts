@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { createMetrics, MetricRow } from '../../src/base/metrics/metrics.ts'
+import { createMetrics, MetricRow } from '../../src/runtime/metrics/metrics.ts'
 import { createMemoryBoard, shareHostMemory } from '../../src/broker/main/memory-watch.ts'
 import { sizeBroker } from '../../src/broker/main/sizing.ts'
 import { brokerConfig } from '../../src/config/config.ts'

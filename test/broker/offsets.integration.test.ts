@@ -1,7 +1,7 @@
 import t from 'tap'
 import { deleteRecords } from '../../src/protocol/apis/delete-records.ts'
 import { offsetForLeaderEpoch } from '../../src/protocol/apis/offset-for-leader-epoch.ts'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, readAll } from './requests.ts'
 

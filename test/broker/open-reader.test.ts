@@ -3,7 +3,7 @@ import t from 'tap'
 import { createShares, fairShare } from '../../src/base/fair-share.ts'
 import { sharedFileLimits, shortageMs } from '../../src/broker/reactor/open-reader.ts'
 import { keptOpenMax } from '../../src/broker/reactor/thread-budgets.ts'
-import { Descriptors } from '../../src/disk/descriptors.ts'
+import { Descriptors } from '../../src/storage/disk/descriptors.ts'
 
 const threads = 2
 const lowDescriptor = 50

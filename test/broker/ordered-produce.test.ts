@@ -1,7 +1,7 @@
 /** Ordered messages by programs that do not keep the table of slots themselves. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
-import { slotOf } from '../../src/domain/message-slots.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
+import { slotOf } from '../../src/protocol/domain/message-slots.ts'
 import { orderedProduce } from '../../src/protocol/apis/ordered-produce.ts'
 import { orderedSlots } from '../../src/protocol/apis/ordered-slots.ts'
 import { openBroker, openClient } from './kit.ts'

@@ -48,9 +48,9 @@ const keys: Readonly<Record<string, Seen | 'unused'>> = {
   'raft.max_in_mem_log_size': 'unused',
   'raft.controller_group_id': 'unused',
 
-  'discovery.type': 'test/discovery/etcd-server.integration.test.ts',
-  'discovery.endpoints': 'test/discovery/etcd-server.integration.test.ts',
-  'discovery.timeout': 'test/discovery/listed-brokers.integration.test.ts',
+  'discovery.type': 'test/net/discovery/etcd-server.integration.test.ts',
+  'discovery.endpoints': 'test/net/discovery/etcd-server.integration.test.ts',
+  'discovery.timeout': 'test/net/discovery/listed-brokers.integration.test.ts',
 
   'performance.max_batch_size': 'unused',
   'performance.max_batch_bytes': 'test/sim/raft-settings.integration.test.ts',

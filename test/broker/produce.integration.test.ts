@@ -1,6 +1,6 @@
 /** Produce at the protocol level: acknowledgements, sequences, rejections, many partitions at once. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { startBroker } from '../../src/broker/broker.ts'
 import { describeConfigs } from '../../src/protocol/apis/describe-configs.ts'
 import { describeProducers } from '../../src/protocol/apis/describe-producers.ts'

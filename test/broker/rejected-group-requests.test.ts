@@ -1,6 +1,6 @@
 /** Invalid group requests over a socket: each gets the protocol's error, and the group is unchanged. */
 import t, { type Test } from 'tap'
-import { ErrorCode, errorName } from '../../src/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../src/protocol/domain/error-code.ts'
 import { describeGroups } from '../../src/protocol/apis/describe-groups.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { heartbeat } from '../../src/protocol/apis/heartbeat.ts'

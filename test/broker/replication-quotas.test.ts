@@ -6,7 +6,7 @@ import type { NodeId, TopicId } from '../../src/base/ids.ts'
 import { ReplicationQuotas } from '../../src/broker/partitions/replication-quotas.ts'
 import { createBuckets, SharedBuckets } from '../../src/runtime/threads/shared-buckets.ts'
 import { MetadataCache } from '../../src/net/gateway/metadata-cache.ts'
-import type { Quota } from '../../src/replica/catch-up/throttle.ts'
+import type { Quota } from '../../src/replication/replica/catch-up/throttle.ts'
 import { brokerImage, clusterImage, partitionImage } from '../net/network-kit.ts'
 
 const [leaderRate, followerRate] = ['leader', 'follower'].map(side => `${side}.replication.throttled.rate`) as [

@@ -1,6 +1,6 @@
 /** Helpers for the common requests of tests at the protocol level. retries.ts says which errors they outwait. */
-import { isControllerRefusal } from '../../src/domain/controller-refusals.ts'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { isControllerRefusal } from '../../src/protocol/domain/controller-refusals.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import { deleteTopics } from '../../src/protocol/apis/delete-topics.ts'
@@ -15,8 +15,8 @@ import {
   isControl,
   nextOffsetOf,
   recordCountOf
-} from '../../src/record/record-batch.ts'
-import { buildBatch, type BatchInput, readRecords } from '../../src/record/records.ts'
+} from '../../src/protocol/record/record-batch.ts'
+import { buildBatch, type BatchInput, readRecords } from '../../src/protocol/record/records.ts'
 import { poll, until } from '../support/until.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { countRequest, createdTopics, fromLeader, topicKey, willPass } from './retries.ts'

@@ -1,6 +1,6 @@
 /** Retention at the protocol level. Slow, because the broker checks retention every half minute. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, readAll } from './requests.ts'
 import { poll } from '../support/until.ts'

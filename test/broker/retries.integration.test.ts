@@ -1,6 +1,6 @@
 /** Raw requests outwait a partition that is not served yet, and neither duplicate nor reorder a batch. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { openBroker, openClient } from './kit.ts'
 import { append, batchOf, createTopic, deleteTopic, fetchFrom, readAll } from './requests.ts'

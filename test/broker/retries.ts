@@ -3,7 +3,7 @@
  * serve a partition yet, and the controller or a coordinator may be missing at any time. A raw client has only one
  * connection, so it cannot follow a leader to another broker. At the time limit, the test gets the last error.
  */
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { poll } from '../support/until.ts'

@@ -1,7 +1,7 @@
 import t from 'tap'
-import { pendingCountLevel } from '../../src/base/versions.ts'
+import { pendingCountLevel } from '../../src/protocol/domain/versions.ts'
 import { readRetries } from '../../src/broker/reactor/retry-readings.ts'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import type { Gateway } from '../../src/net/gateway/gateway.ts'
 import { undeliverable } from '../../src/runtime/actor.ts'
 

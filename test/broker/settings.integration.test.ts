@@ -1,8 +1,8 @@
 /** Settings of topics and brokers: what they change, and what clients are told of them. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { brokerConfig } from '../../src/config/config.ts'
-import { groupsTopic, internalConfig } from '../../src/domain/internal-topics.ts'
+import { groupsTopic, internalConfig } from '../../src/protocol/domain/internal-topics.ts'
 import { logConfig, partitionConfig } from '../../src/actors/partition/partition-config.ts'
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'

@@ -9,8 +9,8 @@ import {
   mailboxLimits,
   peerAssemblyBytes
 } from '../../src/broker/reactor/thread-budgets.ts'
-import { diskQuotas } from '../../src/disk/real-disk.ts'
-import { isSoftMemoryLimit } from '../../src/linux/memory-limits.ts'
+import { diskQuotas } from '../../src/storage/disk/real-disk.ts'
+import { isSoftMemoryLimit } from '../../src/runtime/linux/memory-limits.ts'
 
 const mib = 2 ** 20
 const machine = (cores: number, memoryMib: number, limit: Machine['limit'] = 'hard'): Machine => ({

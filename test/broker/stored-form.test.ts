@@ -1,16 +1,16 @@
 /** Tests the topic settings that make the leader rewrite batches: log-append timestamps, and no compression. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { messagesIn } from '../../src/client/reader/topic-reader.ts'
-import { Codec, compress } from '../../src/record/compression.ts'
+import { Codec, compress } from '../../src/protocol/record/compression.ts'
 import {
   BatchFault,
   batchBytesOf,
   codecOf,
   isLogAppendTime,
   validateStoredBatch
-} from '../../src/record/record-batch.ts'
-import { type BatchInput, encodeRecords, frameBatch, type RecordInput } from '../../src/record/records.ts'
+} from '../../src/protocol/record/record-batch.ts'
+import { type BatchInput, encodeRecords, frameBatch, type RecordInput } from '../../src/protocol/record/records.ts'
 import { openBroker, openClient } from './kit.ts'
 import { append, createTopic, fetchFrom, offsetAt } from './requests.ts'
 

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import t, { type Test } from 'tap'
 import { RingMQ, type Broker } from '../../src/index.ts'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { apiVersions } from '../../src/protocol/apis/api-versions.ts'
 import { describeCluster } from '../../src/protocol/apis/describe-cluster.ts'
 import { describeConfigs } from '../../src/protocol/apis/describe-configs.ts'

@@ -14,9 +14,9 @@ import {
   producerIdOf,
   recordCountOf,
   validateBatch
-} from '../../src/record/record-batch.ts'
-import { Codec, decompress } from '../../src/record/compression.ts'
-import { buildBatch, readRecords } from '../../src/record/records.ts'
+} from '../../src/protocol/record/record-batch.ts'
+import { Codec, decompress } from '../../src/protocol/record/compression.ts'
+import { buildBatch, readRecords } from '../../src/protocol/record/records.ts'
 import { costlyBatches } from '../trials/security/large-requests/batches.ts'
 import { openBroker, openClient } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'

@@ -1,6 +1,6 @@
 /** Topics, offsets by time, and the pages of a running broker. */
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { apiVersions } from '../../src/protocol/apis/api-versions.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import { describeCluster } from '../../src/protocol/apis/describe-cluster.ts'

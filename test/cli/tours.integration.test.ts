@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import t, { type Test } from 'tap'
-import { EtcdServer, withoutEtcd } from '../discovery/kit.ts'
+import { EtcdServer, withoutEtcd } from '../net/discovery/kit.ts'
 import { freePort } from '../support/ports.ts'
 import { type Run, ringmq, type Running, startRingmq } from './kit.ts'
 

@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import { type Broker, type BrokerOptions, type ConsumedMessage, type GroupOptions, RingMQ } from '../../src/index.ts'
 import { offsetFetch } from '../../src/protocol/apis/offset-fetch.ts'
-import { buildBatch } from '../../src/record/records.ts'
+import { buildBatch } from '../../src/protocol/record/records.ts'
 import { openBroker, openClient } from '../broker/kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { append, batchTimestampMs, createTopic } from '../broker/requests.ts'

@@ -1,7 +1,7 @@
 /** The deadlines of requests and calls, before servers that are silent, slow or fine. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
 import { Connection } from '../../src/client/cluster/connection.ts'
 import { coordinatorOf } from '../../src/client/cluster/coordinator.ts'

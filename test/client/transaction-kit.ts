@@ -5,7 +5,7 @@ import { Cluster } from '../../src/client/cluster/cluster.ts'
 import { Connection } from '../../src/client/cluster/connection.ts'
 import type { Isolation } from '../../src/client/cluster/isolation.ts'
 import { type FetchedBatches, messagesIn, readBatches } from '../../src/client/reader/topic-reader.ts'
-import { batchBytesOf, codecOf, isControl } from '../../src/record/record-batch.ts'
+import { batchBytesOf, codecOf, isControl } from '../../src/protocol/record/record-batch.ts'
 
 export interface FoundRecord {
   readonly partition: number

@@ -1,7 +1,7 @@
 /** Jobs in a broker that runs in this process: so its time can be moved. */
 import t, { type Test } from 'tap'
 import type { HostPort } from '../../src/base/address.ts'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
 import { JobClient } from '../../src/client/jobs/job-client.ts'

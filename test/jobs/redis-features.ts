@@ -1,6 +1,6 @@
 /** Tests results, flows and schedules on a Redis that the caller has started. */
 import type { Test } from 'tap'
-import { jobBounds } from '../../src/domain/job-bounds.ts'
+import { jobBounds } from '../../src/protocol/domain/job-bounds.ts'
 import { timingOf } from '../../src/client/schedule-timing.ts'
 import { resultsMax } from '../../src/jobs/storage/bounds.ts'
 import { RedisConnection } from '../../src/jobs/redis/connection.ts'

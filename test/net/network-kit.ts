@@ -6,7 +6,7 @@ import type { ListenerConfig } from '../../src/config/listeners.ts'
 import type { ReactorSecurity } from '../../src/broker/security/reactor-security.ts'
 import { weightLimits } from '../../src/broker/reactor/thread-budgets.ts'
 import type { Message } from '../../src/base/effect.ts'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import {
   type BrokerImage,
   type ClusterImage,
@@ -15,7 +15,7 @@ import {
   type TopicImage
 } from '../../src/actors/controller/messages.ts'
 import type { ActorId, NodeId, Term, ThreadIndex } from '../../src/base/ids.ts'
-import { createMetrics, MetricRow } from '../../src/base/metrics/metrics.ts'
+import { createMetrics, MetricRow } from '../../src/runtime/metrics/metrics.ts'
 import { silentLogger } from '../../src/base/logging/logger.ts'
 import type { FetchReader } from '../../src/net/kafka/fetch-reader.ts'
 import { Listener } from '../../src/net/listener.ts'

@@ -1,6 +1,6 @@
 /** ACLs and verifiers for tests. */
-import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../src/domain/acl.ts'
-import { verifierOf } from '../../src/sasl/scram-keys.ts'
+import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../src/protocol/domain/acl.ts'
+import { verifierOf } from '../../src/security/sasl/scram-keys.ts'
 
 /** Allows alice to read the topic `orders` from anywhere, unless `fields` say otherwise. */
 export function aclOf (fields: Partial<Acl> = {}): Acl {

@@ -3,8 +3,15 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { metadataGroupKey } from '../../src/actors/controller/options.ts'
-import { type Acl, type AclFilter, Operation, PatternType, Permission, ResourceType } from '../../src/domain/acl.ts'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import {
+  type Acl,
+  type AclFilter,
+  Operation,
+  PatternType,
+  Permission,
+  ResourceType
+} from '../../src/protocol/domain/acl.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import type { Broker, BrokerOptions } from '../../src/index.ts'
 import type { RequestToWrite } from '../../src/protocol/api.ts'
 import { apis } from '../../src/protocol/apis.ts'

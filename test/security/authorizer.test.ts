@@ -1,6 +1,13 @@
 /** The authorizer and the ACL filters, against a plain model of Kafka's rules. */
 import t from 'tap'
-import { type Acl, type AclFilter, Operation, PatternType, Permission, ResourceType } from '../../src/domain/acl.ts'
+import {
+  type Acl,
+  type AclFilter,
+  Operation,
+  PatternType,
+  Permission,
+  ResourceType
+} from '../../src/protocol/domain/acl.ts'
 import { aclsMatching } from '../../src/security/acl-filter.ts'
 import { Authorizer, cachedMax, type Subject } from '../../src/security/authorizer.ts'
 import { canonicalAddress } from '../../src/security/ip-address.ts'

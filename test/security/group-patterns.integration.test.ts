@@ -1,6 +1,6 @@
 /** The coordinator resolves a member's pattern with the broker's real metadata and ACLs. */
 import t from 'tap'
-import { ResourceType } from '../../src/domain/acl.ts'
+import { ResourceType } from '../../src/protocol/domain/acl.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { until } from '../support/until.ts'

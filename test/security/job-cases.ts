@@ -1,5 +1,5 @@
 /** One or more ways to use each job API, beanstalkd command and HTTP route, with the right that each needs. */
-import { ErrorCode, errorName } from '../../src/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite } from '../../src/protocol/api.ts'
 import type { ApiName, Apis } from '../../src/protocol/apis.ts'
 

@@ -1,8 +1,15 @@
 /** What the tests of the rights on tubes share: listeners with fixed principals, and a super user's connection. */
 import type { Test } from 'tap'
 import type { ListenerEntry } from '../../src/config/listeners.ts'
-import { type Acl, clusterResource, Operation, PatternType, Permission, ResourceType } from '../../src/domain/acl.ts'
-import { ErrorCode, errorName } from '../../src/domain/error-code.ts'
+import {
+  type Acl,
+  clusterResource,
+  Operation,
+  PatternType,
+  Permission,
+  ResourceType
+} from '../../src/protocol/domain/acl.ts'
+import { ErrorCode, errorName } from '../../src/protocol/domain/error-code.ts'
 import type { Broker } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { RawClient } from '../support/raw-client.ts'

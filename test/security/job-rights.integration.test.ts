@@ -4,7 +4,7 @@
  */
 import { connect } from 'node:net'
 import t from 'tap'
-import type { Acl } from '../../src/domain/acl.ts'
+import type { Acl } from '../../src/protocol/domain/acl.ts'
 import { countedCommands } from '../../src/net/beanstalk/commands.ts'
 import { httpRoutes } from '../../src/net/http/http-server.ts'
 import { jobRules } from '../../src/net/kafka/rights/job-rules.ts'

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { RingMQ } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import type { QuotaEntity, QuotaValues } from '../../src/security/quota.ts'

@@ -1,10 +1,10 @@
 /** SASL for a raw client, one request at a time. */
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { apis } from '../../src/protocol/apis.ts'
-import type { SaslMechanism } from '../../src/sasl/mechanisms.ts'
-import { bearerAcknowledgement, writeBearer } from '../../src/sasl/oauth-bearer.ts'
-import { writePlain } from '../../src/sasl/plain.ts'
-import { ScramClient, ScramPassword } from '../../src/sasl/scram-client.ts'
+import type { SaslMechanism } from '../../src/security/sasl/mechanisms.ts'
+import { bearerAcknowledgement, writeBearer } from '../../src/security/sasl/oauth-bearer.ts'
+import { writePlain } from '../../src/security/sasl/plain.ts'
+import { ScramClient, ScramPassword } from '../../src/security/sasl/scram-client.ts'
 import type { RawClient } from '../support/raw-client.ts'
 
 /**

@@ -1,8 +1,15 @@
 /** Users, their ACLs and their connections, for the raw client. All of it works with Apache Kafka too. */
-import { type Acl, type Operation, PatternType, Permission, ResourceType, wildcard } from '../../src/domain/acl.ts'
-import { errorName } from '../../src/domain/error-code.ts'
+import {
+  type Acl,
+  type Operation,
+  PatternType,
+  Permission,
+  ResourceType,
+  wildcard
+} from '../../src/protocol/domain/acl.ts'
+import { errorName } from '../../src/protocol/domain/error-code.ts'
 import { apis } from '../../src/protocol/apis.ts'
-import { iterationsMin, randomSalt, saltPassword } from '../../src/sasl/scram-keys.ts'
+import { iterationsMin, randomSalt, saltPassword } from '../../src/security/sasl/scram-keys.ts'
 import { adminUser } from '../../src/security/caller.ts'
 import { RawClient } from '../support/raw-client.ts'
 import type { SecurityFolder } from './kit.ts'

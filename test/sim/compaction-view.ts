@@ -1,9 +1,9 @@
 /** What a compacted log means by plain rules: its records, their transactions, and the table that results. */
-import { type CompactionEntry, controlRecordOf } from '../../src/record/control-record.ts'
-import { ControlType } from '../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../src/record/hidden-batch.ts'
-import { baseOffsetOf, batchHeaderBytes, isControl, recordCountOf } from '../../src/record/record-batch.ts'
-import { readRecords } from '../../src/record/records.ts'
+import { type CompactionEntry, controlRecordOf } from '../../src/protocol/record/control-record.ts'
+import { ControlType } from '../../src/protocol/record/control-types.ts'
+import { hiddenTypeOf } from '../../src/protocol/record/hidden-batch.ts'
+import { baseOffsetOf, batchHeaderBytes, isControl, recordCountOf } from '../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../src/protocol/record/records.ts'
 import { type Entry, entryAt, type GroupView, indexAt } from './group-view.ts'
 
 export interface KeyedRecord {

@@ -1,5 +1,5 @@
 /** What clients of a topic with delayed messages were told, as the invariants hear of it. */
-import type { PendingStatus } from '../../src/domain/pending-status.ts'
+import type { PendingStatus } from '../../src/protocol/domain/pending-status.ts'
 
 /**
  * One message; no two of a run have the same number. It is told when it is sent, and changes with what its producer is

@@ -1,6 +1,6 @@
 /** What a broker's disk does to it, now and then: slow operations, syncs that fail, no room. */
 import type { RandomSource } from '../../src/base/prng.ts'
-import type { DiskOperation } from '../disk/faulty-disk.ts'
+import type { DiskOperation } from '../storage/disk/faulty-disk.ts'
 import type { World } from './world.ts'
 
 export class DiskFaults {

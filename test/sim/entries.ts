@@ -13,12 +13,12 @@ import {
   producerEpochOf,
   producerIdOf,
   validateStoredBatch
-} from '../../src/record/record-batch.ts'
-import { isEntry, isInTransaction, isJoined } from '../../src/pending/entries.ts'
-import { controlRecordOf } from '../../src/record/control-record.ts'
-import { ControlType } from '../../src/record/control-types.ts'
-import { hiddenTypeOf, hiddenValueAt } from '../../src/record/hidden-batch.ts'
-import { isMarker, markerOf } from '../../src/record/transaction-marker.ts'
+} from '../../src/protocol/record/record-batch.ts'
+import { isEntry, isInTransaction, isJoined } from '../../src/storage/pending/entries.ts'
+import { controlRecordOf } from '../../src/protocol/record/control-record.ts'
+import { ControlType } from '../../src/protocol/record/control-types.ts'
+import { hiddenTypeOf, hiddenValueAt } from '../../src/protocol/record/hidden-batch.ts'
+import { isMarker, markerOf } from '../../src/protocol/record/transaction-marker.ts'
 import type { Entry } from './group-view.ts'
 
 /** @param keepsBatch  whether the entry gets a copy of the bytes */

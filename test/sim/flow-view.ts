@@ -1,7 +1,7 @@
 /** Reads the state of flows from the rows of the job queue, by plain rules. */
 import { StoredOutcome, StoredPolicy } from '../../src/actors/partition/jobs/job-rows.ts'
 import type { JobOutcome } from '../../src/actors/partition/jobs/messages.ts'
-import { RowState } from '../../src/pending/rows.ts'
+import { RowState } from '../../src/storage/pending/rows.ts'
 import type { PlainRow, Step } from './pending-view.ts'
 
 type Rows = Step['rows']

@@ -4,10 +4,10 @@
  */
 import { metadataTopicId } from '../../src/actors/controller/options.ts'
 import type { Offset } from '../../src/base/ids.ts'
-import type { Marker } from '../../src/record/transaction-marker.ts'
-import type { Replica } from '../../src/replica/replica.ts'
-import type { Log } from '../../src/log/log.ts'
-import type { ConfigurationEntry } from '../../src/raft/configurations.ts'
+import type { Marker } from '../../src/protocol/record/transaction-marker.ts'
+import type { Replica } from '../../src/replication/replica/replica.ts'
+import type { Log } from '../../src/storage/log/log.ts'
+import type { ConfigurationEntry } from '../../src/replication/raft/configurations.ts'
 import type { Incarnation } from './incarnation.ts'
 
 /** One batch in a log. */

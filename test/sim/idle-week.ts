@@ -6,8 +6,8 @@
  *       -> the clocks step ahead -> a minute passes -> it serves clients on time
  * ```
  */
-import { jobsTopic } from '../../src/domain/internal-topics.ts'
-import { featureRange } from '../../src/base/versions.ts'
+import { jobsTopic } from '../../src/protocol/domain/internal-topics.ts'
+import { featureRange } from '../../src/protocol/domain/versions.ts'
 import { askForIdentity, askForOffsets, type Errand, putAndReserve, writeAndRead } from './clients/returner.ts'
 import type { SimClient } from './clients/sim-client.ts'
 import { retentionCheckMs } from './pace.ts'

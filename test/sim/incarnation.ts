@@ -1,5 +1,5 @@
 /** One run of a broker's process, from its start to its end by whatever. */
-import type { MovablePartition } from '../../src/balance/balancer.ts'
+import type { MovablePartition } from '../../src/broker/thread-balance/balancer.ts'
 import type { ActorId } from '../../src/base/ids.ts'
 import type { ActorSystem } from '../../src/runtime/actors/actor-system.ts'
 

@@ -1,6 +1,6 @@
 /** What an invariant is: it is told what happens, and says when that must not be. */
-import type { HardState } from '../../src/disk/hard-state-store.ts'
-import type { PendingStore } from '../../src/pending/store.ts'
+import type { HardState } from '../../src/storage/disk/hard-state-store.ts'
+import type { PendingStore } from '../../src/storage/pending/store.ts'
 import type { SystemStats } from '../../src/runtime/actors/system-options.ts'
 import type { TimedStep } from './committed-steps.ts'
 import type { TableRead } from './compaction-view.ts'

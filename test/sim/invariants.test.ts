@@ -1,23 +1,23 @@
 // own process: it changes the modules that the process loads
 /** Each invariant, shown what must not be. Most of them are also shown it by planted bugs, see mutations. */
 import t from 'tap'
-import { crcOf, setMaxTimestamp } from '../../src/record/record-batch.ts'
-import { buildBatch } from '../../src/record/records.ts'
-import type { Log } from '../../src/log/log.ts'
-import { noMember } from '../../src/raft/configuration.ts'
-import { ReplicaState, onlyMember } from '../../src/replica/replica-state.ts'
+import { crcOf, setMaxTimestamp } from '../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../src/protocol/record/records.ts'
+import type { Log } from '../../src/storage/log/log.ts'
+import { noMember } from '../../src/replication/raft/configuration.ts'
+import { ReplicaState, onlyMember } from '../../src/replication/replica/replica-state.ts'
 import { PartitionState } from '../../src/actors/partition/partition-state.ts'
 import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
-import type { HardState } from '../../src/disk/hard-state-store.ts'
-import { EntryWriter } from '../../src/pending/entries.ts'
-import { ControlType } from '../../src/record/control-types.ts'
+import type { HardState } from '../../src/storage/disk/hard-state-store.ts'
+import { EntryWriter } from '../../src/storage/pending/entries.ts'
+import { ControlType } from '../../src/protocol/record/control-types.ts'
 import type { Commit, Joined } from './group-observations.ts'
 import { GroupView, ReplicaView, type Entry, type Moving } from './group-view.ts'
 import { plainPromises } from './plain-promises.ts'
 import { Incarnation } from './incarnation.ts'
 import { invariants } from './invariants.ts'
 import type { Invariant } from './invariant.ts'
-import { fixedDeadline } from '../../src/pending/deadlines.ts'
+import { fixedDeadline } from '../../src/storage/pending/deadlines.ts'
 
 // A busy machine is no failure.
 t.setTimeout(400_000)

@@ -1,8 +1,8 @@
 /** The journals of a run: their limits, a count of their work, and a short shape that concentrates on them. */
-import { blockBytes } from '../../src/log/journal/journal-format.ts'
-import { Journal } from '../../src/log/journal/journal.ts'
-import { journalPace } from '../../src/log/journal/thread-journals.ts'
-import { FaultyDisk, OpenFaultyFile } from '../disk/faulty-disk.ts'
+import { blockBytes } from '../../src/storage/log/journal/journal-format.ts'
+import { Journal } from '../../src/storage/log/journal/journal.ts'
+import { journalPace } from '../../src/storage/log/journal/thread-journals.ts'
+import { FaultyDisk, OpenFaultyFile } from '../storage/disk/faulty-disk.ts'
 import { override } from './mutations/mutation.ts'
 import { faultKindOf } from './nemesis.ts'
 import { newestLevel, type Shape, shapeOf } from './swarm.ts'

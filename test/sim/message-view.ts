@@ -1,7 +1,7 @@
 /** The records of a data batch as a consumer sees them. */
-import { decompress } from '../../src/record/compression.ts'
-import { batchHeaderBytes, codecOf, recordCountOf } from '../../src/record/record-batch.ts'
-import { readRecords } from '../../src/record/records.ts'
+import { decompress } from '../../src/protocol/record/compression.ts'
+import { batchHeaderBytes, codecOf, recordCountOf } from '../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../src/protocol/record/records.ts'
 import type { Entry } from './group-view.ts'
 
 export interface SeenMessage {

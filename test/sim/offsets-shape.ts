@@ -6,7 +6,7 @@
  * is deleted twice. Most seeds shrink the index of hidden runs so that it is pruned, and some begin at level 13 and
  * upgrade.
  */
-import { featureRange, visibleOffsetsLevel } from '../../src/base/versions.ts'
+import { featureRange, visibleOffsetsLevel } from '../../src/protocol/domain/versions.ts'
 import { type FaultKind, faultKindOf } from './nemesis.ts'
 import { shapeOfScenario } from './scenarios/scenario.ts'
 import { newestLevel, type Shape } from './swarm.ts'

@@ -2,15 +2,15 @@
  * The pending messages that a partition's committed entries make, by rules so plain that they can be read: what a
  * replica's own store is compared with.
  */
-import { Changed, EntryCursor, joinedFlag, transactionFlag } from '../../src/pending/entries.ts'
-import type { OptionalColumns } from '../../src/pending/optional-columns.ts'
-import { RowState } from '../../src/pending/rows.ts'
-import type { PendingStore } from '../../src/pending/store.ts'
-import { ControlType } from '../../src/record/control-types.ts'
-import { hiddenTypeOf, hiddenValueAt } from '../../src/record/hidden-batch.ts'
-import { baseTimestampOf } from '../../src/record/record-batch.ts'
+import { Changed, EntryCursor, joinedFlag, transactionFlag } from '../../src/storage/pending/entries.ts'
+import type { OptionalColumns } from '../../src/storage/pending/optional-columns.ts'
+import { RowState } from '../../src/storage/pending/rows.ts'
+import type { PendingStore } from '../../src/storage/pending/store.ts'
+import { ControlType } from '../../src/protocol/record/control-types.ts'
+import { hiddenTypeOf, hiddenValueAt } from '../../src/protocol/record/hidden-batch.ts'
+import { baseTimestampOf } from '../../src/protocol/record/record-batch.ts'
 import { indexAt, type Entry, type GroupView } from './group-view.ts'
-import { noDoubt } from '../../src/pending/deadlines.ts'
+import { noDoubt } from '../../src/storage/pending/deadlines.ts'
 
 export interface PlainRow {
   readonly due: number

@@ -1,6 +1,6 @@
 /** The product's checks of rights, without logins: every client may do everything that no ACL denies. */
 import type { ReactorSecurity } from '../../src/broker/security/reactor-security.ts'
-import { Permission } from '../../src/domain/acl.ts'
+import { Permission } from '../../src/protocol/domain/acl.ts'
 import { Rights } from '../../src/net/gateway/rights.ts'
 import { SecurityCache } from '../../src/net/gateway/security-cache.ts'
 import { guard } from '../../src/net/kafka/rights/rules.ts'

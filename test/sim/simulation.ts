@@ -6,9 +6,14 @@
  * ```
  */
 import { metadataTopicId } from '../../src/actors/controller/options.ts'
-import { groupsTopic, internalReplicas, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
-import { firstFeatureLevel } from '../../src/base/versions.ts'
-import { journalPace } from '../../src/log/journal/thread-journals.ts'
+import {
+  groupsTopic,
+  internalReplicas,
+  jobsTopic,
+  transactionsTopic
+} from '../../src/protocol/domain/internal-topics.ts'
+import { firstFeatureLevel } from '../../src/protocol/domain/versions.ts'
+import { journalPace } from '../../src/storage/log/journal/thread-journals.ts'
 import { check } from '../system/cluster/checker.ts'
 import { ArchiveJudge } from './archive/archive-judge.ts'
 import { cacheSlots } from './archive/archive-pace.ts'

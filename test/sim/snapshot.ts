@@ -1,9 +1,9 @@
 /**
- * Reads what a replica's snapshot says: see src/replica/replica-state.ts and src/actors/partition/partition-state.ts.
+ * Reads what a replica's snapshot says: see src/replication/replica/replica-state.ts and src/actors/partition/partition-state.ts.
  */
 import { PartitionState } from '../../src/actors/partition/partition-state.ts'
 import { decode } from '../../src/base/encoding/msgpack.ts'
-import type { ConfigurationEntry } from '../../src/raft/configurations.ts'
+import type { ConfigurationEntry } from '../../src/replication/raft/configurations.ts'
 
 type GroupSnapshot = readonly [form: string, entries: readonly ConfigurationEntry[], owner: Uint8Array]
 

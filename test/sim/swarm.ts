@@ -21,10 +21,10 @@
  * one partition folder is lost, and only with three or more replicas.
  */
 import type { BrokerConfig } from '../../src/config/config.ts'
-import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
-import { pendingLevel } from '../../src/domain/pending-level.ts'
+import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/protocol/domain/internal-topics.ts'
+import { pendingLevel } from '../../src/protocol/domain/pending-level.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
-import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/versions.ts'
+import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/protocol/domain/versions.ts'
 import type { ArchiveShape } from './archive/archive-shape.ts'
 import type { BackupsShape } from './backups/backup-shape.ts'
 import type { CompactionShape } from './compaction-shape.ts'

@@ -1,5 +1,5 @@
 /** The names and settings of the general shape's topics. */
-import { groupsTopic, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
+import { groupsTopic, jobsTopic, transactionsTopic } from '../../src/protocol/domain/internal-topics.ts'
 import type { TopicWish } from './clients/admin.ts'
 import { outputTopic } from './clients/caller.ts'
 import { compactedTopic } from './clients/compacted.ts'

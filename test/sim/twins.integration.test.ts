@@ -1,7 +1,7 @@
 /** The sequences of events in which a data folder starts on another machine, with whole brokers in virtual time. */
 import t, { type Test } from 'tap'
-import { featureRange, twinsLevel } from '../../src/base/versions.ts'
-import { TwinCheck, twinWaits } from '../../src/discovery/twins.ts'
+import { featureRange, twinsLevel } from '../../src/protocol/domain/versions.ts'
+import { TwinCheck, twinWaits } from '../../src/net/discovery/twins.ts'
 import { PeerLinks } from '../../src/net/peers/peer-links.ts'
 import { onStage, type Stage } from './fitness/stage.ts'
 import { override } from './mutations/mutation.ts'

@@ -5,7 +5,7 @@
  * - OneIdentity: no broker sends clients to a twin, and only a twin takes itself for one.
  */
 import { dirname } from 'node:path'
-import { replaceWhole } from '../../src/disk/checked-file.ts'
+import { replaceWhole } from '../../src/storage/disk/checked-file.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { SimClient } from './clients/sim-client.ts'
 import type { Battlefield } from './faults/fault-kind.ts'

@@ -4,10 +4,10 @@
  */
 import { Partition } from '../../src/actors/partition/partition.ts'
 import { Pending } from '../../src/actors/partition/pending/pending.ts'
-import { Log } from '../../src/log/log.ts'
-import type { RowsPart } from '../../src/log/recovery/state-snapshots.ts'
-import type { PendingStore } from '../../src/pending/store.ts'
-import { Replica } from '../../src/replica/replica.ts'
+import { Log } from '../../src/storage/log/log.ts'
+import type { RowsPart } from '../../src/storage/log/recovery/state-snapshots.ts'
+import type { PendingStore } from '../../src/storage/pending/store.ts'
+import { Replica } from '../../src/replication/replica/replica.ts'
 
 export interface PendingEvents {
   folded(log: Log, store: PendingStore): void

@@ -1,6 +1,6 @@
 /** Tells the invariants the offsets and batches in every response, whichever client gets it. */
 import { offsetQuery } from '../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../src/domain/error-code.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../src/protocol/api.ts'
 import { deleteRecords } from '../../src/protocol/apis/delete-records.ts'
 import { fetch } from '../../src/protocol/apis/fetch.ts'

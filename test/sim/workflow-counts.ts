@@ -1,7 +1,7 @@
 /** Counts what the committed logs show of schedules, conditions and flows, to prove that a run has exercised them. */
-import { PendingStatus } from '../../src/domain/pending-status.ts'
-import { RowState } from '../../src/pending/rows.ts'
-import { ControlType } from '../../src/record/control-types.ts'
+import { PendingStatus } from '../../src/protocol/domain/pending-status.ts'
+import { RowState } from '../../src/storage/pending/rows.ts'
+import { ControlType } from '../../src/protocol/record/control-types.ts'
 import type { TimedStep } from './committed-steps.ts'
 import { outcomeOf } from './flow-view.ts'
 import type { GroupView } from './group-view.ts'

@@ -1,9 +1,9 @@
 /** The invariants of schedules, conditions and flows accept a right history, and name what is wrong with another. */
 import t from 'tap'
 import { StoredOutcome } from '../../src/actors/partition/jobs/job-rows.ts'
-import { ruleOf } from '../../src/base/timing/timing.ts'
-import { Changed, EntryWriter, type JobColumns } from '../../src/pending/entries.ts'
-import { RowState } from '../../src/pending/rows.ts'
+import { ruleOf } from '../../src/protocol/domain/schedules/timing.ts'
+import { Changed, EntryWriter, type JobColumns } from '../../src/storage/pending/entries.ts'
+import { RowState } from '../../src/storage/pending/rows.ts'
 import { entryOf } from './entries.ts'
 import { GroupView } from './group-view.ts'
 import type { Invariant, Promises, Violate } from './invariant.ts'
@@ -19,7 +19,7 @@ import { WithinLimits } from './invariants/within-limits.ts'
 import { PlainRows } from './pending-view.ts'
 import { plainPromises } from './plain-promises.ts'
 import { resultOf } from './workflow-observations.ts'
-import { fixedDeadline } from '../../src/pending/deadlines.ts'
+import { fixedDeadline } from '../../src/storage/pending/deadlines.ts'
 
 type Write = (entries: EntryWriter) => void
 

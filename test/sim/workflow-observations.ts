@@ -1,5 +1,5 @@
 /** The requests and responses of the clients of schedules, conditions and flows, as the invariants see them. */
-import type { Timing } from '../../src/base/timing/timing.ts'
+import type { Timing } from '../../src/protocol/domain/schedules/timing.ts'
 import type { GroupView } from './group-view.ts'
 
 /** A message as its producer means it. Absent fields are headers that it lacks. */

@@ -4,7 +4,7 @@
  * the hints in answers; the newest leader epoch wins.
  */
 import { inspect } from 'node:util'
-import { ErrorCode, errorName } from '../../src/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../src/protocol/api.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import { listOffsets } from '../../src/protocol/apis/list-offsets.ts'

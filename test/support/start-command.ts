@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { brokerV8Flags } from '../../src/cli/v8-flags.ts'
-import { lockFile } from '../../src/disk/file-lock.ts'
+import { lockFile } from '../../src/storage/disk/file-lock.ts'
 import { root as projectRoot, useCurrentBuild } from '../../scripts/build/current.mjs'
 
 /** Returns the file of the `ringmq` command of a checkout, which is built first if necessary. */

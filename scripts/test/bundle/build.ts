@@ -12,7 +12,7 @@ import { root, sourcesDigest } from '../../build/current.mjs'
 
 const folder = join(root, '.tap/sources')
 /** The page runs in a browser. The others are programs with a default export or a top-level `await`. */
-const leftOut = /^src\/ui\/|(cli|console)\/main\.ts$|\/(keeper|offload-entry|.*\.d)\.ts$/
+const leftOut = /^src\/console\/ui\/|(cli|console)\/main\.ts$|\/(keeper|offload-entry|.*\.d)\.ts$/
 
 /** Builds the bundle unless it exists for the present sources, and returns its path. */
 export async function currentBundle (): Promise<string> {

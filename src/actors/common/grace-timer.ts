@@ -1,5 +1,5 @@
 /** Measures for a leader or the controller how long a note has existed, and says when the next removal is due. */
-import type { ArchiveResults, RemovalFacts } from '../../archive/requests.ts'
+import type { ArchiveResults, RemovalFacts } from '../../storage/tiering/requests.ts'
 
 /**
  * A restart forgets the time since the last note. The pauses grow from the shortest on, so that the grace ends even if

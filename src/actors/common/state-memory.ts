@@ -13,9 +13,9 @@
  * Once a flood has spent one, each partition's producers and each family of names still have a small share.
  */
 import type { MemberId } from '../../base/ids.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { memoryShortageText } from '../../base/text/memory-shortage.ts'
-import type { Configuration } from '../../raft/configuration.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { memoryShortageText } from '../../protocol/domain/memory-shortage.ts'
+import type { Configuration } from '../../replication/raft/configuration.ts'
 import type { Fullness, MemoryBudget } from '../../runtime/memory-budget.ts'
 
 /** The allowances count entries, for one thread. */

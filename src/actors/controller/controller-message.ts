@@ -7,9 +7,9 @@ import type {
   LeaderResigned,
   PartitionDrained,
   PartitionStarted
-} from '../../replica/placement-messages.ts'
-import type { ControllerIn, MemberPaused, MemberStatus, TwinRejected } from '../../replica/link-messages.ts'
-import type { ReplicaMessage } from '../../replica/replica.ts'
+} from '../../replication/replica/placement-messages.ts'
+import type { ControllerIn, MemberPaused, MemberStatus, TwinRejected } from '../../replication/replica/link-messages.ts'
+import type { ReplicaMessage } from '../../replication/replica/replica.ts'
 import type { ClaimExpired } from './degraded/own-claims.ts'
 import type { JoinAttempted } from './rejoin.ts'
 import type { ShutdownHandoverStep } from './shutdown-handover.ts'

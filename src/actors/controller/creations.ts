@@ -2,7 +2,7 @@
  * Holds the replies to create requests until this broker knows a leader for each new partition, so that clients can be
  * told where to write. The partitions already exist, so a timeout only ends the wait and undoes nothing.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { TopicId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { ActiveRequest, Respond, PlainReply } from './replies.ts'

@@ -3,7 +3,7 @@
  * the active controller is in flight at a time. Reads that arrive meanwhile share the next request, because the reply
  * to the current one may reflect a moment before they arrived.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { ActiveRequest, Respond } from './replies.ts'
 import type { MetadataRead, ReadMetadata } from './messages.ts'

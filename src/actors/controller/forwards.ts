@@ -3,8 +3,8 @@
  * deadline, so a lost message only causes a retriable error. A reply is held until this broker has replayed the change
  * that it reports, so a client that creates a topic through this broker also finds the topic here.
  */
-import { controllerRefusals } from '../../domain/controller-refusals.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { controllerRefusals } from '../../protocol/domain/controller-refusals.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { MemberId, Offset } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { rejection, type ActiveRequest, type Respond, type PlainReply } from './replies.ts'

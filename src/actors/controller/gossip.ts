@@ -7,7 +7,7 @@ import type { ActorId, MemberId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { LeadersAnnounced } from './peer-messages.ts'
 import type { LeadersTable, LeaderReport } from './leaders-table.ts'
-import type { ControllerOut } from '../../replica/link-messages.ts'
+import type { ControllerOut } from '../../replication/replica/link-messages.ts'
 
 /** The maximum number of partitions per message. */
 const chunk = 500

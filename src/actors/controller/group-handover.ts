@@ -16,7 +16,7 @@
  * topic (`LostGroups`).
  */
 import type { ActorId, MemberId } from '../../base/ids.ts'
-import { groupsTopic, isClosed } from '../../domain/internal-topics.ts'
+import { groupsTopic, isClosed } from '../../protocol/domain/internal-topics.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { HandOverGroups } from '../coordinator/groups/messages.ts'
 import type { LeadersTable } from './leaders-table.ts'

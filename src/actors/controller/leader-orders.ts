@@ -1,6 +1,6 @@
 /** Passes the active controller's orders to change leaders on to this broker's replicas. */
 import type { TopicId } from '../../base/ids.ts'
-import type { TakeLead, TransferLeader } from '../../replica/placement-messages.ts'
+import type { TakeLead, TransferLeader } from '../../replication/replica/placement-messages.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { LocalReplicas } from './local-replicas.ts'
 import { noActor } from './messages.ts'

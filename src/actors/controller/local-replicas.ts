@@ -26,10 +26,14 @@ import {
   type PartitionIndex,
   type TopicId
 } from '../../base/ids.ts'
-import { groupsTopic, isInternal } from '../../domain/internal-topics.ts'
+import { groupsTopic, isInternal } from '../../protocol/domain/internal-topics.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import { announceLeader, type InSyncAnnounced, type PartitionAssigned } from '../../replica/placement-messages.ts'
-import type { RaftGroupsChanged } from '../../replica/link-messages.ts'
+import {
+  announceLeader,
+  type InSyncAnnounced,
+  type PartitionAssigned
+} from '../../replication/replica/placement-messages.ts'
+import type { RaftGroupsChanged } from '../../replication/replica/link-messages.ts'
 import type { LeadersTable } from './leaders-table.ts'
 import { noActor } from './messages.ts'
 import type { PartitionsPlaced, PartitionsRemoved, PartitionsStopped, PlacementFailed } from './placement-messages.ts'

@@ -1,9 +1,9 @@
 /** The controller's requests and replies. */
-import type { ArchiveResults } from '../../archive/requests.ts'
-import type { MoveWait, WaitingMoves } from '../../domain/placement/move-waits.ts'
+import type { ArchiveResults } from '../../storage/tiering/requests.ts'
+import type { MoveWait, WaitingMoves } from '../../protocol/domain/placement/move-waits.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
-import type { PeerAddress } from '../../replica/link-messages.ts'
-import type { Acl } from '../../domain/acl.ts'
+import type { PeerAddress } from '../../replication/replica/link-messages.ts'
+import type { Acl } from '../../protocol/domain/acl.ts'
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/ids.ts'
 import type { SecurityEdit } from '../../security/edit.ts'
 import type { PackedSecurity } from '../../security/tables.ts'

@@ -1,6 +1,6 @@
 /** The controller's requests that store what alerts depend on: silences, and the newest backup. */
-import type { Silence } from '../../domain/alert.ts'
-import type { BackupNote, NotedStore } from '../../domain/backup-note.ts'
+import type { Silence } from '../../protocol/domain/alert.ts'
+import type { BackupNote, NotedStore } from '../../protocol/domain/backup-note.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { Outcome } from './outcome.ts'
 

@@ -1,7 +1,7 @@
 /** Tracks the brokers' addresses, for the actors that connect to other brokers and for replies to join requests. */
 import type { ActorId, MemberId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
-import type { PeerAddress, PeersChanged } from '../../replica/link-messages.ts'
+import type { PeerAddress, PeersChanged } from '../../replication/replica/link-messages.ts'
 import type { MetadataRecord } from './metadata/record.ts'
 import type { MetadataState } from './metadata/state.ts'
 

@@ -2,7 +2,7 @@
  * The messages between the controllers of different brokers, sent as the body of `controller-out` and `controller-in`.
  * Any of them may be lost, delayed or duplicated.
  */
-import type { ClockMessage } from './fitness/clock-exchange.ts'
+import type { ClockMessage } from './clock-exchange.ts'
 import type { FitnessReport } from './fitness/messages.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../base/ids.ts'

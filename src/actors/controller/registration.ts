@@ -5,9 +5,14 @@
 import { hostPattern } from '../../base/address.ts'
 import type { BrokerRetention } from '../../config/agreed-retention.ts'
 import { listenersMax } from '../../config/listener-names.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { MemberId, NodeId } from '../../base/ids.ts'
-import { agreedRetentionLevel, archiveNoteLevel, offsetsRetentionLevel, securityLevel } from '../../base/versions.ts'
+import {
+  agreedRetentionLevel,
+  archiveNoteLevel,
+  offsetsRetentionLevel,
+  securityLevel
+} from '../../protocol/domain/versions.ts'
 import { noNode, type AdvertisedListener, type BrokerRegistration, type FeatureRange } from './messages.ts'
 import type { BrokerRegistered, MetadataRecord } from './metadata/record.ts'
 import type { BrokerState, MetadataState } from './metadata/state.ts'

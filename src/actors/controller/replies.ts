@@ -1,5 +1,5 @@
 /** The types of the active controller's requests and replies, and the replies that reject a whole request. */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { MemberId, Term, TopicId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import {

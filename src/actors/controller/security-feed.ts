@@ -2,7 +2,7 @@
  * Supplies the network actors with users, ACLs and quotas. Changes travel with the other metadata changes. A full copy
  * can take megabytes, so it is sent only as a reply: replies are not dropped when a thread's ring buffer is full.
  */
-import type { LogEntries } from '../../replica/log-entries.ts'
+import type { LogEntries } from '../../replication/replica/log-entries.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { SecurityRecord } from '../../security/records.ts'
 import type { CurrentMetadata } from './current-metadata.ts'

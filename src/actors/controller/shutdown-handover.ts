@@ -6,9 +6,9 @@
  *
  * If share consumers hold locks, all partitions drain at once, and each is transferred as soon as it has drained.
  */
-import { leaveMsMax } from '../../domain/stop-times.ts'
-import { drainMsMax } from '../../replica/drain.ts'
-import type { UnfitCause } from '../../domain/unfitness.ts'
+import { leaveMsMax } from '../../protocol/domain/stop-times.ts'
+import { drainMsMax } from '../../replication/replica/drain.ts'
+import type { UnfitCause } from '../../protocol/domain/unfitness.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -20,8 +20,8 @@ import type {
   DrainPartition,
   PartitionDrained,
   TransferLeader
-} from '../../replica/placement-messages.ts'
-import type { Replica } from '../../replica/replica.ts'
+} from '../../replication/replica/placement-messages.ts'
+import type { Replica } from '../../replication/replica/replica.ts'
 
 const stepMs = 100
 /** The maximum number of transfers in flight. With thousands at once, all would time out before they finish. */

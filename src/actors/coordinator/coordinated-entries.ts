@@ -1,6 +1,6 @@
 /** Chooses the state machine of a coordinator's partition, for a running broker and for a salvage. */
-import { groupsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
-import { LogEntries } from '../../replica/log-entries.ts'
+import { groupsTopic, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
+import { LogEntries } from '../../replication/replica/log-entries.ts'
 import type { GroupEntry } from './groups/group-entry.ts'
 import { GroupTable } from './groups/group-table.ts'
 import type { TransactionEntry } from './transactions/transaction-entry.ts'

@@ -8,14 +8,14 @@
  * ```
  */
 import { assert } from '../../base/assert.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import type { LogConfig } from '../../log/log.ts'
-import type { AnnouncementsOptions } from '../../replica/announcements.ts'
-import type { LogEntries, StateMachine } from '../../replica/log-entries.ts'
-import { type PlacedOwner, PlacedReplica } from '../../replica/placed-replica.ts'
-import { StateMachineHost } from '../../replica/state-machine.ts'
-import type { SnapshotTurn } from '../../replica/pacing/snapshot-turn.ts'
-import type { VoteRead, VoteSaved } from '../../replica/vote-messages.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import type { LogConfig } from '../../storage/log/log.ts'
+import type { AnnouncementsOptions } from '../../replication/replica/announcements.ts'
+import type { LogEntries, StateMachine } from '../../replication/replica/log-entries.ts'
+import { type PlacedOwner, PlacedReplica } from '../../replication/replica/placed-replica.ts'
+import { StateMachineHost } from '../../replication/replica/state-machine.ts'
+import type { SnapshotTurn } from '../../replication/replica/pacing/snapshot-turn.ts'
+import type { VoteRead, VoteSaved } from '../../replication/replica/vote-messages.ts'
 import {
   type Actor,
   isReply,

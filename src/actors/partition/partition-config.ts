@@ -1,15 +1,15 @@
 /** Works out the configuration of a partition and its log from the broker's configuration and the topic's settings. */
-import { letterFenceLevel } from '../../base/versions.ts'
+import { letterFenceLevel } from '../../protocol/domain/versions.ts'
 import { agreedRetention, graceOf } from '../../config/agreed-retention.ts'
 import type { BrokerConfig } from '../../config/config.ts'
-import { claimSetting, holdsDeadLetters } from '../../domain/dead-letters.ts'
-import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
+import { claimSetting, holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
+import { heldBy, isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../../config/topic-config.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { generationOf, isTiered } from '../../config/tiering.ts'
 import type { ArchiveConfig, CompactionConfig, PartitionConfig } from './messages.ts'
-import type { LogConfig } from '../../log/log.ts'
-import { Codec } from '../../record/compression.ts'
+import type { LogConfig } from '../../storage/log/log.ts'
+import { Codec } from '../../protocol/record/compression.ts'
 
 type TopicConfig = Readonly<Record<string, string>>
 

@@ -1,5 +1,5 @@
 /** The requests and replies for undelivered messages, which are delayed or await their producer's commit. */
-import type { PendingStatus } from '../../domain/pending-status.ts'
+import type { PendingStatus } from '../../protocol/domain/pending-status.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 

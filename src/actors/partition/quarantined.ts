@@ -2,7 +2,7 @@
  * Replaces a partition whose log is damaged. It rejects every request with a storage error, so that no corrupt data is
  * served.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Actor, Outbox } from '../../runtime/actor.ts'
 import { expectsReply, type PartitionRequest, rejection } from './messages.ts'
 

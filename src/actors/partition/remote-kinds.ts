@@ -1,7 +1,7 @@
 /** The schemas of the messages with which a broker asks about a partition that another broker leads. */
 import { type Guard, integerOf, isBoolean, optional } from '../../base/encoding/guards.ts'
-import type { RemoteKinds } from '../../replica/link-messages.ts'
-import { isErrorCode, remoteKind } from '../../replica/remote-kind.ts'
+import type { RemoteKinds } from '../../replication/replica/link-messages.ts'
+import { isErrorCode, remoteKind } from '../../replication/replica/remote-kind.ts'
 import {
   type CountPending,
   type FindPendingKeys,

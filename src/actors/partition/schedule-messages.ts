@@ -1,6 +1,6 @@
 /** The requests for the schedules of a partition or of the job queue. Each gets {@link SchedulesFound}. */
-import type { Owner } from '../../domain/owner.ts'
-import type { Timing } from '../../base/timing/timing.ts'
+import type { Owner } from '../../protocol/domain/owner.ts'
+import type { Timing } from '../../protocol/domain/schedules/timing.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { FromClient, NewJob } from './jobs/messages.ts'
 

@@ -2,9 +2,9 @@
  * Watches the tables that a thread's partitions derive from their logs. It reports them to the budget, and
  * limits what they need beyond their entries, since that growth has no request which could be refused.
  */
-import type { Log } from '../../log/log.ts'
-import { savedSpansMax } from '../../log/recovery/saved-spans.ts'
-import type { PendingStore } from '../../pending/store.ts'
+import type { Log } from '../../storage/log/log.ts'
+import { savedSpansMax } from '../../storage/log/recovery/saved-spans.ts'
+import type { PendingStore } from '../../storage/pending/store.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 import type { PartitionState } from './partition-state.ts'
 import { activeBytes, freeReturns } from './writing/producer-table.ts'

@@ -5,14 +5,14 @@
  * for its proofs. Memory therefore grows with the size of one manifest, and not with the number of backups or their
  * data.
  */
-import { BackupError, ifArchived, ifDamaged } from '../../store/backup-error.ts'
-import type { LogEnd, Range } from '../../store/batches.ts'
+import { BackupError, ifArchived, ifDamaged } from '../../storage/objects/backup-error.ts'
+import type { LogEnd, Range } from '../../storage/objects/batches.ts'
 import { isOnlySpare, type ListedBackup, readManifest } from '../catalog.ts'
 import { forEach } from '../../base/overlap.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import { type Loss, metadataLog } from '../losses.ts'
 import type { Manifest, PartitionName } from '../manifest.ts'
-import type { Store } from '../../store/store.ts'
+import type { Store } from '../../storage/objects/store.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { heldByBackup, type Holdings, keyOf, without } from './holdings.ts'
 import { LogAssembly } from './log-assembly.ts'

@@ -1,11 +1,11 @@
 /** Downloads and checks objects. It marks the damaged ones in the store, so that the next upload replaces them. */
-import { BackupError, ifDamaged, unlessUnreadable } from '../../store/backup-error.ts'
-import { batchesOf, checkChunk, type Chunk, trimBatches } from '../../store/batches.ts'
+import { BackupError, ifDamaged, unlessUnreadable } from '../../storage/objects/backup-error.ts'
+import { batchesOf, checkChunk, type Chunk, trimBatches } from '../../storage/objects/batches.ts'
 import { getManifest, listRecoverable } from '../catalog.ts'
-import { getObject, sha256Of, type StoredObject } from '../../store/objects.ts'
+import { getObject, sha256Of, type StoredObject } from '../../storage/objects/objects.ts'
 import { damageSuffix } from '../names.ts'
 import { objectsOf } from '../manifest-objects.ts'
-import type { Store } from '../../store/store.ts'
+import type { Store } from '../../storage/objects/store.ts'
 import { isCutCleanly, remainsOf, type Run } from './chunk-remains.ts'
 import { overlap, type Piece, rangeOf } from './holdings.ts'
 

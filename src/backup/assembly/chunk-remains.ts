@@ -16,10 +16,10 @@ import {
   magicOf,
   stamp,
   validateStoredBatch
-} from '../../record/record-batch.ts'
-import { batchesOf, type Chunk, intactStart, type Range } from '../../store/batches.ts'
+} from '../../protocol/record/record-batch.ts'
+import { batchesOf, type Chunk, intactStart, type Range } from '../../storage/objects/batches.ts'
 import type { PartitionCopy } from '../manifest.ts'
-import { sha256Of } from '../../store/objects.ts'
+import { sha256Of } from '../../storage/objects/objects.ts'
 
 /** Each run costs two objects in the store, and a line in the list of losses. */
 const runsMax = 64

@@ -7,11 +7,11 @@
  * may do so, only the batches that compaction has not touched are used, up to the last 64 runs of each chunk. The
  * offsets between them stay holes.
  */
-import { controlRecordOf } from '../../record/control-record.ts'
-import { ControlType } from '../../record/control-types.ts'
-import { hiddenTypeOf } from '../../record/hidden-batch.ts'
-import { isControl, lastOffsetDeltaOf, recordCountOf } from '../../record/record-batch.ts'
-import { batchesOf } from '../../store/batches.ts'
+import { controlRecordOf } from '../../protocol/record/control-record.ts'
+import { ControlType } from '../../protocol/record/control-types.ts'
+import { hiddenTypeOf } from '../../protocol/record/hidden-batch.ts'
+import { isControl, lastOffsetDeltaOf, recordCountOf } from '../../protocol/record/record-batch.ts'
+import { batchesOf } from '../../storage/objects/batches.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { type HeldLog, holesIn, type Piece } from './holdings.ts'
 

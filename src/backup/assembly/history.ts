@@ -6,9 +6,9 @@
  * chunk, they give that chunk's SHA-256.
  */
 import type { Offset } from '../../base/ids.ts'
-import { isGap } from '../../record/gap-batch.ts'
-import { crcOf, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'
-import { batchesOf, type Chunk, isTimeless } from '../../store/batches.ts'
+import { isGap } from '../../protocol/record/gap-batch.ts'
+import { crcOf, leaderEpochOf, nextOffsetOf } from '../../protocol/record/record-batch.ts'
+import { batchesOf, type Chunk, isTimeless } from '../../storage/objects/batches.ts'
 import type { PartitionCopy } from '../manifest.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { type HeldLog, overlap, piecesOf, recordedEnd } from './holdings.ts'

@@ -1,7 +1,7 @@
 /** The copies of logs that backups and survivors hold, in one form. */
 import { groupOf, type TopicId } from '../../base/ids.ts'
-import { baseOffsetOf, nextOffsetOf } from '../../record/record-batch.ts'
-import type { Chunk, Range } from '../../store/batches.ts'
+import { baseOffsetOf, nextOffsetOf } from '../../protocol/record/record-batch.ts'
+import type { Chunk, Range } from '../../storage/objects/batches.ts'
 import { logOf, type Loss, metadataLog } from '../losses.ts'
 import { type Manifest, type PartitionCopy, type PartitionName, snapshotBounds } from '../manifest.ts'
 

@@ -1,7 +1,7 @@
 /** Recognizes a backup that a rollback separates from the survivors, or from a later backup. */
-import { attributesOf, crcOf, isControl, leaderEpochOf, maxTimestampOf } from '../../record/record-batch.ts'
-import { unlessUnusable } from '../../store/backup-error.ts'
-import type { Range } from '../../store/batches.ts'
+import { attributesOf, crcOf, isControl, leaderEpochOf, maxTimestampOf } from '../../protocol/record/record-batch.ts'
+import { unlessUnusable } from '../../storage/objects/backup-error.ts'
+import type { Range } from '../../storage/objects/batches.ts'
 import type { CheckedReader } from './checked-reader.ts'
 import { isThinned } from './compacted-pieces.ts'
 import { type HeldLog, type Holdings, nameOf, piecesOf, rangeOf, recordedEnd } from './holdings.ts'

@@ -1,10 +1,10 @@
 /** Reads from the archive what no replica has intact. */
-import { isGap } from '../../record/gap-batch.ts'
-import { baseOffsetOf, nextOffsetOf } from '../../record/record-batch.ts'
-import { getIndex } from '../../store/archive-index.ts'
-import { batchesOf, type Range } from '../../store/batches.ts'
-import { getObject } from '../../store/objects.ts'
-import type { Store } from '../../store/store.ts'
+import { isGap } from '../../protocol/record/gap-batch.ts'
+import { baseOffsetOf, nextOffsetOf } from '../../protocol/record/record-batch.ts'
+import { getIndex } from '../../storage/objects/archive-index.ts'
+import { batchesOf, type Range } from '../../storage/objects/batches.ts'
+import { getObject } from '../../storage/objects/objects.ts'
+import type { Store } from '../../storage/objects/store.ts'
 
 /**
  * Returns a row's batches from the range's start to the end of one chunk, or undefined if there are none. They end

@@ -1,9 +1,9 @@
 /** One attempt to take a cut. docs/internals/backup.md explains why its steps come in this order. */
 import type { TopicId } from '../../base/ids.ts'
 import { uint53 } from '../../base/prng.ts'
-import { cutLimits, type CutStep, noCut } from '../../domain/cut-steps.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { groupsTopic, jobsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
+import { cutLimits, type CutStep, noCut } from '../../protocol/domain/cut-steps.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { groupsTopic, jobsTopic, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
 import { backupStep } from '../../protocol/apis/backup-step.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { LogBounds } from '../manifest.ts'

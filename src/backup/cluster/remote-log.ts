@@ -1,7 +1,7 @@
 /** A log that is read with BackupRead. */
 import { decode } from '../../base/encoding/msgpack.ts'
 import type { Offset, Term } from '../../base/ids.ts'
-import { cutLimits, historyDigest, type ListedHistory } from '../../domain/cut-steps.ts'
+import { cutLimits, historyDigest, type ListedHistory } from '../../protocol/domain/cut-steps.ts'
 import type { ArchivedHistory } from '../manifest.ts'
 import type { HistorySource, LogRead, LogSource, LogStatus } from '../source.ts'
 import { type Brokers, clusterWaits, type Located, nameOf, Unavailable } from './brokers.ts'

@@ -4,12 +4,12 @@
  * archive comes last.
  */
 import { decode } from '../../base/encoding/msgpack.ts'
-import { type ListedHistory, noCut } from '../../domain/cut-steps.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { type ListedHistory, noCut } from '../../protocol/domain/cut-steps.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { backupRead } from '../../protocol/apis/backup-read.ts'
-import { BackupError, unlessUnreadable } from '../../store/backup-error.ts'
-import { type CheckedBatches, intactStart } from '../../store/batches.ts'
+import { BackupError, unlessUnreadable } from '../../storage/objects/backup-error.ts'
+import { type CheckedBatches, intactStart } from '../../storage/objects/batches.ts'
 import { historyFolder } from '../history.ts'
 import { archivedBatches } from './archived-batches.ts'
 import { type Brokers, clusterWaits, type Located, nameOf, Unavailable } from './brokers.ts'

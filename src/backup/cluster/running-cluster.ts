@@ -1,10 +1,10 @@
 /** A running cluster as the source of a backup. Reads follow the leaders, and a cut that fails is repeated. */
 import { backOffMs } from '../../base/back-off.ts'
 import { decode } from '../../base/encoding/msgpack.ts'
-import { type Noted, notesOf } from '../../domain/backup-note.ts'
+import { type Noted, notesOf } from '../../protocol/domain/backup-note.ts'
 import { backupRead } from '../../protocol/apis/backup-read.ts'
-import { lostMajorityAdvice } from '../../domain/controller-refusals.ts'
-import { BackupError } from '../../store/backup-error.ts'
+import { lostMajorityAdvice } from '../../protocol/domain/controller-refusals.ts'
+import { BackupError } from '../../storage/objects/backup-error.ts'
 import type { ClusterPort, ClusterSource, Cut, DescribedCluster, SourcePartition } from '../source.ts'
 import {
   Brokers,

@@ -1,6 +1,6 @@
 /** Asks for the status of many logs in one request, so that an unchanged partition needs no request of its own. */
-import { surveyLevel } from '../../base/versions.ts'
-import { cutLimits, noCut } from '../../domain/cut-steps.ts'
+import { surveyLevel } from '../../protocol/domain/versions.ts'
+import { cutLimits, noCut } from '../../protocol/domain/cut-steps.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { backupStep } from '../../protocol/apis/backup-step.ts'
 import { type Brokers, type Located, unlessUnavailable } from './brokers.ts'

@@ -1,5 +1,5 @@
 /** Compares a Kafka cluster with the RingMQ cluster that was restored from its import. It only reads from both. */
-import { BackupError } from '../../store/backup-error.ts'
+import { BackupError } from '../../storage/objects/backup-error.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { forEach } from '../../base/overlap.ts'
 import { copyTuning } from '../copy/tuning.ts'

@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from 'node:buffer'
 import { hash128 } from '../../base/encoding/murmur3.ts'
-import { decompress } from '../../record/compression.ts'
+import { decompress } from '../../protocol/record/compression.ts'
 import {
   baseOffsetOf,
   baseTimestampOf,
@@ -16,9 +16,9 @@ import {
   maxTimestampOf,
   nextOffsetOf,
   recordCountOf
-} from '../../record/record-batch.ts'
-import { next, RecordParts, varint } from '../../record/record-parts.ts'
-import { BackupError } from '../../store/backup-error.ts'
+} from '../../protocol/record/record-batch.ts'
+import { next, RecordParts, varint } from '../../protocol/record/record-parts.ts'
+import { BackupError } from '../../storage/objects/backup-error.ts'
 import { shortened } from './findings.ts'
 import type { ComparedLog } from './side.ts'
 

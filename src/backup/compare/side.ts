@@ -1,7 +1,7 @@
 /** One of the two clusters of a comparison, and its partitions. Both are read as the import reads Kafka. */
 import type { Offset } from '../../base/ids.ts'
 import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
-import { BackupError } from '../../store/backup-error.ts'
+import { BackupError } from '../../storage/objects/backup-error.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import { KafkaLog } from '../kafka/kafka-log.ts'
 import type { KafkaPort } from '../kafka/kafka-port.ts'

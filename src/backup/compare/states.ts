@@ -1,7 +1,7 @@
 /** Compares all but the logs: RingMQ must have what an import would make of Kafka's present state. */
 import { canonicalValue, topicSetting } from '../../config/topic-config.ts'
-import { type Acl, aclText } from '../../domain/acl.ts'
-import { groupSettingDefault, groupSettingDefinitions } from '../../domain/group-settings.ts'
+import { type Acl, aclText } from '../../protocol/domain/acl.ts'
+import { groupSettingDefault, groupSettingDefinitions } from '../../protocol/domain/group-settings.ts'
 import { entityKey, entityText, type Quota } from '../../security/quota.ts'
 import { aclKey } from '../../security/tables.ts'
 import { describePartition } from '../kafka/leaders.ts'

@@ -8,11 +8,11 @@
  *
  * The client reads the notes from a snapshot of the metadata, which brokers of every version give to the role `backup`.
  */
-import { unlessUnusable } from '../../store/backup-error.ts'
+import { unlessUnusable } from '../../storage/objects/backup-error.ts'
 import { backupsOf, getManifest } from '../catalog.ts'
 import { isOriginal, type PartitionCopy } from '../manifest.ts'
-import type { StoreNote } from '../../domain/backup-note.ts'
-import type { Store } from '../../store/store.ts'
+import type { StoreNote } from '../../protocol/domain/backup-note.ts'
+import type { Store } from '../../storage/objects/store.ts'
 
 /** How many manifests a run reads in search of one that it can extend. */
 const candidatesMax = 8

@@ -8,12 +8,12 @@
  * {@link comparedBatchesMax}, the copy starts afresh.
  */
 import type { Offset, Term } from '../../base/ids.ts'
-import { isGap } from '../../record/gap-batch.ts'
-import { baseOffsetOf, crcOf, nextOffsetOf } from '../../record/record-batch.ts'
-import { BackupError, unlessUnusable } from '../../store/backup-error.ts'
-import { batchesOf, type Chunk, intactStart, isTimeless, trimBatches } from '../../store/batches.ts'
+import { isGap } from '../../protocol/record/gap-batch.ts'
+import { baseOffsetOf, crcOf, nextOffsetOf } from '../../protocol/record/record-batch.ts'
+import { BackupError, unlessUnusable } from '../../storage/objects/backup-error.ts'
+import { batchesOf, type Chunk, intactStart, isTimeless, trimBatches } from '../../storage/objects/batches.ts'
 import type { PartitionCopy, PartitionName } from '../manifest.ts'
-import { getObject, putObject, sha256Of, sizeOf, type StoredObject } from '../../store/objects.ts'
+import { getObject, putObject, sha256Of, sizeOf, type StoredObject } from '../../storage/objects/objects.ts'
 import { chunkName, stateName } from '../names.ts'
 import type { ClusterPort, CutPartition, LogRead, LogSource, LogStatus, SourcePartition } from '../source.ts'
 import { Semaphore } from '../../base/semaphore.ts'

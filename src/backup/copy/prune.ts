@@ -8,7 +8,14 @@
  * one version is enough, because later ones add only uploads that their age protects.
  */
 import { cryptoRandom, type RandomSource, uuidHex } from '../../base/prng.ts'
-import { BackupError, ifArchived, ifDenied, ObjectLocked, StoreFull, unlessUnusable } from '../../store/backup-error.ts'
+import {
+  BackupError,
+  ifArchived,
+  ifDenied,
+  ObjectLocked,
+  StoreFull,
+  unlessUnusable
+} from '../../storage/objects/backup-error.ts'
 import { backupsOf, getManifest, type ListedBackup, readManifest } from '../catalog.ts'
 import { isOriginal, type Manifest } from '../manifest.ts'
 import {
@@ -22,9 +29,9 @@ import {
   sparesFolder,
   withoutMark
 } from '../names.ts'
-import { getDocument, putDocument } from '../../store/objects.ts'
+import { getDocument, putDocument } from '../../storage/objects/objects.ts'
 import { checkPresent, objectsOf } from '../manifest-objects.ts'
-import type { ListedObject, Store } from '../../store/store.ts'
+import type { ListedObject, Store } from '../../storage/objects/store.ts'
 import { isDocument, listVersions } from '../versions.ts'
 import { forEach } from '../../base/overlap.ts'
 import { type DraftContent, namesIn } from './draft.ts'

@@ -2,9 +2,9 @@
  * What the last pruning has learned from the manifests and the lists of removed backups, so that the next one reads
  * only new documents. A summary is only a cache: if it is missing or damaged, pruning reads them all.
  */
-import { unlessUnreadable } from '../../store/backup-error.ts'
-import { getDocument } from '../../store/objects.ts'
-import type { ListedObject, Store } from '../../store/store.ts'
+import { unlessUnreadable } from '../../storage/objects/backup-error.ts'
+import { getDocument } from '../../storage/objects/objects.ts'
+import type { ListedObject, Store } from '../../storage/objects/store.ts'
 import { isOwnName } from '../names.ts'
 
 /** What one document says. */

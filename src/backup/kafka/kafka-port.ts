@@ -12,11 +12,11 @@ import type { Metadata } from '../../client/cluster/leader-epochs.ts'
 import { isRetriable } from '../../client/deadlines.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { sleep, untilAborted } from '../../client/timers.ts'
-import { ErrorCode, errorName, isRetriable as isRetriableCode } from '../../domain/error-code.ts'
+import { ErrorCode, errorName, isRetriable as isRetriableCode } from '../../protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
-import { BackupError } from '../../store/backup-error.ts'
+import { BackupError } from '../../storage/objects/backup-error.ts'
 import { ConnectionCache } from '../connection-cache.ts'
 
 export const kafkaWaits = {

@@ -3,10 +3,10 @@
  * `delete.retention.ms` that means "forever", the records' times are then differences of numbers beyond 2^53.
  */
 import { crc32c } from '../../base/encoding/crc32c.ts'
-import { type Codec, compress, decompress } from '../../record/compression.ts'
-import { batchHeaderBytes, batchPrefixBytes, codecOf } from '../../record/record-batch.ts'
-import { next, varint } from '../../record/record-parts.ts'
-import { wideVarint } from '../../record/records.ts'
+import { type Codec, compress, decompress } from '../../protocol/record/compression.ts'
+import { batchHeaderBytes, batchPrefixBytes, codecOf } from '../../protocol/record/record-batch.ts'
+import { next, varint } from '../../protocol/record/record-parts.ts'
+import { wideVarint } from '../../protocol/record/records.ts'
 
 const unpackedBytesMax = 256 << 20
 const [lengthAt, checksumAt, attributesAt, baseTimeAt, maxTimeAt] = [8, 17, 21, 27, 35]

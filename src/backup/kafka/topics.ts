@@ -1,7 +1,7 @@
 /** Lists the topics of a Kafka cluster. */
 import type { TopicId } from '../../base/ids.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
-import { BackupError } from '../../store/backup-error.ts'
+import { BackupError } from '../../storage/objects/backup-error.ts'
 import { checkCode, type KafkaPort } from './kafka-port.ts'
 
 export interface KafkaPartition {

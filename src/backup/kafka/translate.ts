@@ -2,8 +2,8 @@
  * Turns the batches of one fetch from Kafka into a piece of a RingMQ log with the same offsets. No batch of the result
  * belongs to a producer, so none depends on a later marker. See docs/internals/backup.md.
  */
-import { ControlType } from '../../record/control-types.ts'
-import { gapBatch } from '../../record/gap-batch.ts'
+import { ControlType } from '../../protocol/record/control-types.ts'
+import { gapBatch } from '../../protocol/record/gap-batch.ts'
 import {
   baseOffsetOf,
   baseTimestampOf,
@@ -24,10 +24,10 @@ import {
   recordCountOf,
   stamp,
   validateStoredBatch
-} from '../../record/record-batch.ts'
-import { markerBatch } from '../../record/transaction-marker.ts'
-import { BackupError } from '../../store/backup-error.ts'
-import type { Range } from '../../store/batches.ts'
+} from '../../protocol/record/record-batch.ts'
+import { markerBatch } from '../../protocol/record/transaction-marker.ts'
+import { BackupError } from '../../storage/objects/backup-error.ts'
+import type { Range } from '../../storage/objects/batches.ts'
 import type { Fetched } from './leaders.ts'
 import { rebaseTimes } from './rebase-times.ts'
 

@@ -1,9 +1,9 @@
 /** Reads from a backup the batches of one partition that a consumer of committed messages would get. */
-import { baseOffsetOf, isControl, isTransactional, producerIdOf } from '../../record/record-batch.ts'
-import { isMarker, markerOf } from '../../record/transaction-marker.ts'
+import { baseOffsetOf, isControl, isTransactional, producerIdOf } from '../../protocol/record/record-batch.ts'
+import { isMarker, markerOf } from '../../protocol/record/transaction-marker.ts'
 import type { Outcomes, PartitionCopy } from '../manifest.ts'
-import { amender, storedBatches } from '../outcomes.ts'
-import type { Store } from '../../store/store.ts'
+import { amender, storedBatches } from '../apply-outcomes.ts'
+import type { Store } from '../../storage/objects/store.ts'
 
 /**
  * Yields the batches in order. The first may begin below the log start. A transaction's outcome comes after its

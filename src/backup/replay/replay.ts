@@ -6,7 +6,7 @@ import type { Compression } from '../../client/producer/producer-options.ts'
 import { TopicWriter } from '../../client/producer/topic-writer.ts'
 import { isTiered } from '../../config/tiering.ts'
 import { readTopicSetting } from '../../config/topic-config.ts'
-import { Codec, decompress } from '../../record/compression.ts'
+import { Codec, decompress } from '../../protocol/record/compression.ts'
 import {
   baseOffsetOf,
   batchHeaderBytes,
@@ -16,9 +16,9 @@ import {
   maxTimestampOf,
   nextOffsetOf,
   recordCountOf
-} from '../../record/record-batch.ts'
-import { readRecords, timestampOf } from '../../record/records.ts'
-import type { Range } from '../../store/batches.ts'
+} from '../../protocol/record/record-batch.ts'
+import { readRecords, timestampOf } from '../../protocol/record/records.ts'
+import type { Range } from '../../storage/objects/batches.ts'
 import { outcomesFrom, spansOf } from '../history.ts'
 import { HistoryReader, type HistorySources } from '../history-reader.ts'
 import type { Loss } from '../losses.ts'

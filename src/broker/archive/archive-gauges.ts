@@ -1,11 +1,11 @@
 /** The gauges of a thread's tiered partitions. */
 import type { ArchiveParts } from '../../actors/partition/archive/parts.ts'
 import { Partition } from '../../actors/partition/partition.ts'
-import type { ArchiveFailure, ArchiveJob, ArchiveRequests, RunArchiveJob } from '../../archive/requests.ts'
+import type { ArchiveFailure, ArchiveJob, ArchiveRequests, RunArchiveJob } from '../../storage/tiering/requests.ts'
 import type { Clock } from '../../base/clock.ts'
-import { archiveProblems, type MetricRow, metrics, outageCauses } from '../../base/metrics/metrics.ts'
-import { type TopicCounts, topicMetrics } from '../../base/metrics/topic-metrics.ts'
-import type { Replica } from '../../replica/replica.ts'
+import { archiveProblems, type MetricRow, metrics, outageCauses } from '../../runtime/metrics/metrics.ts'
+import { type TopicCounts, topicMetrics } from '../../runtime/metrics/topic-metrics.ts'
+import type { Replica } from '../../replication/replica/replica.ts'
 import type { Actor } from '../../runtime/actor.ts'
 
 /** How long a failure counts if its job is not repeated, as when the consumer has given up. */

@@ -1,7 +1,7 @@
 /** Loads a thread's support for tiered topics when it is first needed. */
 import type { ControllerArchive } from '../../actors/controller/options.ts'
-import type { RunArchiveJob } from '../../archive/requests.ts'
-import { type Metric, metrics } from '../../base/metrics/metrics.ts'
+import type { RunArchiveJob } from '../../storage/tiering/requests.ts'
+import { type Metric, metrics } from '../../runtime/metrics/metrics.ts'
 import { archiveUrlOf, isTiered } from '../../config/tiering.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'

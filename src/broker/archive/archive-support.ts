@@ -4,7 +4,7 @@ import { ColdFiles, type ColdFilesOptions } from '../../actors/partition/archive
 import { ColdReads } from '../../actors/partition/archive/cold-reads.ts'
 import type { ArchiveParts } from '../../actors/partition/archive/parts.ts'
 import type { LoadedArchive } from '../../actors/partition/archive/tiering.ts'
-import type { ArchiveHelper } from '../../archive/archive-service.ts'
+import type { ArchiveHelper } from '../../storage/tiering/archive-service.ts'
 import type {
   ArchiveJob,
   ArchiveOutcome,
@@ -12,16 +12,16 @@ import type {
   ArchiveResults,
   RunArchiveJob,
   Sharers
-} from '../../archive/requests.ts'
+} from '../../storage/tiering/requests.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { archiveProblems, type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
+import { archiveProblems, type MetricRow, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
-import { coldFolderOf } from '../../disk/data-directory.ts'
-import type { Disk } from '../../disk/disk.ts'
-import { type Decompress, findAsPlanned } from '../../log/reading/timestamp-search.ts'
-import { walkBatches } from '../../log/recovery/scan.ts'
+import { coldFolderOf } from '../../storage/disk/data-directory.ts'
+import type { Disk } from '../../storage/disk/disk.ts'
+import { type Decompress, findAsPlanned } from '../../storage/log/reading/timestamp-search.ts'
+import { walkBatches } from '../../storage/log/recovery/scan.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { ReactorInit } from '../actor-specs.ts'

@@ -2,12 +2,12 @@
  * Marks in the store where the logs of a deleted topic ended, for the controller that clears their folders. A leader is
  * not told why it is stopped, so its end waits here for a while, in case the thread then learns of the deletion.
  */
-import type { RunArchiveJob } from '../../archive/requests.ts'
+import type { RunArchiveJob } from '../../storage/tiering/requests.ts'
 import type { PartitionIndex, TopicId } from '../../base/ids.ts'
-import { graceLevel } from '../../base/versions.ts'
-import { partitionFolder } from '../../domain/archive.ts'
+import { graceLevel } from '../../protocol/domain/versions.ts'
+import { partitionFolder } from '../../protocol/domain/archive.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
-import type { Replica } from '../../replica/replica.ts'
+import type { Replica } from '../../replication/replica/replica.ts'
 
 const ticksMax = 10
 

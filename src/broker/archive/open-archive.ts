@@ -1,5 +1,5 @@
 /** Gives a reactor thread the code of tiered topics, and its way to the helper thread. */
-import type { ArchiveHelper } from '../../archive/archive-service.ts'
+import type { ArchiveHelper } from '../../storage/tiering/archive-service.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { MainRequest } from '../main-request.ts'

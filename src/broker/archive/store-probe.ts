@@ -3,11 +3,11 @@
  * idle. It runs on the controller's thread, which compares the results with those of the other brokers.
  */
 import type { StoreAccess } from '../../actors/controller/fitness/messages.ts'
-import type { ArchiveFailure } from '../../archive/requests.ts'
+import type { ArchiveFailure } from '../../storage/tiering/requests.ts'
 import { backOffMs } from '../../base/back-off.ts'
 import type { Clock } from '../../base/clock.ts'
 import { isTiered } from '../../config/tiering.ts'
-import { storeProbeMs } from '../../domain/unfitness.ts'
+import { storeProbeMs } from '../../protocol/domain/unfitness.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 
 const retry = { firstMs: 1000, msMax: storeProbeMs }

@@ -3,8 +3,8 @@ import { join, resolve } from 'node:path'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type BrokerConfig, ConfigError } from '../../config/config.ts'
 import { defaultArchiveFolder } from '../../config/tiering.ts'
-import type { Disk } from '../../disk/disk.ts'
-import { folderOfStore } from '../../store/open-store.ts'
+import type { Disk } from '../../storage/disk/disk.ts'
+import { folderOfStore } from '../../storage/objects/open-store.ts'
 
 /** @throws ConfigError  if the store is invalid, or if a single broker would lose its history by becoming a cluster */
 export async function checkArchive (

@@ -1,7 +1,7 @@
 /** Lets a start wait for the partitions that are opening. The broker serves those that are open meanwhile. */
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type Metric, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { type Metric, type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
 
 const pollMs = 5
 /** The wait ends if no partition has opened for this long, because a long recovery must not hold up the start. */

@@ -2,7 +2,7 @@
 import type { Capacity } from '../../actors/controller/capacities.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { BrokerConfig } from '../../config/config.ts'
-import type { Descriptors } from '../../disk/descriptors.ts'
+import type { Descriptors } from '../../storage/disk/descriptors.ts'
 import { processBytes, threadBytes } from '../reactor/thread-budgets.ts'
 
 /** The resident memory of a replica, and the heap limit that it needs; `npm run bench growth` measures the former. */

@@ -10,7 +10,7 @@ import {
 } from '../../base/private-interfaces.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { listenersOf } from '../../config/listeners.ts'
-import { checkFfi, ffiProblem } from '../../linux/ffi.ts'
+import { checkFfi, ffiProblem } from '../../runtime/linux/ffi.ts'
 import { checkHandles } from '../../net/handle-check.ts'
 
 export interface InterfaceUse {

@@ -1,8 +1,8 @@
 /** Stops a broker's threads, and allows for the time that many partitions need to find new leaders. */
 import { realTimers } from '../../base/host/real-timers.ts'
-import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { leaveMsMax } from '../../domain/stop-times.ts'
-import { drainMsMax } from '../../replica/drain.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { leaveMsMax } from '../../protocol/domain/stop-times.ts'
+import { drainMsMax } from '../../replication/replica/drain.ts'
 
 const transferMsMax = 30
 const checkMs = 500

@@ -9,12 +9,12 @@ import { defaultArchiveFolder } from '../../config/tiering.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { cryptoRandom } from '../../base/prng.ts'
-import { replaceWhole } from '../../disk/checked-file.ts'
-import { DataDirectory } from '../../disk/data-directory.ts'
-import type { Disk } from '../../disk/disk.ts'
-import { diskQuotas, RealDisk } from '../../disk/real-disk.ts'
-import { makePrivate } from '../../disk/private-folder.ts'
-import { reportingDisk } from '../../disk/reporting-disk.ts'
+import { replaceWhole } from '../../storage/disk/checked-file.ts'
+import { DataDirectory } from '../../storage/disk/data-directory.ts'
+import type { Disk } from '../../storage/disk/disk.ts'
+import { diskQuotas, RealDisk } from '../../storage/disk/real-disk.ts'
+import { makePrivate } from '../../storage/disk/private-folder.ts'
+import { reportingDisk } from '../../storage/disk/reporting-disk.ts'
 
 export interface OpenDirectoryOptions {
   readonly config:

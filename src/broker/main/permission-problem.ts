@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { syncProblem } from '../../disk/sync-permission.ts'
+import { syncProblem } from '../../storage/disk/sync-permission.ts'
 
 /** Returns why `node --permission` keeps a broker from running, or undefined if it does not. */
 export function permissionProblem (dataDir: string): string | undefined {

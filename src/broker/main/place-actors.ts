@@ -1,7 +1,7 @@
 /** Places the permanent actors of a broker on its threads. */
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ThreadIndex } from '../../base/ids.ts'
-import { raftAddresses } from '../../discovery/newcomer.ts'
+import { raftAddresses } from '../../net/discovery/newcomer.ts'
 import { canSharePort } from '../../net/listener.ts'
 import type { ActorSpec, Placer } from '../../runtime/program.ts'
 import {

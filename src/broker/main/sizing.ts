@@ -5,8 +5,8 @@
 import { totalmem } from 'node:os'
 import { type BrokerConfig, brokerConfig, type SettingName, settings } from '../../config/config.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import { usableCores } from '../../linux/cpu-quotas.ts'
-import { isSoftMemoryLimit, memoryLimit } from '../../linux/memory-limits.ts'
+import { usableCores } from '../../runtime/linux/cpu-quotas.ts'
+import { isSoftMemoryLimit, memoryLimit } from '../../runtime/linux/memory-limits.ts'
 import { threadsMax } from '../../runtime/actors/placement.ts'
 import { processBytes, threadBytes, usualHeapBytes, usualRequestBytes } from '../reactor/thread-budgets.ts'
 

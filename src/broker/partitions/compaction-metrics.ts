@@ -1,7 +1,7 @@
 /** Records the log compaction metrics of a thread's partitions. */
 import { Partition } from '../../actors/partition/partition.ts'
-import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import type { RoundOutcome } from '../../log/compaction/round.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import type { RoundOutcome } from '../../storage/log/compaction/round.ts'
 import type { Actor } from '../../runtime/actor.ts'
 
 /** Updates the gauges. @param actors  the actors of all partitions of the thread */

@@ -15,13 +15,13 @@ import {
 } from '../../actors/coordinator/transactions/transaction-coordinator.ts'
 import type { TransactionEntry } from '../../actors/coordinator/transactions/transaction-entry.ts'
 import type { TransactionTable } from '../../actors/coordinator/transactions/transaction-table.ts'
-import type { GuardedClock } from '../../clock/guarded-clock.ts'
+import type { GuardedClock } from '../clock/guarded-clock.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { RandomSource } from '../../base/prng.ts'
-import type { LogEntries } from '../../replica/log-entries.ts'
+import type { LogEntries } from '../../replication/replica/log-entries.ts'
 import type { ReplicaMemory } from '../../actors/common/state-memory.ts'
-import { SnapshotTurn } from '../../replica/pacing/snapshot-turn.ts'
+import { SnapshotTurn } from '../../replication/replica/pacing/snapshot-turn.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 
 // The partition factory loads this file on demand, and must not load the coordinators before.

@@ -8,7 +8,7 @@ import { rateOf, type Side, throttledReplicasName } from '../../config/replicati
 import { listElements } from '../../config/setting-value.ts'
 import type { MemberId, NodeId, TopicId } from '../../base/ids.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
-import type { Quota } from '../../replica/catch-up/throttle.ts'
+import type { Quota } from '../../replication/replica/catch-up/throttle.ts'
 import type { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 
 /** The token bucket key for this broker's total rate as leader. The per-follower buckets use node ids, never 0. */

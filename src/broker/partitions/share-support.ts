@@ -6,13 +6,13 @@ import type { ShareClock, ShareEvents } from '../../actors/partition/share/ports
 import type { ShareGroups } from '../../actors/partition/share/share-groups.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { AcknowledgeType } from '../../record/acknowledge-type.ts'
-import type { SegmentReader } from '../../log/reading/segment-reader.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { AcknowledgeType } from '../../protocol/record/acknowledge-type.ts'
+import type { SegmentReader } from '../../storage/log/reading/segment-reader.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { Actor } from '../../runtime/actor.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
-import type { NoteLimit } from '../../base/metrics/shared-limits.ts'
+import type { NoteLimit } from '../../runtime/metrics/shared-limits.ts'
 import { shareLimits } from '../../actors/partition/share/limits.ts'
 
 export interface ShareSupportOptions {

@@ -1,8 +1,8 @@
 /** Lets the group coordinators read their thread's copies of the metadata and the ACLs. */
 import type { TopicCatalog } from '../../actors/coordinator/groups/assigned/topic-index.ts'
 import { groupConfigDefaults } from '../../actors/coordinator/groups/group-config.ts'
-import { Operation, ResourceType } from '../../domain/acl.ts'
-import { isInternal } from '../../domain/internal-topics.ts'
+import { Operation, ResourceType } from '../../protocol/domain/acl.ts'
+import { isInternal } from '../../protocol/domain/internal-topics.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 
 /** @param current  returns the thread's network actor, which is replaced when it restarts */

@@ -1,8 +1,8 @@
 /** Decides whether the responses of an event loop turn are sent together through io_uring, and sets that up. */
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { SendRing, sendRingProblem } from '../../linux/send-ring.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { SendRing, sendRingProblem } from '../../runtime/linux/send-ring.ts'
 import { WriteBatch } from '../../net/write-batch.ts'
 import { directIoProblem } from '../main/direct-io-problem.ts'
 

@@ -1,6 +1,6 @@
 /** Decides which client requests take priority over a thread's deliveries of pending messages. */
 import { type ClientLoad, TurnShare, yieldingBudget } from '../../actors/partition/pending/turn-share.ts'
-import { apiIndex, type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
+import { apiIndex, type MetricRow, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'

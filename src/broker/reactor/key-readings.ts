@@ -1,8 +1,8 @@
 /** Asks partition leaders for the blocked keys of the ordered share groups that this broker coordinates. */
 import type { ShareKeysDescribed } from '../../actors/partition/share/messages.ts'
 import { remoteKeysMax } from '../../actors/partition/share/remote-kinds.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import type { KeyReading } from '../../monitor/blocked-keys.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import type { KeyReading } from '../monitor/blocked-keys.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { addressTo, leaderOf } from '../../net/gateway/partition-leaders.ts'
 import type { GroupLag } from '../../net/http/group-lines.ts'

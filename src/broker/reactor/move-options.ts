@@ -1,9 +1,9 @@
 /** Provides what a thread needs to move client connections to other threads: actor placement and thread loads. */
 import type { ThreadIndex } from '../../base/ids.ts'
-import { metricRows, metrics } from '../../base/metrics/metrics.ts'
-import { copySocket, nameSocket } from '../../linux/socket-copy.ts'
+import { metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import { copySocket, nameSocket } from '../../runtime/linux/socket-copy.ts'
 import type { MoveOptions } from '../../net/kafka/moves/connection-moves.ts'
-import type { ThreadLoad } from '../../net/kafka/moves/thread-load.ts'
+import type { ThreadLoad } from '../../runtime/threads/thread-load.ts'
 import { threadOf } from '../../runtime/actors/placement.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'

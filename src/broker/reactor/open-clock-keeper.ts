@@ -1,12 +1,12 @@
 /** Runs the {@link ClockKeeper} on thread 0: ticks it, stores its state, and reports what it decides. */
-import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { clockLevel, dateGapsLevel } from '../../base/versions.ts'
+import { MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { clockLevel, dateGapsLevel } from '../../protocol/domain/versions.ts'
 import { clockToleranceMs, earliestDateMs } from '../../base/timing/dates.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
-import { ClockFile } from '../../clock/clock-file.ts'
-import { ClockKeeper } from '../../clock/clock-keeper.ts'
-import { GuardedClock } from '../../clock/guarded-clock.ts'
+import { ClockFile } from '../clock/clock-file.ts'
+import { ClockKeeper } from '../clock/clock-keeper.ts'
+import { GuardedClock } from '../clock/guarded-clock.ts'
 
 const saveEveryTicks = 10
 

@@ -1,6 +1,6 @@
 /** Sets up a thread's HTTP entry point for the web console. The first request for the console loads this module. */
 import type { HostPort } from '../../base/address.ts'
-import { protocolRange } from '../../base/versions.ts'
+import { protocolRange } from '../../protocol/domain/versions.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { ConsoleGate, type ConsoleGateParts } from '../../net/http/console/console-gate.ts'
 import { DialPort, type DialTargets } from '../../net/http/console/dial-port.ts'

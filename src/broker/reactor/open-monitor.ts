@@ -1,9 +1,9 @@
 /** Starts the metrics history and the alerts on thread 0, and responds to the queries of all threads. */
 import { join } from 'node:path'
 import type { Logger } from '../../base/logging/logger.ts'
-import { gaugesOf } from '../../monitor/gauges.ts'
-import { Monitor } from '../../monitor/monitor.ts'
-import { MonitorFiles } from '../../monitor/monitor-files.ts'
+import { gaugesOf } from '../monitor/gauges.ts'
+import { Monitor } from '../monitor/monitor.ts'
+import { MonitorFiles } from '../monitor/monitor-files.ts'
 import type { MonitorQuery } from '../../net/gateway/monitor-queries.ts'
 import { Sampler, type SamplerParts } from './sampler.ts'
 

@@ -1,9 +1,9 @@
 /** Creates a thread's links to other brokers. A standalone broker never loads this code. */
 import { electionTimeoutMs } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { discoveredOf, originOf } from '../../discovery/membership.ts'
-import { readJoinRequest } from '../../discovery/responses.ts'
-import { findOriginal, withEpoch } from '../../discovery/twins.ts'
+import { discoveredOf, originOf } from '../../net/discovery/membership.ts'
+import { readJoinRequest } from '../../net/discovery/responses.ts'
+import { findOriginal, withEpoch } from '../../net/discovery/twins.ts'
 import type { PreparedHandle } from '../../net/client-socket.ts'
 import { PeerLinks } from '../../net/peers/peer-links.ts'
 import { peerLimits } from '../../net/peers/peer-links-options.ts'

@@ -1,9 +1,9 @@
 /** Makes a thread's segment reader, and gives it its share of the broker's file descriptors and memory. */
 import type { Clock } from '../../base/clock.ts'
 import { fairShare, type Share } from '../../base/fair-share.ts'
-import type { Descriptors } from '../../disk/descriptors.ts'
-import type { FileLimits } from '../../log/reading/open-files.ts'
-import { SegmentReader } from '../../log/reading/segment-reader.ts'
+import type { Descriptors } from '../../storage/disk/descriptors.ts'
+import type { FileLimits } from '../../storage/log/reading/open-files.ts'
+import { SegmentReader } from '../../storage/log/reading/segment-reader.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
 import { keptOpenMax } from './thread-budgets.ts'

@@ -4,7 +4,7 @@ import { remoteJobKinds } from '../../actors/partition/jobs/remote-kinds.ts'
 import { remotePartitionKinds } from '../../actors/partition/remote-kinds.ts'
 import { remoteShareKinds } from '../../actors/partition/share/remote-kinds.ts'
 import { remoteTransactionKinds } from '../../actors/coordinator/transactions/remote-kinds.ts'
-import type { RemoteKinds } from '../../replica/link-messages.ts'
+import type { RemoteKinds } from '../../replication/replica/link-messages.ts'
 
 export const remoteKinds: RemoteKinds = new Map([
   ...remoteGroupKinds,

@@ -1,9 +1,9 @@
 /** Asks the leaders of retry topics how many messages wait there for the groups that this broker coordinates. */
 import type { TopicImage } from '../../actors/controller/messages.ts'
 import type { PendingCounted } from '../../actors/partition/messages.ts'
-import { pendingCountLevel } from '../../base/versions.ts'
-import { claimSetting, isDerivedName, parseClaim, retrySuffix } from '../../domain/dead-letters.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { pendingCountLevel } from '../../protocol/domain/versions.ts'
+import { claimSetting, isDerivedName, parseClaim, retrySuffix } from '../../protocol/domain/dead-letters.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { addressTo, leaderOf } from '../../net/gateway/partition-leaders.ts'
 import type { GroupLag } from '../../net/http/group-lines.ts'

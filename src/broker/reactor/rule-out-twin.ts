@@ -1,8 +1,8 @@
 /** Runs a starting broker's search for its original, with the addresses from its metadata log. */
 import type { ControllerOptions } from '../../actors/controller/options.ts'
 import { loggedEpoch, loggedLevel } from '../../actors/controller/registration.ts'
-import { twinsLevel } from '../../base/versions.ts'
-import { epochIn, TwinCheck } from '../../discovery/twins.ts'
+import { twinsLevel } from '../../protocol/domain/versions.ts'
+import { epochIn, TwinCheck } from '../../net/discovery/twins.ts'
 import { Unstartable } from '../../runtime/actors/cell.ts'
 import type { OpenedMetadata } from './metadata-opening.ts'
 import type { ReactorParts } from './reactor-parts.ts'

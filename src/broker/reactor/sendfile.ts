@@ -1,9 +1,9 @@
 /** Decides whether a broker sends large fetches with `sendfile`, and wires that into a reactor thread. */
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { BulkSockets } from '../../linux/bulk-sockets.ts'
-import { PageCache } from '../../linux/page-cache.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { BulkSockets } from '../../runtime/linux/bulk-sockets.ts'
+import { PageCache } from '../../runtime/linux/page-cache.ts'
 import { directIoProblem } from '../main/direct-io-problem.ts'
 
 /** Returns why the broker copies all fetches; undefined if it uses `sendfile`. */

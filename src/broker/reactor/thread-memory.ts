@@ -1,6 +1,6 @@
 /** Keeps a reactor thread in step with the main thread's measurements, and sets its gauges of memory. */
-import { memoryUses } from '../../base/metrics/memory-uses.ts'
-import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { memoryUses } from '../../runtime/metrics/memory-uses.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
 import { MemoryBoard } from '../../runtime/memory-board.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { ReactorPorts } from './reactor-ports.ts'

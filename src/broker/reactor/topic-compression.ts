@@ -3,8 +3,8 @@
  * and its replicas then treat a batch like one that its producer compressed.
  */
 import type { BrokerConfig } from '../../config/config.ts'
-import { pack, withUnpacked } from '../../record/codecs/unpack.ts'
-import { Codec, excessWork } from '../../record/compression.ts'
+import { pack, withUnpacked } from '../../protocol/record/codecs/unpack.ts'
+import { Codec, excessWork } from '../../protocol/record/compression.ts'
 import {
   BatchFault,
   baseTimestampOf,
@@ -13,9 +13,9 @@ import {
   isControl,
   recordCountOf,
   validateBatch
-} from '../../record/record-batch.ts'
-import { RecordScan } from '../../record/record-scan.ts'
-import { withRecords } from '../../record/with-records.ts'
+} from '../../protocol/record/record-batch.ts'
+import { RecordScan } from '../../protocol/record/record-scan.ts'
+import { withRecords } from '../../protocol/record/with-records.ts'
 
 /** The maximum decompressed size, the same as in the partition's own check of batches. */
 const unpackedBytesMax = 16 * 1024 * 1024

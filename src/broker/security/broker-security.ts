@@ -1,8 +1,8 @@
 /** Provides this broker's security state to the security APIs, and its ACL checks to the job queue and schedules. */
 import type { TubeRights } from '../../actors/partition/jobs/job-access.ts'
 import type { OwnerRights } from '../../actors/partition/pending/schedules/parts.ts'
-import { Operation, resourceText, ResourceType, tubeResource } from '../../domain/acl.ts'
-import { type Metric, metrics } from '../../base/metrics/metrics.ts'
+import { Operation, resourceText, ResourceType, tubeResource } from '../../protocol/domain/acl.ts'
+import { type Metric, metrics } from '../../runtime/metrics/metrics.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { canDecide, chargeProduced, isDeleted } from '../../net/gateway/owner-rights.ts'
 import type { BrokerSecurity } from '../../net/kafka/request-context.ts'

@@ -4,13 +4,13 @@ import type { ResolveHost } from '../../base/destination.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { listenersOf } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
-import type { PeerCalls } from '../../discovery/peer-calls.ts'
+import { type MetricRow, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import type { PeerCalls } from '../../net/discovery/peer-calls.ts'
 import { nodeScheduler } from '../../runtime/actors/scheduler.ts'
 import { noAudit } from '../../security/audit.ts'
 import { SecurityFiles } from '../../security/security-files.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import type { WatchParts } from '../../credentials/security-files-watch.ts'
+import type { WatchParts } from '../credentials/security-files-watch.ts'
 
 /** The memory limit for partly received messages from other brokers, while this broker looks for its cluster. */
 const callBytesMax = 1024 * 1024
@@ -18,7 +18,7 @@ const callBytesMax = 1024 * 1024
 /** Reads the files in `security.dir`, and keeps them current. @throws Error  a file is missing or invalid */
 export async function watchSecurityFiles (config: BrokerConfig, parts: WatchParts): Promise<SecurityFiles> {
   if (config.securityDir === '') return new SecurityFiles()
-  const { SecurityFilesWatch } = await import('../../credentials/security-files-watch.ts')
+  const { SecurityFilesWatch } = await import('../credentials/security-files-watch.ts')
   return (await SecurityFilesWatch.start(config, parts)).files
 }
 
@@ -45,7 +45,7 @@ export async function watchTokenKeys (
   parts: WatchParts & { readonly clock: Clock }
 ): Promise<void> {
   if (config.securityMode === 'off' || config.oauthJwksUrl === '') return
-  const { TokenKeysWatch } = await import('../../credentials/token-keys-watch.ts')
+  const { TokenKeysWatch } = await import('../credentials/token-keys-watch.ts')
   const rows = metricRows(words)
   const unknownKeys = (): number => rows.reduce((sum, row) => sum + row.at(metrics.unknownTokenKeys), 0)
   const onProblem = (jwksProblem: string | undefined): void => files.update({ jwksProblem })
@@ -53,14 +53,14 @@ export async function watchTokenKeys (
   const firstLoad = watch.loadIfDue()
   firstLoad.then(async () => await watch.run()).catch(() => {})
   if (config.dataDir === 'memory') return
-  const { keepTokenKeys } = await import('../../credentials/saved-token-keys.ts')
+  const { keepTokenKeys } = await import('../credentials/saved-token-keys.ts')
   folderOpened.then(async () => await keepTokenKeys(config, files, firstLoad, parts)).catch(() => {})
 }
 
 /** Starts regular checks of the console's OAuth sign-in, if configured. Startup does not wait for the provider. */
 export async function watchSignIn (config: BrokerConfig, files: SecurityFiles, parts: WatchParts): Promise<void> {
   if (config.securityMode === 'off' || config.httpConsole === 'off' || config.oauthClientId === '') return
-  const { SignInWatch } = await import('../../credentials/sign-in-watch.ts')
+  const { SignInWatch } = await import('../credentials/sign-in-watch.ts')
   new SignInWatch(config, files, parts.logger).run(parts.signal).catch(() => {})
 }
 

@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import { endTornLine, prepareLogFile, setLogFileModes, watchLogFile } from '../../base/logging/log-file.ts'
 import { LogWriter } from '../../base/logging/log-writer.ts'
-import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { Audit } from '../../security/audit.ts'
 import { AuditLog, mergeMs } from '../../security/audit-log.ts'

@@ -1,5 +1,5 @@
 /** Sets up client authentication for a thread. This module is loaded only if security is not off. */
-import type { MetricRow } from '../../base/metrics/metrics.ts'
+import type { MetricRow } from '../../runtime/metrics/metrics.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { KafkaLogins } from '../../net/kafka/login/kafka-logins.ts'
 import { strangerLimits } from '../../net/kafka/login/strangers.ts'

@@ -1,7 +1,7 @@
 /** Sets up TLS for a thread's client and broker connections. It is loaded only if the broker has a `security.dir`. */
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
-import { limitChains } from '../../linux/chain-limits.ts'
+import { limitChains } from '../../runtime/linux/chain-limits.ts'
 import { type LinkParts, LinkSecurity } from '../../net/peers/link-security.ts'
 import type { SocketTransport } from '../../net/peers/socket-transport.ts'
 import { Acceptor, type AcceptorParts } from '../../net/tls/acceptor.ts'

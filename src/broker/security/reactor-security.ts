@@ -3,7 +3,7 @@
  * only if security is not off, so that other brokers spend no memory on it.
  */
 import { listenersOf } from '../../config/listeners.ts'
-import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
 import { admit, type Admit } from '../../net/beanstalk/admission.ts'
 import type { Gateway, GatewayOptions } from '../../net/gateway/gateway.ts'
 import { Rights } from '../../net/gateway/rights.ts'

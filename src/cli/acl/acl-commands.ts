@@ -1,5 +1,5 @@
 /** Implements `acl grant`, `revoke`, `list` and `why`. */
-import { anyPrincipal, clusterResource, Operation, ResourceType, wildcard } from '../../domain/acl.ts'
+import { anyPrincipal, clusterResource, Operation, ResourceType, wildcard } from '../../protocol/domain/acl.ts'
 import { type AclFilter, decodeAcl } from '../../client/admin/acls.ts'
 import { SecurityAdmin } from '../../client/admin/security-admin.ts'
 import { requestExtension } from '../../client/cluster/extension-apis.ts'

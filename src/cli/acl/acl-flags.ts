@@ -1,5 +1,5 @@
 /** Translates the flags of the `acl` commands into ACLs, and back. */
-import { clusterResource, Operation, tubeResource, wildcard } from '../../domain/acl.ts'
+import { clusterResource, Operation, tubeResource, wildcard } from '../../protocol/domain/acl.ts'
 import type { Acl, AclOperation } from '../../client/admin/acls.ts'
 import { principalOf } from '../../security/caller.ts'
 import type { ClientFlags } from '../client-session.ts'

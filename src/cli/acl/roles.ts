@@ -1,5 +1,5 @@
 /** The ACLs that a program needs for a role, such as that of a consumer. */
-import { clusterResource, tubeResource, wildcard } from '../../domain/acl.ts'
+import { clusterResource, tubeResource, wildcard } from '../../protocol/domain/acl.ts'
 import type { Acl, AclOperation } from '../../client/admin/acls.ts'
 import { retryNames, settlementIdOf } from '../../client/retries/retry-names.ts'
 import { checkedPolicy } from '../../client/retries/retry-policy.ts'

@@ -1,6 +1,6 @@
 /** Implements `alerts list`, `rules`, `silence`, `unsilence` and `test`. */
 import { systemClock } from '../../base/clock.ts'
-import type { Silence } from '../../domain/alert.ts'
+import type { Silence } from '../../protocol/domain/alert.ts'
 import { type MissingPart, MonitorAdmin } from '../../client/admin/monitor-admin.ts'
 import type { ListedAlert } from '../../client/admin/monitor-merge.ts'
 import type { ClientFlags, Session } from '../client-session.ts'

@@ -1,13 +1,13 @@
 /** Implements `ringmq backup create`, which makes one backup or import, or repeats it at an interval. */
 import { Archives } from '../../backup/archives.ts'
-import { StoreFull } from '../../store/backup-error.ts'
+import { StoreFull } from '../../storage/objects/backup-error.ts'
 import { clusterPort } from '../../backup/cluster/cluster-port.ts'
 import { type ArchiveOf, noArchive } from '../../backup/copy/history-copier.ts'
 import { makeRoom, type Pruned, Pruning } from '../../backup/copy/prune.ts'
 import { createBackup, type CreatedBackup } from '../../backup/create.ts'
 import type { ClusterPort, ClusterSource } from '../../backup/source.ts'
-import { openStore } from '../../store/open-store.ts'
-import type { Store } from '../../store/store.ts'
+import { openStore } from '../../storage/objects/open-store.ts'
+import type { Store } from '../../storage/objects/store.ts'
 import { formatBytes, parseSize } from '../../base/text/units.ts'
 import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
 import { placeOf, type Session } from '../client-session.ts'
@@ -167,7 +167,7 @@ async function kafkaOrigin ({ cluster, given }: Session, signal: AbortSignal, se
   const [{ KafkaPort }, { Leaders }, { KafkaSource }] = await Promise.all([
     import('../../backup/kafka/kafka-port.ts'),
     import('../../backup/kafka/leaders.ts'),
-    import('../../recovery/import/kafka-source.ts')
+    import('../../backup/import/kafka-source.ts')
   ])
   const waitMs = given.has('timeoutMs') ? cluster.timeoutMs : undefined
   const leaders = new Leaders(new KafkaPort(cluster, { signal, waitMs, onWait: warn }))

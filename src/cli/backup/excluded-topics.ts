@@ -1,6 +1,6 @@
 /** Parses the flags that name topics. */
 import { topicNameProblem } from '../../config/topic-config.ts'
-import { internalTopic } from '../../domain/internal-topics.ts'
+import { internalTopic } from '../../protocol/domain/internal-topics.ts'
 import { reject } from '../terminal/times.ts'
 
 export const topicsIn = (values: readonly string[]): string[] => [

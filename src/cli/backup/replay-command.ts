@@ -1,13 +1,13 @@
 /** Implements `ringmq backup replay`, which brings one topic of a backup or an archive into a running cluster. */
 import { Archives } from '../../backup/archives.ts'
-import { BackupError, SeveralCauses } from '../../store/backup-error.ts'
+import { BackupError, SeveralCauses } from '../../storage/objects/backup-error.ts'
 import { readManifest } from '../../backup/catalog.ts'
 import { topicsInArchive } from '../../backup/history.ts'
 import type { HistorySources } from '../../backup/history-reader.ts'
 import { allLogs, describeLosses, type Loss, metadataLog } from '../../backup/losses.ts'
 import { startOf, type StoredTopic, TopicReplay } from '../../backup/replay/replay.ts'
-import { openStore } from '../../store/open-store.ts'
-import type { Store } from '../../store/store.ts'
+import { openStore } from '../../storage/objects/open-store.ts'
+import type { Store } from '../../storage/objects/store.ts'
 import { BrokerError, isDenial } from '../../client/errors/broker-error.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
@@ -87,7 +87,7 @@ async function inArchive (
   { cluster, config }: Session,
   flags: ReplayFlags
 ): Promise<Original> {
-  const { asStoredTopic, findArchivedTopic, idOf } = await import('../../recovery/salvage/archived-topics.ts')
+  const { asStoredTopic, findArchivedTopic, idOf } = await import('../../backup/salvage/archived-topics.ts')
   const clusterId = await clusterIdOf(cluster)
   const found = await findArchivedTopic(store, id ?? requireTopic(config), id, warn, clusterId)
   if (found.clusterId !== clusterId) printNote(`note: the archived topic is of another cluster, ${found.clusterId}`)
@@ -119,12 +119,12 @@ async function inBackup (
   flags: ReplayFlags
 ): Promise<Original> {
   const name = requireTopic(config)
-  const { backupOfPredecessor, newestBackupWith, storedTopic } = await import('../../recovery/salvage/stored-topic.ts')
+  const { backupOfPredecessor, newestBackupWith, storedTopic } = await import('../../backup/salvage/stored-topic.ts')
   const clusterId = await clusterIdOf(cluster)
   const stored = id === undefined
     ? await newestBackupWith(store, name, clusterId)
     : await readManifest(store, id)
-  const { withOutcomes } = await import('../../recovery/outcomes/decide-outcomes.ts')
+  const { withOutcomes } = await import('../../backup/outcomes/decide-outcomes.ts')
   const manifest = await withOutcomes(store, stored)
   const topic = await storedTopic(store, manifest, name)
   if (manifest.clusterId !== clusterId) printNote(`note: the backup is of another cluster, ${manifest.clusterId}`)

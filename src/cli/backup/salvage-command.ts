@@ -3,11 +3,11 @@ import { Archives } from '../../backup/archives.ts'
 import { keyOf, nameOf } from '../../backup/assembly/holdings.ts'
 import { asRanges, describeLosses, logOf } from '../../backup/losses.ts'
 import { bytesOf } from '../../backup/manifest-objects.ts'
-import { openStore } from '../../store/open-store.ts'
+import { openStore } from '../../storage/objects/open-store.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import type { Choice, Finished } from '../../recovery/salvage/finish.ts'
-import { damageOf } from '../../recovery/salvage/inventory.ts'
-import type { Survivor } from '../../recovery/salvage/survivor.ts'
+import type { Choice, Finished } from '../../backup/salvage/finish.ts'
+import { damageOf } from '../../backup/salvage/inventory.ts'
+import type { Survivor } from '../../backup/salvage/survivor.ts'
 import { expandHome } from '../../config/home-path.ts'
 import { defaultArchiveFolder } from '../../config/tiering.ts'
 import { commandLine, shellWord } from '../command-line.ts'
@@ -31,7 +31,7 @@ const warn = (text: string): void => printNote(`warning: ${text}`)
 export async function salvage (flags: SalvageFlags): Promise<void> {
   if (flags.finish === true && flags.dataDir === undefined) return await finish(flags)
   if (flags.dataDir !== undefined && flags.finish !== true) {
-    const { Survivor } = await import('../../recovery/salvage/survivor.ts')
+    const { Survivor } = await import('../../backup/salvage/survivor.ts')
     const survivor = await Survivor.open(expandHome(flags.dataDir))
     return await upload(survivor, flags).finally(() => survivor.close())
   }
@@ -42,7 +42,7 @@ export async function salvage (flags: SalvageFlags): Promise<void> {
 }
 
 async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
-  const { uploadSurvivor } = await import('../../recovery/salvage/upload.ts')
+  const { uploadSurvivor } = await import('../../backup/salvage/upload.ts')
   survivor.clusterId ??= flags.cluster
   if (flags.cluster !== undefined && (flags.cluster !== survivor.clusterId || !/^[0-9a-f]{32}$/.test(flags.cluster))) {
     throw new CliError(`${flags.cluster} is not the id of this folder's cluster`, exitCode.usage)
@@ -80,7 +80,7 @@ async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
 }
 
 async function finish (flags: SalvageFlags): Promise<void> {
-  const { finishSalvage } = await import('../../recovery/salvage/finish.ts')
+  const { finishSalvage } = await import('../../backup/salvage/finish.ts')
   const store = await openStore(flags.store)
   const archive = flags.archive === undefined ? undefined : await openStore(flags.archive)
   // A bucket's URL keeps its options, and a folder's path becomes absolute.

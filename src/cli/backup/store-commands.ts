@@ -1,18 +1,18 @@
 /** Implements `ringmq backup list`, `verify` and `repair`, which need only the store. */
 import { CheckedReader } from '../../backup/assembly/checked-reader.ts'
-import { BackupError, ifDamaged } from '../../store/backup-error.ts'
+import { BackupError, ifDamaged } from '../../storage/objects/backup-error.ts'
 import { findRecoverable, isOnlySpare, listBackups, readManifest } from '../../backup/catalog.ts'
 import { topicsInArchive } from '../../backup/history.ts'
 import { describeLosses } from '../../backup/losses.ts'
 import type { Manifest } from '../../backup/manifest.ts'
-import { getObject } from '../../store/objects.ts'
+import { getObject } from '../../storage/objects/objects.ts'
 import { bytesOf } from '../../backup/manifest-objects.ts'
-import { openStore } from '../../store/open-store.ts'
-import type { Store } from '../../store/store.ts'
+import { openStore } from '../../storage/objects/open-store.ts'
+import type { Store } from '../../storage/objects/store.ts'
 import { countDamaged, listSizes, verifyBackup } from '../../backup/verify.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import { readInventories } from '../../recovery/salvage/inventory.ts'
-import { internalTopic } from '../../domain/internal-topics.ts'
+import { readInventories } from '../../backup/salvage/inventory.ts'
+import { internalTopic } from '../../protocol/domain/internal-topics.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
@@ -150,14 +150,14 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
 
 /** Loads the metadata as a restore does, because an altered snapshot can have the right checksum. */
 async function metadataProblems (store: Store, { metadata }: Manifest): Promise<string[]> {
-  const { metadataEntries } = await import('../../recovery/salvage/stored-states.ts')
+  const { metadataEntries } = await import('../../backup/salvage/stored-states.ts')
   return await getObject(store, metadata).then(metadataEntries).then(() => [], ifDamaged(({ message }) => [message]))
 }
 
 export async function repair (wanted: string | undefined, flags: StoreFlags): Promise<void> {
   const store = await openStore(flags.store)
   try {
-    const { repairBackup } = await import('../../recovery/salvage/repair.ts')
+    const { repairBackup } = await import('../../backup/salvage/repair.ts')
     const backup = await findRecoverable(store, wanted)
     if (wanted === undefined) await noteOtherClusters(store, backup.clusterId, 'repairing')
     const bytes = await readManifest(store, backup).then(bytesOf, ifDamaged(() => 0))

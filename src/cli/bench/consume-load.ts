@@ -11,7 +11,7 @@ import {
   batchHeaderBytes,
   lastOffsetDeltaOf,
   recordCountOf
-} from '../../record/record-batch.ts'
+} from '../../protocol/record/record-batch.ts'
 import type { ThreadCounts } from './counts.ts'
 import { ownConnections, shareOf, type ThreadLoad } from './load.ts'
 import { openCluster } from './open-cluster.ts'

@@ -1,8 +1,8 @@
 /** The batch that the producing workloads send again and again, so that the client uses as little CPU as possible. */
 import { systemClock } from '../../base/clock.ts'
 import { BatchBuilder } from '../../client/producer/batch-builder.ts'
-import { Codec } from '../../record/compression.ts'
-import { setInt64, setMaxTimestamp } from '../../record/record-batch.ts'
+import { Codec } from '../../protocol/record/compression.ts'
+import { setInt64, setMaxTimestamp } from '../../protocol/record/record-batch.ts'
 import type { Load } from './load.ts'
 import { sampleText } from './sample-text.ts'
 

@@ -6,7 +6,7 @@
 import { connect } from 'node:net'
 import type { HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { defaultClientId } from '../../client/cluster/connection.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { ConnectionError } from '../../client/errors/connection-error.ts'

@@ -1,6 +1,6 @@
 /** `ringmq broker` starts a broker in this process, suggests commands to try, and stops the broker on a signal. */
 import { resolve } from 'node:path'
-import { BackupError } from '../../store/backup-error.ts'
+import { BackupError } from '../../storage/objects/backup-error.ts'
 import { brokerRuntimeProblem } from '../../base/node-version.ts'
 import { formatAddress } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'

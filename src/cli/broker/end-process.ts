@@ -1,5 +1,5 @@
 /** Ends a broker's process although a thread may hang in a system call, for which `process.exit` would wait. */
-import { exitAtOnce } from '../../linux/exit-at-once.ts'
+import { exitAtOnce } from '../../runtime/linux/exit-at-once.ts'
 
 /** The code that shells and container runtimes report after SIGKILL. */
 const killedCode = 137

@@ -11,7 +11,7 @@ import {
   type PlacementStatus,
   type RebalanceProgress
 } from '../../client/admin/rebalancer.ts'
-import { type MoveWait, waitText } from '../../domain/placement/move-waits.ts'
+import { type MoveWait, waitText } from '../../protocol/domain/placement/move-waits.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
 import { type Disks, sizeAsText } from '../disk-sizes.ts'
 import { plural, Table } from '../terminal/table.ts'

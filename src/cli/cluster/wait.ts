@@ -11,7 +11,7 @@ import { PlacementReader, type PlacementView } from '../../client/admin/placemen
 import { type Coverage, hiddenText } from '../../client/admin/rebalancer.ts'
 import { isRetriable } from '../../client/deadlines.ts'
 import { ConnectionError } from '../../client/errors/connection-error.ts'
-import type { MoveWait } from '../../domain/placement/move-waits.ts'
+import type { MoveWait } from '../../protocol/domain/placement/move-waits.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'

@@ -1,7 +1,7 @@
 /** Implements `delay send`, `query`, `cancel`, `release`, `reschedule`, `list`, `stats` and `why`. */
 import { systemClock } from '../../base/clock.ts'
-import { messagePriorityMax } from '../../domain/conditions.ts'
-import { delayLevels } from '../../domain/delay-levels.ts'
+import { messagePriorityMax } from '../../protocol/domain/conditions.ts'
+import { delayLevels } from '../../protocol/domain/delay-levels.ts'
 import { splitContent } from '../../client/delayed/delayed-content.ts'
 import { conditionsProblem, type DelayConditions } from '../../client/delayed/delay-conditions.ts'
 import { partitionTotals, type PartitionTotals } from '../../client/delayed/delayed-list.ts'

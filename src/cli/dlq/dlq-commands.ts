@@ -8,7 +8,7 @@ import { choiceOf, type DeadLetterFilter } from '../../client/retries/dead-lette
 import type { DeadLetter } from '../../client/retries/failed-message.ts'
 import { findDeadLetters } from '../../client/retries/find-dead-letters.ts'
 import type { RetryNames } from '../../client/retries/retry-names.ts'
-import { contentOf } from '../../schemas/wire.ts'
+import { contentOf } from '../../console/schemas/wire.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { countsAsText, letterAsJson, letterAsText, type LetterCount, lettersAsText } from './dlq-view.ts'
 import { CliError, exitCode } from '../failure.ts'

@@ -1,7 +1,7 @@
 /** Implements `group settings` and `group alter`. */
 import { GroupAdmin } from '../../client/admin/group-admin.ts'
 import { alterGroupSettings, groupSettings } from '../../client/admin/group-settings.ts'
-import { groupSettingDefinitions } from '../../domain/group-settings.ts'
+import { groupSettingDefinitions } from '../../protocol/domain/group-settings.ts'
 import type { Session } from '../client-session.ts'
 import { changesAsText, changesOf, suggesting } from '../setting-flags.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'

@@ -1,5 +1,5 @@
 /** Parses and validates the arguments of the `jobs` commands before any request is sent. */
-import { isTubeName, jobBounds, jobDefaults } from '../../domain/job-bounds.ts'
+import { isTubeName, jobBounds, jobDefaults } from '../../protocol/domain/job-bounds.ts'
 import { cutText } from '../../base/text/cut.ts'
 import type { JobToFinish, NewJob } from '../../client/jobs/job-client.ts'
 import type { ClientFlags } from '../client-session.ts'

@@ -1,5 +1,5 @@
 /** Reads the bodies of jobs from the lines of a file or of stdin. */
-import { jobBounds } from '../../domain/job-bounds.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { markedEncoding } from '../../base/text/text-encoding.ts'
 import { noteEncoding } from '../terminal/input.ts'
 import { LineSplitter } from '../terminal/lines.ts'

@@ -1,9 +1,9 @@
 /** Implements `jobs stats`, `peek`, `search`, `kick`, `delete`, `bury`, `release`, `touch`, `pause` and `resume`. */
 import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import { systemClock } from '../../base/clock.ts'
-import { debouncedKickText } from '../../domain/debounced-kicks.ts'
-import { endlessPauseMs } from '../../domain/job-bounds.ts'
-import { searchBounds } from '../../domain/job-search.ts'
+import { debouncedKickText } from '../../protocol/domain/debounced-kicks.ts'
+import { endlessPauseMs } from '../../protocol/domain/job-bounds.ts'
+import { searchBounds } from '../../protocol/domain/job-search.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
 import { searchSteps } from '../../client/jobs/search-steps.ts'

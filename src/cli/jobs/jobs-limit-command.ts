@@ -1,6 +1,6 @@
 /** `jobs limit` shows or changes the limits of a tube. */
-import { keyIntervalMsMax } from '../../base/timing/key-rate.ts'
-import { jobBounds } from '../../domain/job-bounds.ts'
+import { keyIntervalMsMax } from '../../protocol/domain/key-rate.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { JobClient, type TubeLimits } from '../../client/jobs/job-client.ts'
 import { holdAsText, limitsAsText } from '../../client/jobs/tube-limits.ts'
 import type { Session } from '../client-session.ts'

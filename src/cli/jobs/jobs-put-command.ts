@@ -4,7 +4,7 @@
  */
 import { createReadStream } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
-import { jobBounds } from '../../domain/job-bounds.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { isRejection } from '../../client/jobs/job-requests.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { JobClient, type NewJob } from '../../client/jobs/job-client.ts'

@@ -1,9 +1,9 @@
 /** Formats the table and JSON output of the `jobs` commands. */
 import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
-import { endlessPauseMs } from '../../domain/job-bounds.ts'
+import { endlessPauseMs } from '../../protocol/domain/job-bounds.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import { tickOfRunKey } from '../../base/timing/timing.ts'
+import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import { limitsAsText } from '../../client/jobs/tube-limits.ts'

@@ -1,7 +1,7 @@
 /** Summarizes a record batch in one line of text or one JSON object. */
-import { Codec } from '../../record/compression.ts'
-import { ControlType } from '../../record/control-types.ts'
-import { controlTypeOf } from '../../record/hidden-batch.ts'
+import { Codec } from '../../protocol/record/compression.ts'
+import { ControlType } from '../../protocol/record/control-types.ts'
+import { controlTypeOf } from '../../protocol/record/hidden-batch.ts'
 import {
   baseOffsetOf,
   baseSequenceOf,
@@ -16,7 +16,7 @@ import {
   producerEpochOf,
   producerIdOf,
   recordCountOf
-} from '../../record/record-batch.ts'
+} from '../../protocol/record/record-batch.ts'
 import { plural } from '../terminal/table.ts'
 
 const codecs = new Map<number, string>(Object.entries(Codec).map(([name, number]) => [number, name]))

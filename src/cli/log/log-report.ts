@@ -1,6 +1,6 @@
 /** Prints the batches and the damage that `log inspect` finds. */
 import { formatBytes } from '../../base/text/units.ts'
-import type { Cleaned } from '../../log/compaction/cleaned-file.ts'
+import type { Cleaned } from '../../storage/log/compaction/cleaned-file.ts'
 import { shapeAsText, shapeOf, timeAsText } from './batch-view.ts'
 import type { BatchVisitor, SegmentFile } from './segment-walk.ts'
 import { GatheredOutput, isStdoutClosed } from '../terminal/stdout.ts'

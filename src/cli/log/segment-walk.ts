@@ -4,8 +4,8 @@
  */
 import { setTimeout } from 'node:timers/promises'
 import type { Offset } from '../../base/ids.ts'
-import type { Disk } from '../../disk/disk.ts'
-import { scanFile, walkBatches } from '../../log/recovery/scan.ts'
+import type { Disk } from '../../storage/disk/disk.ts'
+import { scanFile, walkBatches } from '../../storage/log/recovery/scan.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -13,7 +13,7 @@ import {
   lastOffsetDeltaOf,
   nextOffsetOf,
   validateStoredBatch
-} from '../../record/record-batch.ts'
+} from '../../protocol/record/record-batch.ts'
 
 export interface SegmentFile {
   readonly path: string

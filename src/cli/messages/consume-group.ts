@@ -5,7 +5,7 @@
 import { GroupAdmin } from '../../client/admin/group-admin.ts'
 import type { ReadPosition } from '../../client/reader/topic-reader.ts'
 import { RingMQ } from '../../client/ringmq.ts'
-import { contentOf } from '../../schemas/wire.ts'
+import { contentOf } from '../../console/schemas/wire.ts'
 import { requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { isStdoutClosed } from '../terminal/stdout.ts'

@@ -1,5 +1,5 @@
 /** Works out from the flags what `consume` reads: the partitions, their offset ranges, and the message filter. */
-import { internalTopic } from '../../domain/internal-topics.ts'
+import { internalTopic } from '../../protocol/domain/internal-topics.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
 import { type Isolation, isolationLevels } from '../../client/cluster/isolation.ts'

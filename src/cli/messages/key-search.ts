@@ -1,7 +1,7 @@
 /** Implements --key, and counts the messages whose key it cannot judge. */
-import type { Decoding } from '../../schemas/schema.ts'
-import { TypedKey } from '../../schemas/typed-key.ts'
-import { type Content, frameOf } from '../../schemas/wire.ts'
+import type { Decoding } from '../../console/schemas/schema.ts'
+import { TypedKey } from '../../console/schemas/typed-key.ts'
+import { type Content, frameOf } from '../../console/schemas/wire.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'

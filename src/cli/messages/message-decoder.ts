@@ -1,9 +1,9 @@
 /** Implements --decode and --schema for the commands that print messages. */
 import { JsonText } from '../../base/text/json-text.ts'
-import { CodecError } from '../../schemas/codec.ts'
-import { Decoder } from '../../schemas/decoder.ts'
-import { decodeFrame, decodeWith, type Decoding } from '../../schemas/schema.ts'
-import { type Content, type Frame, frameOf, type Part } from '../../schemas/wire.ts'
+import { CodecError } from '../../console/schemas/codec.ts'
+import { Decoder } from '../../console/schemas/decoder.ts'
+import { decodeFrame, decodeWith, type Decoding } from '../../console/schemas/schema.ts'
+import { type Content, type Frame, frameOf, type Part } from '../../console/schemas/wire.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'

@@ -1,7 +1,7 @@
 /** Parses the flags that control how messages are sent. */
 import type { Compression } from '../../client/producer/producer-options.ts'
 import type { TopicWriterOptions } from '../../client/producer/topic-writer.ts'
-import { Codec, zlib } from '../../record/compression.ts'
+import { Codec, zlib } from '../../protocol/record/compression.ts'
 import { CliError, exitCode } from '../failure.ts'
 
 export function parseCompression (name: string): Compression {

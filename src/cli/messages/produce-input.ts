@@ -1,6 +1,6 @@
 /** Turns the flags of `produce` and each line of its input into a message. */
 import { HeaderBlock } from '../../client/producer/header-block.ts'
-import type { RecordHeader } from '../../record/records.ts'
+import type { RecordHeader } from '../../protocol/record/records.ts'
 import type { ClientFlags } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseHeader } from '../terminal/headers.ts'

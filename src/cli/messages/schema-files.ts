@@ -1,9 +1,9 @@
 /** Reads the files of --schema, and chooses the type of --message-type among them. */
 import { basename, resolve } from 'node:path'
 import { expandHome } from '../../config/home-path.ts'
-import { type Codec, CodecError } from '../../schemas/codec.ts'
-import { compile, type Format, type Schema } from '../../schemas/schema.ts'
-import { NoSuchTypeError } from '../../schemas/type-choice.ts'
+import { type Codec, CodecError } from '../../console/schemas/codec.ts'
+import { compile, type Format, type Schema } from '../../console/schemas/schema.ts'
+import { NoSuchTypeError } from '../../console/schemas/type-choice.ts'
 import { readText } from '../secret-files.ts'
 import { printNote } from '../terminal/output.ts'
 import type { SchemaFlags } from './schema-flags.ts'

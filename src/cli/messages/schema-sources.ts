@@ -1,7 +1,7 @@
 /** Finds the registry that a command uses, and turns the errors of schemas into its failures. */
-import { CodecError, FirstMessageError } from '../../schemas/codec.ts'
-import { RegistryError } from '../../schemas/registry-client.ts'
-import { Registry } from '../../schemas/registry.ts'
+import { CodecError, FirstMessageError } from '../../console/schemas/codec.ts'
+import { RegistryError } from '../../console/schemas/registry-client.ts'
+import { Registry } from '../../console/schemas/registry.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { chooseRegistry } from '../profiles/registry-access.ts'

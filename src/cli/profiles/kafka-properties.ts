@@ -3,7 +3,7 @@
  * keys that have no effect. As in Kafka, paths are relative to the working folder.
  */
 import { brokers, checkValues, ConfigError, setting } from '../../config/setting.ts'
-import { saslMechanisms } from '../../sasl/mechanisms.ts'
+import { saslMechanisms } from '../../security/sasl/mechanisms.ts'
 import { readText } from '../secret-files.ts'
 import type { Profile } from './profile.ts'
 import { PropertiesFile } from './properties-file.ts'

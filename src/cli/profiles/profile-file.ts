@@ -20,8 +20,8 @@ import {
   text,
   type Values
 } from '../../config/setting.ts'
-import { hasFileModes } from '../../disk/systems.ts'
-import { type SaslMechanism, saslMechanisms } from '../../sasl/mechanisms.ts'
+import { hasFileModes } from '../../storage/disk/systems.ts'
+import { type SaslMechanism, saslMechanisms } from '../../security/sasl/mechanisms.ts'
 import { readText, replaceFiles } from '../secret-files.ts'
 import { holdsProperties } from './kafka-properties.ts'
 import type { Profile } from './profile.ts'

@@ -1,7 +1,7 @@
 /** A profile says where a cluster is and how to log in to it. It comes from a YAML file or Kafka's properties. */
 import type { SecurityOptions, TlsOptions } from '../../client/security/security-options.ts'
 import type { RegistryAccess } from '../../config/registry-settings.ts'
-import type { SaslMechanism } from '../../sasl/mechanisms.ts'
+import type { SaslMechanism } from '../../security/sasl/mechanisms.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { readSecret } from '../secret-files.ts'
 import { canPrompt, promptHidden } from '../terminal/prompt.ts'

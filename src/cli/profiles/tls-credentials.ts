@@ -1,5 +1,5 @@
 /** Reads a profile's certificates and key in JKS or any form that the broker reads, and returns them as PEM. */
-import { isJavaKeyStore, javaStoreIn } from '../../net/tls/java-key-store.ts'
+import { isJavaKeyStore, javaStoreIn } from './java-key-store.ts'
 import {
   certificatesIn,
   chainOf,

@@ -1,6 +1,6 @@
 /** Implements the `schedule` commands, for topics and for tubes. */
 import { systemClock } from '../../base/clock.ts'
-import { jobsTopic } from '../../domain/internal-topics.ts'
+import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import {
   missedPolicies,
   namesakeText,
@@ -8,7 +8,7 @@ import {
   scheduleNameProblem,
   type Timing,
   timingProblem
-} from '../../base/timing/timing.ts'
+} from '../../protocol/domain/schedules/timing.ts'
 import { Admission } from '../../client/admission.ts'
 import { TopicRouter } from '../../client/cluster/topic-router.ts'
 import { isDenial } from '../../client/errors/broker-error.ts'

@@ -1,6 +1,6 @@
 /** Sends the security requests that RingMQ adds to Kafka's protocol. */
 import { formatAddress } from '../../base/address.ts'
-import { securityLevel } from '../../base/versions.ts'
+import { securityLevel } from '../../protocol/domain/versions.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import { type OwnFeature, requestExtension } from '../../client/cluster/extension-apis.ts'
 import { check } from '../../client/errors/broker-error.ts'

@@ -1,6 +1,6 @@
 /** Formats the result of `security status`. */
 import { printable } from '../../base/text/printable.ts'
-import { securityLevel } from '../../base/versions.ts'
+import { securityLevel } from '../../protocol/domain/versions.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import type { securityStatus } from '../../protocol/apis/security-status.ts'
 import { plural, Table } from '../terminal/table.ts'

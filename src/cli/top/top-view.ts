@@ -1,11 +1,11 @@
 /** Lays out the screen of `top`. */
 import { styleText } from 'node:util'
-import type { SeriesName } from '../../base/metrics/series.ts'
+import type { SeriesName } from '../../protocol/domain/series.ts'
 import { printable } from '../../base/text/printable.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { MissingPart } from '../../client/admin/monitor-admin.ts'
 import type { ListedAlert, MergedSeries } from '../../client/admin/monitor-merge.ts'
-import { type Grouping, groupings, type TrafficReport, type TrafficRow } from '../../base/metrics/traffic.ts'
+import { type Grouping, groupings, type TrafficReport, type TrafficRow } from '../../protocol/domain/traffic.ts'
 import { plural } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
 

@@ -1,7 +1,7 @@
 /** Implements `topic create`, `alter`, `list`, `describe` and `delete`. */
 import { CliError, exitCode } from '../failure.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { leadingBroker } from '../../domain/thread-node.ts'
+import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { tieringSetting } from '../../config/tiering.ts'
 import { topicSettings } from '../../config/topic-config.ts'
 import { BrokerError, ignoreDenial } from '../../client/errors/broker-error.ts'

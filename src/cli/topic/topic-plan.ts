@@ -2,7 +2,7 @@
  * Finds out how the brokers would create a topic. It uses dry runs of the creation, because reading the brokers'
  * settings would need a right on the cluster.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import { outlastElection } from '../../client/cluster/elections.ts'
 import { checkTopic } from '../../client/errors/broker-error.ts'

@@ -1,7 +1,7 @@
 /** Implements `user add`, `passwd`, `list` and `delete`. */
 import { suggestion } from '../../base/text/nearest.ts'
 import { SecurityAdmin } from '../../client/admin/security-admin.ts'
-import { iterationsMax, iterationsMin } from '../../sasl/scram-keys.ts'
+import { iterationsMax, iterationsMin } from '../../security/sasl/scram-keys.ts'
 import { adminUser, principalOf, userNameProblem } from '../../security/caller.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine, shellWord } from '../command-line.ts'

@@ -1,5 +1,5 @@
 /** The SDK's types for ACLs, and their conversion to and from the numeric codes of Kafka's protocol. */
-import * as wire from '../../domain/acl.ts'
+import * as wire from '../../protocol/domain/acl.ts'
 import { optionsProblem, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 

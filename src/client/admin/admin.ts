@@ -1,8 +1,8 @@
 /** The public API for topics, groups, users, ACLs, quotas and alerts. The first call loads the implementation. */
 import { copyArgument } from '../../base/copy-argument.ts'
 import { isUint8Array } from '../../base/host/realms.ts'
-import type { Silence } from '../../domain/alert.ts'
-import { leadingBroker } from '../../domain/thread-node.ts'
+import type { Silence } from '../../protocol/domain/alert.ts'
+import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
 import { optionsProblem, requireObject, topicProblem } from '../arguments.ts'
 import type { Cluster, CreatedTopic, PartitionInfo, TopicInfo } from '../cluster/cluster.ts'

@@ -4,9 +4,9 @@
  */
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { spanAsText } from '../../base/text/span.ts'
-import { groupProtocolsLevel } from '../../base/versions.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { isSkipHolder } from '../../domain/share-skip.ts'
+import { groupProtocolsLevel } from '../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { isSkipHolder } from '../../protocol/domain/share-skip.ts'
 import { describeShareKeys } from '../../protocol/apis/describe-share-keys.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'

@@ -2,9 +2,9 @@
  * The requests behind the `group` commands. Each consumer group has a coordinator, a broker that may change at any
  * time, and different groups may have different coordinators.
  */
-import { Operation } from '../../domain/acl.ts'
-import { hasRetryingMark } from '../../domain/dead-letters.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { Operation } from '../../protocol/domain/acl.ts'
+import { hasRetryingMark } from '../../protocol/domain/dead-letters.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { consumerGroupDescribe } from '../../protocol/apis/consumer-group-describe.ts'
 import { deleteGroups } from '../../protocol/apis/delete-groups.ts'
 import { describeGroups } from '../../protocol/apis/describe-groups.ts'

@@ -1,6 +1,6 @@
 /** Implements `admin.resetOffsets`. */
-import { derivedName, retrySuffix } from '../../domain/dead-letters.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { derivedName, retrySuffix } from '../../protocol/domain/dead-letters.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { topicsOf } from '../cluster/topic-ids.ts'
 import { BrokerError } from '../errors/broker-error.ts'

@@ -2,7 +2,7 @@
  * Counts the messages of a retrying consumer that wait for another attempt. The group's lag does not show them: the
  * consumer has committed their offsets, and no client can read their copies in the retry topic until those are due.
  */
-import { derivedName, retrySuffix } from '../../domain/dead-letters.ts'
+import { derivedName, retrySuffix } from '../../protocol/domain/dead-letters.ts'
 import { delayedList } from '../../protocol/apis/delayed-list.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'

@@ -1,6 +1,6 @@
 /** Combines the metric histories and the alerts of several brokers. */
-import type { Alert } from '../../domain/alert.ts'
-import { type HistoryRange, isSeriesName, seriesKinds, type SeriesName } from '../../base/metrics/series.ts'
+import type { Alert } from '../../protocol/domain/alert.ts'
+import { type HistoryRange, isSeriesName, seriesKinds, type SeriesName } from '../../protocol/domain/series.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import type { describeHistory } from '../../protocol/apis/describe-history.ts'
 

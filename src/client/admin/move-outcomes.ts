@@ -2,7 +2,7 @@
  * Compares a view of the cluster with what an operator has asked for. A partition that no longer moves need not have
  * arrived: its move may have been cancelled, replaced or dropped from the plan.
  */
-import { internalReplicas } from '../../domain/internal-topics.ts'
+import { internalReplicas } from '../../protocol/domain/internal-topics.ts'
 import { type InTopic, keyOf } from './cluster-admin.ts'
 import type { PartitionView, PlacementView } from './placement-view.ts'
 

@@ -1,5 +1,5 @@
 /** Computes the new offset of each partition when a group's offsets are reset. */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Cluster, OffsetRange, TopicInfo } from '../cluster/cluster.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { GroupOffset } from './group-admin.ts'

@@ -6,8 +6,8 @@
  * is current. A broker that cannot catch up lets go after ten seconds; the controller's own broker is then asked.
  */
 import { systemClock } from '../../base/clock.ts'
-import { rebalanceLevel } from '../../base/versions.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { rebalanceLevel } from '../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { type Cluster, type PartitionInfo, type TopicInfo, topicsOf } from '../cluster/cluster.ts'
 import { metadataRequest } from '../cluster/lookups.ts'
 import { beforeDeadline, isRetriable, retrying } from '../deadlines.ts'

@@ -2,14 +2,14 @@
  * Plans rebalances, additions and drains, and hands the moves to the controller, which paces them. The client does the
  * planning, because it can collect the partitions' sizes, and can compute for a second without holding up a broker.
  */
-import { pacedMovesLevel, rebalanceLevel } from '../../base/versions.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { internalReplicas } from '../../domain/internal-topics.ts'
-import { brokersToKeep, shrunk } from '../../domain/placement/drain.ts'
-import type { PlanBroker, PlanInput } from '../../domain/placement/layout.ts'
-import type { WaitingMoves } from '../../domain/placement/move-waits.ts'
-import { placeEvenly, placeMissing, placeOn, type Plan } from '../../domain/placement/planner.ts'
-import { placementRisks, type PlacementRisks } from '../../domain/placement/risks.ts'
+import { pacedMovesLevel, rebalanceLevel } from '../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { internalReplicas } from '../../protocol/domain/internal-topics.ts'
+import { brokersToKeep, shrunk } from '../../protocol/domain/placement/drain.ts'
+import type { PlanBroker, PlanInput } from '../../protocol/domain/placement/layout.ts'
+import type { WaitingMoves } from '../../protocol/domain/placement/move-waits.ts'
+import { placeEvenly, placeMissing, placeOn, type Plan } from '../../protocol/domain/placement/planner.ts'
+import { placementRisks, type PlacementRisks } from '../../protocol/domain/placement/risks.ts'
 import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
 import { optionsProblem, requireObject, type Size, sizeBytes } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'

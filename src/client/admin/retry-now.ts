@@ -1,7 +1,7 @@
 /** Ends the waits of a share group's failed and postponed messages. */
 import { bytesOrNull } from '../../base/buffers.ts'
-import { shareSkipLevel } from '../../base/versions.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { shareSkipLevel } from '../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { skipShareRecord } from '../../protocol/apis/skip-share-record.ts'
 import { type Bytes, isBytes, optionsProblem, topicProblem } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'

@@ -1,5 +1,5 @@
 /** The requests for the offsets of a share group, which cannot use those of other groups. */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { alterShareGroupOffsets } from '../../protocol/apis/alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets } from '../../protocol/apis/delete-share-group-offsets.ts'
 import { describeShareGroupOffsets } from '../../protocol/apis/describe-share-group-offsets.ts'

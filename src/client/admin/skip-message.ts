@@ -1,9 +1,9 @@
 /** Skips one message of a share group, after making it a dead letter. See docs/internals/share-groups.md. */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
-import { shareSkipLevel } from '../../base/versions.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { skipHoldMs, type SkipStep } from '../../domain/share-skip.ts'
+import { shareSkipLevel } from '../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { skipHoldMs, type SkipStep } from '../../protocol/domain/share-skip.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { skipShareRecord } from '../../protocol/apis/skip-share-record.ts'
 import type { RawMessage } from '../arguments.ts'

@@ -1,7 +1,7 @@
 /** Operations on an existing topic: adding partitions and deleting its oldest messages. */
 import { systemClock } from '../../base/clock.ts'
 import { createPartitions } from '../../protocol/apis/create-partitions.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
 import { BrokerError, checkTopic, isDenial } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'

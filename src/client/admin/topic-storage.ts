@@ -1,5 +1,5 @@
 /** Finds out how much of a topic lies on the brokers' disks, and how much in the archive. */
-import { leadingBroker } from '../../domain/thread-node.ts'
+import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { check } from '../errors/broker-error.ts'

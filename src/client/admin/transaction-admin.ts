@@ -3,7 +3,7 @@
  * report how far each transaction holds back read-committed consumers.
  */
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { describeProducers } from '../../protocol/apis/describe-producers.ts'
 import { describeTransactions } from '../../protocol/apis/describe-transactions.ts'

@@ -1,5 +1,5 @@
 /** Negotiates the version of an API that some brokers lack. A broker closes the connection on an unknown request. */
-import { levelFeature } from '../../base/versions.ts'
+import { levelFeature } from '../../protocol/domain/versions.ts'
 import type { AnyApi } from '../../protocol/api.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import type { Connection } from './connection.ts'

@@ -1,7 +1,7 @@
 /** The brokers that a client knows, and which of them it asks. All of the client's connection pools share the list. */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { BoundedSet } from '../../base/collections/bounded.ts'
-import { brokerIdOf } from '../../domain/thread-node.ts'
+import { brokerIdOf } from '../../protocol/domain/thread-node.ts'
 import { rememberingLookup } from './host-names.ts'
 import { SlowRequests } from './slow-requests.ts'
 

@@ -1,8 +1,8 @@
 /** Cluster metadata, topic requests, and the pool of connections to the brokers. */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { groupsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { groupsTopic, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { createTopics } from '../../protocol/apis/create-topics.ts'
 import { deleteTopics } from '../../protocol/apis/delete-topics.ts'

@@ -1,6 +1,6 @@
 /** Sends requests to the coordinator of a group or a transactional id. The coordinator may change at any time. */
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { findCoordinator } from '../../protocol/apis/find-coordinator.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { BrokerInfo, Cluster } from './cluster.ts'

@@ -2,7 +2,7 @@
  * Notices a connection that may have reached the wrong broker, where brokers do not tell their id. The client looks up
  * the leader after each denial, so denials continue only while fresh metadata contradicts the broker.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { AnyApi } from '../../protocol/api.ts'
 
 export const misrouting = {

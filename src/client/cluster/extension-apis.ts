@@ -4,10 +4,10 @@
  * tell these cases apart, the client asks for the broker's feature level after the connection was closed.
  */
 import { formatAddress } from '../../base/address.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { slotsLevel } from '../../domain/message-slots.ts'
-import { pendingLevel } from '../../domain/pending-level.ts'
-import { levelFeature, schedulesLevel } from '../../base/versions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { slotsLevel } from '../../protocol/domain/message-slots.ts'
+import { pendingLevel } from '../../protocol/domain/pending-level.ts'
+import { levelFeature, schedulesLevel } from '../../protocol/domain/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { BrokerError } from '../errors/broker-error.ts'

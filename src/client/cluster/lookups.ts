@@ -4,8 +4,8 @@
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { brokerIdOf } from '../../domain/thread-node.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { brokerIdOf } from '../../protocol/domain/thread-node.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { startDeadline } from '../deadlines.ts'
 import { AccessError } from '../errors/access-error.ts'

@@ -8,7 +8,7 @@
  * | the response is still on its way, or names no limit | the lowest limit that a broker can have applies |
  * | the question fails | the next large request asks again |
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { Connection } from './connection.ts'

@@ -16,7 +16,7 @@
  *   afterwards, and aborts the transaction.
  * - After offsets are committed: they belong to the old topic, and are deleted with it.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'

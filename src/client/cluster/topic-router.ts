@@ -1,7 +1,7 @@
 /** Caches topic metadata, and routes requests to partition leaders. */
 import { systemClock } from '../../base/clock.ts'
 import { BoundedMap } from '../../base/collections/bounded.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { BrokerError, lookupFailure, topicError } from '../errors/broker-error.ts'
 import { PartitionGoneError } from '../errors/partition-gone-error.ts'
 import type { Cluster, SizeLimit, TopicInfo } from './cluster.ts'

@@ -2,7 +2,7 @@
  * Produce and Fetch requests, with record batches as opaque bytes. Readers that keep fetching use a session instead;
  * see `reader/fetch-session.ts`.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { fetch } from '../../protocol/apis/fetch.ts'
 import { produce } from '../../protocol/apis/produce.ts'

@@ -1,5 +1,5 @@
 /** The base class of all group consumers: lifecycle, assignment, and pausing and seeking. */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { type AssignedTopic, topicsWith } from './assignment.ts'
 import { idOf } from '../cluster/topic-ids.ts'
 import { retrying } from '../deadlines.ts'

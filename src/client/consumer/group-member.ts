@@ -1,6 +1,6 @@
 /** A member of a consumer group with either protocol. It joins and leaves, and reads and commits the offsets. */
 import { timeoutSignal } from '../../base/host/real-timers.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { offsetCommit } from '../../protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../protocol/apis/offset-fetch.ts'

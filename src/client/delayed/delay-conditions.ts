@@ -1,5 +1,5 @@
 /** The options that make a delayed message depend on other messages, and the headers that they become. */
-import { conditionHeaders, messagePriorityMax } from '../../domain/conditions.ts'
+import { conditionHeaders, messagePriorityMax } from '../../protocol/domain/conditions.ts'
 import { allowedDuration, type Bytes, type Duration, durationMs, type RawMessage } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { HeaderBlock } from '../producer/header-block.ts'

@@ -1,5 +1,5 @@
 /** Converts the key, value and headers of a pending message between the forms of the protocol and of the SDK. */
-import { errorName } from '../../domain/error-code.ts'
+import { errorName } from '../../protocol/domain/error-code.ts'
 import { messagesIn, type ReceivedMessage } from '../reader/fetched-messages.ts'
 import { damageIn } from '../reader/intact-batches.ts'
 import { messageOf } from '../reader/message-feed.ts'

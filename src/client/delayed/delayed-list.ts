@@ -1,6 +1,6 @@
 /** Lists the pending messages of a topic by merging pages from all its partitions in order of due time. */
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { delayedList } from '../../protocol/apis/delayed-list.ts'
 import type { Admission } from '../admission.ts'
 import { requestPartition, type PartitionResponse } from '../cluster/partition-request.ts'

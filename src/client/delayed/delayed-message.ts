@@ -1,5 +1,5 @@
 /** The public types that identify and describe delayed messages. */
-import { PendingStatus } from '../../domain/pending-status.ts'
+import { PendingStatus } from '../../protocol/domain/pending-status.ts'
 
 /** Identifies a delayed message by the idempotency key that it was sent with. */
 export interface KeyedName {

@@ -3,8 +3,8 @@
  * partition in one turn of the event loop are batched into one request.
  */
 import { systemClock } from '../../base/clock.ts'
-import { AppendProblem, appendProblemText } from '../../domain/append-problem.ts'
-import { ErrorCode, isRetriable } from '../../domain/error-code.ts'
+import { AppendProblem, appendProblemText } from '../../protocol/domain/append-problem.ts'
+import { ErrorCode, isRetriable } from '../../protocol/domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { delayedCancel } from '../../protocol/apis/delayed-cancel.ts'
 import { delayedQuery } from '../../protocol/apis/delayed-query.ts'

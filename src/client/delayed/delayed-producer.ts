@@ -1,6 +1,6 @@
 /** The public API for delayed messages. It validates arguments, and the first call loads the implementation. */
-import { delayLevels } from '../../domain/delay-levels.ts'
-import { scheduleNameProblem } from '../../base/timing/timing.ts'
+import { delayLevels } from '../../protocol/domain/delay-levels.ts'
+import { scheduleNameProblem } from '../../protocol/domain/schedules/timing.ts'
 import { copyArgument } from '../../base/copy-argument.ts'
 import {
   allowedDuration,

@@ -1,5 +1,5 @@
 /** Collects and explains what the cluster still knows about one message. */
-import { leadingBroker } from '../../domain/thread-node.ts'
+import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import type { DelayedMessage } from './delayed-message.ts'
 import { parseMessageId } from './message-id.ts'

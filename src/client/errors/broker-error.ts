@@ -1,6 +1,6 @@
-import { isMemoryShortage } from '../../base/text/memory-shortage.ts'
-import { clusterResource, tubeResource } from '../../domain/acl.ts'
-import { ErrorCode, type ErrorName, errorName, isRetriable } from '../../domain/error-code.ts'
+import { isMemoryShortage } from '../../protocol/domain/memory-shortage.ts'
+import { clusterResource, tubeResource } from '../../protocol/domain/acl.ts'
+import { ErrorCode, type ErrorName, errorName, isRetriable } from '../../protocol/domain/error-code.ts'
 import { RingMQError, shown } from './error.ts'
 
 /** The error codes that a client keeps getting while a majority of the brokers is down. */

@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../domain/error-code.ts'
+import type { ErrorName } from '../../protocol/domain/error-code.ts'
 import { valueWithoutSecrets } from '../../base/text/secrets.ts'
 import { recogniseCopies } from '../../base/host/copies.ts'
 

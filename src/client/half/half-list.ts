@@ -1,5 +1,5 @@
 /** Lists the half messages that still await a commit or rollback, by partition and then in the order of storage. */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { halfState } from '../../protocol/apis/half-state.ts'
 import { requestPartition } from '../cluster/partition-request.ts'
 import { BrokerError } from '../errors/broker-error.ts'

@@ -1,6 +1,6 @@
 /** Flattens a flow (a tree of dependent jobs) into the list for a put request: children first, and the root last. */
-import { jobBounds } from '../../domain/job-bounds.ts'
-import { type JobOptions, problemOfJobs } from '../../domain/job-options.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
+import { type JobOptions, problemOfJobs } from '../../protocol/domain/job-options.ts'
 
 interface FlowJob extends JobOptions {
   readonly body: Uint8Array

@@ -6,12 +6,12 @@
  * so have the other calls, because reading jobs uses another quota. A renewal that would wait for a completion or a
  * claim takes a further one. Only puts keep their order without being awaited.
  */
-import { Operation, ResourceType, tubeResource } from '../../domain/acl.ts'
-import { ErrorCode, errorName } from '../../domain/error-code.ts'
-import { endlessPauseMs, jobBounds } from '../../domain/job-bounds.ts'
-import type { JobOptions } from '../../domain/job-options.ts'
-import type { KeyRateLimits } from '../../base/timing/key-rate.ts'
-import { securityLevel } from '../../base/versions.ts'
+import { Operation, ResourceType, tubeResource } from '../../protocol/domain/acl.ts'
+import { ErrorCode, errorName } from '../../protocol/domain/error-code.ts'
+import { endlessPauseMs, jobBounds } from '../../protocol/domain/job-bounds.ts'
+import type { JobOptions } from '../../protocol/domain/job-options.ts'
+import type { KeyRateLimits } from '../../protocol/domain/key-rate.ts'
+import { securityLevel } from '../../protocol/domain/versions.ts'
 import type { RequestOf, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
 import { jobCancel, jobChildren, jobFind, jobFinish, jobLimits, jobTubes, jobWait } from '../../protocol/apis/jobs.ts'

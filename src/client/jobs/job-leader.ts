@@ -4,8 +4,8 @@
  * replicas in turn for the current leader.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { jobsTopic } from '../../domain/internal-topics.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { jobTubes } from '../../protocol/apis/jobs.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'

@@ -15,9 +15,9 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
-import { jobControlLevel } from '../../base/versions.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { hasControlOptions, hasOptions, type JobOptions } from '../../domain/job-options.ts'
+import { jobControlLevel } from '../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { hasControlOptions, hasOptions, type JobOptions } from '../../protocol/domain/job-options.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { jobPut } from '../../protocol/apis/jobs.ts'
 import { childFailurePolicies } from '../../protocol/jobs.ts'

@@ -1,7 +1,7 @@
 /** Sends requests to the leader of the job queue, and retries them after a leader change or a lost response. */
-import { tubeResource } from '../../domain/acl.ts'
-import { ErrorCode, errorName } from '../../domain/error-code.ts'
-import { jobControlLevel, keyLimitsLevel, schedulesLevel } from '../../base/versions.ts'
+import { tubeResource } from '../../protocol/domain/acl.ts'
+import { ErrorCode, errorName } from '../../protocol/domain/error-code.ts'
+import { jobControlLevel, keyLimitsLevel, schedulesLevel } from '../../protocol/domain/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'

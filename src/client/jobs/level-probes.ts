@@ -3,8 +3,8 @@
  * An older broker would close the connection on such a request, leaving the outcome of other puts in flight unknown.
  * Every put asks once for each connection, because it may be repeated only if the broker heeds its retry token.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
-import { keyLimitsLevelProblem, levelFeature, schedulesLevel } from '../../base/versions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { keyLimitsLevelProblem, levelFeature, schedulesLevel } from '../../protocol/domain/versions.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { controlLevelProblem, jobLevelProblem } from '../../protocol/jobs.ts'
 import type { Connection } from '../cluster/connection.ts'

@@ -1,6 +1,6 @@
 /** Writes each ordered message to the partition of its message group. */
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { setSlotGeneration } from '../../domain/slot-generation.ts'
+import { setSlotGeneration } from '../../protocol/domain/slot-generation.ts'
 import type { Admission } from '../admission.ts'
 import { GroupSlots } from './group-slots.ts'
 import { type RawSend, SendBatchError, type SentMessage } from '../producer/message-to-send.ts'

@@ -1,5 +1,5 @@
 /** Reports to operators how the slots and message groups of a topic map to partitions. */
-import { slotOf } from '../../domain/message-slots.ts'
+import { slotOf } from '../../protocol/domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
 import { check } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'

@@ -6,8 +6,8 @@
  * consumer group must have read to the end. Finally the messages must be deleted, or a consumer group that starts later
  * would read the old and the new partition side by side. If any step fails, all slots keep their partitions.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
-import { schedulesLevel } from '../../base/versions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { schedulesLevel } from '../../protocol/domain/versions.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { orderedRelease, ReleaseStep } from '../../protocol/apis/ordered-release.ts'
 import { GroupAdmin } from '../admin/group-admin.ts'

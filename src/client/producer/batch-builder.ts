@@ -8,10 +8,10 @@
  * ```
  */
 import { crc32c } from '../../base/encoding/crc32c.ts'
-import { Codec, compress } from '../../record/compression.ts'
-import { batchHeaderBytes, batchMagic, batchPrefixBytes } from '../../record/record-batch.ts'
-import { readRecords, type RecordHeader } from '../../record/records.ts'
-import { varintLength, writeVarint } from '../../record/varint.ts'
+import { Codec, compress } from '../../protocol/record/compression.ts'
+import { batchHeaderBytes, batchMagic, batchPrefixBytes } from '../../protocol/record/record-batch.ts'
+import { readRecords, type RecordHeader } from '../../protocol/record/records.ts'
+import { varintLength, writeVarint } from '../../protocol/record/varint.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import { RingMQError } from '../errors/error.ts'
 import { HeaderBlock } from './header-block.ts'

@@ -1,6 +1,6 @@
 /** Encodes the headers of one record, without the header count, in a buffer that is reused for each record. */
-import type { RecordHeader } from '../../record/records.ts'
-import { varintLength, writeVarint } from '../../record/varint.ts'
+import type { RecordHeader } from '../../protocol/record/records.ts'
+import { varintLength, writeVarint } from '../../protocol/record/varint.ts'
 import type { Bytes, RawMessage } from '../arguments.ts'
 
 /** A consumed message has the last value of a repeated header in `headers`, and all values in `repeatedHeaders`. */

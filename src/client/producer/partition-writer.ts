@@ -23,7 +23,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { programTimeout } from '../../base/host/program-time.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import { BatchBuilder, codecFor, type MarkBatch } from './batch-builder.ts'

@@ -1,6 +1,6 @@
 /** The options of producers, their validation, and the settings derived from them. */
 import { keyPartition } from '../../base/encoding/murmur2.ts'
-import type { Codec } from '../../record/compression.ts'
+import type { Codec } from '../../protocol/record/compression.ts'
 import {
   allowedDuration,
   type Bytes,

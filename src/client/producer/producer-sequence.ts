@@ -10,7 +10,7 @@
  * | producer unknown ({@link isForgotten}) | restarts at 0 with a new epoch or producer id |
  * | still unknown at the deadline, or rejected on a retry | also restarts, because its numbers may have been used |
  */
-import type { Codec } from '../../record/compression.ts'
+import type { Codec } from '../../protocol/record/compression.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { BatchBuilder } from './batch-builder.ts'

@@ -9,7 +9,7 @@
  * nothing about any partition. Sessions name topics by id, so a recreated topic causes an error even while it is idle.
  * RingMQ keeps one session for a connection, so each consumer, reader and table has its own connections.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { fetch } from '../../protocol/apis/fetch.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import { byTopic } from '../cluster/by-topic.ts'

@@ -1,5 +1,5 @@
 /** Decodes messages from the record batches of fetch responses, which `intact-batches.ts` must have checked. */
-import { Codec, CompressionError, decompress } from '../../record/compression.ts'
+import { Codec, CompressionError, decompress } from '../../protocol/record/compression.ts'
 import {
   baseOffsetOf,
   baseTimestampOf,
@@ -11,8 +11,14 @@ import {
   maxTimestampOf,
   nextOffsetOf,
   recordCountOf
-} from '../../record/record-batch.ts'
-import { omittedHeaders, RecordError, type RecordHeader, RecordReader, timestampOf } from '../../record/records.ts'
+} from '../../protocol/record/record-batch.ts'
+import {
+  omittedHeaders,
+  RecordError,
+  type RecordHeader,
+  RecordReader,
+  timestampOf
+} from '../../protocol/record/records.ts'
 
 export interface FetchedBatches {
   readonly partition: number

@@ -2,7 +2,7 @@
  * Checks received record batches. Brokers send stored batches without reading their records, so only the client can
  * notice that a disk has changed one. Nothing in a batch, not even its header, may be used before this check.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -13,7 +13,7 @@ import {
   recordCountOf,
   setInt32,
   validateStoredBatch
-} from '../../record/record-batch.ts'
+} from '../../protocol/record/record-batch.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { DamagedBatch } from './fetched-messages.ts'

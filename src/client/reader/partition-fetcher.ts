@@ -15,7 +15,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import { BrokerError, brokerError } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'

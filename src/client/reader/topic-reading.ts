@@ -1,7 +1,7 @@
 /** The implementation of a `Reader`. It reads a topic from a given position, and resumes there after a failure. */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Admission } from '../admission.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Cluster, OffsetRange, TopicInfo } from '../cluster/cluster.ts'

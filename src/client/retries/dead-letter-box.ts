@@ -9,7 +9,7 @@
  * - The response to a commit is lost. The notes are read again to learn the outcome.
  * - The topic is truncated while it is being read. Only records before the first unsettled letter are deleted.
  */
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
 import { unlessAborted } from '../arguments.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'

@@ -1,6 +1,6 @@
 /** Finds dead-letter topics by their setting `ringmq.retry.of`, whatever their names are. */
-import { isDerivedName, parseClaim } from '../../domain/dead-letters.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { isDerivedName, parseClaim } from '../../protocol/domain/dead-letters.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'

@@ -4,7 +4,7 @@
  */
 import { bytesOrNull } from '../../base/buffers.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
-import { letterFenceHeader } from '../../domain/share-skip.ts'
+import { letterFenceHeader } from '../../protocol/domain/share-skip.ts'
 import type { RawMessage } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'

@@ -1,5 +1,5 @@
 /** Holds the messages that a retrying consumer has fetched from one partition, until their outcomes are committed. */
-import { retryingMark } from '../../domain/dead-letters.ts'
+import { retryingMark } from '../../protocol/domain/dead-letters.ts'
 import type { MessageAttempt } from '../attempts/message-attempt.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'

@@ -1,5 +1,5 @@
 /** The names of a group's retry and dead-letter topics: `orders.billing.retry` and `orders.billing.dlq`. */
-import { derivedName, retrySuffix } from '../../domain/dead-letters.ts'
+import { derivedName, retrySuffix } from '../../protocol/domain/dead-letters.ts'
 import { defaultDeadSuffix } from './retry-policy.ts'
 
 export interface RetryNames {

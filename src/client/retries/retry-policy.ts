@@ -1,5 +1,5 @@
 /** The retry policy for failed messages, and its validation. */
-import { consumerWaitDaysMax, retrySuffix } from '../../domain/dead-letters.ts'
+import { consumerWaitDaysMax, retrySuffix } from '../../protocol/domain/dead-letters.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from '../arguments.ts'
 import {
   checkedBackOff,

@@ -1,6 +1,6 @@
 /** Sends the requests that manage the schedules of a cluster's job queue. A schedule's name is unique in its tube. */
-import { ErrorCode } from '../../domain/error-code.ts'
-import type { Timing } from '../../base/timing/timing.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import type { Timing } from '../../protocol/domain/schedules/timing.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'

@@ -2,7 +2,7 @@
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { bytesOrNull } from '../../base/buffers.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
-import type { Timing } from '../../base/timing/timing.ts'
+import type { Timing } from '../../protocol/domain/schedules/timing.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'

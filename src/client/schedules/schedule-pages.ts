@@ -1,6 +1,6 @@
 /** Reads the responses of the schedule APIs, for topics and for tubes. */
 import { localTime } from '../../base/timing/zones.ts'
-import { jobControlLevel, schedulesLevel } from '../../base/versions.ts'
+import { jobControlLevel, schedulesLevel } from '../../protocol/domain/versions.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import type { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import type { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'

@@ -1,5 +1,5 @@
 /** The public types that describe a schedule of messages. */
-import type { Timing } from '../../base/timing/timing.ts'
+import type { Timing } from '../../protocol/domain/schedules/timing.ts'
 
 /** A moment at which a schedule runs. */
 export interface ScheduleTick {

@@ -1,7 +1,7 @@
 /** A client's password or token, which all its connections share. */
 import { systemClock } from '../../base/clock.ts'
-import type { SaslMechanism, ScramMechanism } from '../../sasl/mechanisms.ts'
-import { ScramPassword } from '../../sasl/scram-client.ts'
+import type { SaslMechanism, ScramMechanism } from '../../security/sasl/mechanisms.ts'
+import { ScramPassword } from '../../security/sasl/scram-client.ts'
 import { beforeDeadline } from '../deadlines.ts'
 import { isText, type Login } from './security-options.ts'
 

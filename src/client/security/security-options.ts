@@ -1,7 +1,7 @@
 /** The client's options for TLS and for logging in, and their validation. No error message quotes a secret. */
 import type * as Tls from 'node:tls'
 import { isErrorNamed } from '../../base/host/realms.ts'
-import { type SaslMechanism, saslMechanisms } from '../../sasl/mechanisms.ts'
+import { type SaslMechanism, saslMechanisms } from '../../security/sasl/mechanisms.ts'
 import { optionsProblem } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 

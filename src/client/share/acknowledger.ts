@@ -4,7 +4,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { shareAcknowledge } from '../../protocol/apis/share-acknowledge.ts'
 import { AcknowledgeType, ShareSessionEpoch } from '../../protocol/group-fields.ts'
 import type { Cluster } from '../cluster/cluster.ts'

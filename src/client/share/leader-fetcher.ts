@@ -8,7 +8,7 @@
  *   slots taken, in which case the consumer gives them back (see `share-work.ts`).
  */
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { shareFetch } from '../../protocol/apis/share-fetch.ts'
 import { ShareSessionEpoch } from '../../protocol/group-fields.ts'

@@ -1,8 +1,8 @@
 /** Calls the handler for one message, and decides whether the message is finished, retried or a dead letter. */
 import { systemClock } from '../../base/clock.ts'
 import { isErrorNamed } from '../../base/host/realms.ts'
-import { shareWaitsLevel } from '../../base/versions.ts'
-import { shareErrorBytesMax } from '../../domain/share-skip.ts'
+import { shareWaitsLevel } from '../../protocol/domain/versions.ts'
+import { shareErrorBytesMax } from '../../protocol/domain/share-skip.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { MessageAttempt, type MessageRules } from '../attempts/message-attempt.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'

@@ -1,6 +1,6 @@
 /** The public API of the consumer for share groups. The first call loads the implementation. */
 import { isRegExp } from '../../base/host/realms.ts'
-import { consumerWaitDaysMax, shareBackOffMsMax } from '../../domain/dead-letters.ts'
+import { consumerWaitDaysMax, shareBackOffMsMax } from '../../protocol/domain/dead-letters.ts'
 import {
   type CallOptions,
   type Duration,

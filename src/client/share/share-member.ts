@@ -3,7 +3,7 @@
  * process a message, so a member that the group has removed simply joins again, and its handlers continue.
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { shareGroupHeartbeat } from '../../protocol/apis/share-group-heartbeat.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'

@@ -3,7 +3,7 @@
  * until the next metadata lookup. So all retries share one back-off, and the other partitions continue meanwhile.
  */
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { idOf } from '../cluster/topic-ids.ts'
 import { retryDelayMs } from '../deadlines.ts'

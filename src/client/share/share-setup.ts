@@ -1,8 +1,8 @@
 /** Prepares a share group for a consumer: checks the brokers, stores the group's settings, and creates its topics. */
 import { formatAddress } from '../../base/address.ts'
-import { groupProtocolsLevel, levelFeature, shareWaitsLevel } from '../../base/versions.ts'
-import { shareBackOffMsMax } from '../../domain/dead-letters.ts'
-import type { GroupSettingName } from '../../domain/group-settings.ts'
+import { groupProtocolsLevel, levelFeature, shareWaitsLevel } from '../../protocol/domain/versions.ts'
+import { shareBackOffMsMax } from '../../protocol/domain/dead-letters.ts'
+import type { GroupSettingName } from '../../protocol/domain/group-settings.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { GroupAdmin } from '../admin/group-admin.ts'
 import { alterGroupSettings, groupSettings } from '../admin/group-settings.ts'

@@ -9,7 +9,7 @@
  * docs/internals/client.md lists the sequences of events that these steps guard against.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
-import { suspectLapses } from '../../domain/share-suspects.ts'
+import { suspectLapses } from '../../protocol/domain/share-suspects.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
 import { type DamagedBatch, messagesIn, type ReceivedMessage } from '../reader/fetched-messages.ts'

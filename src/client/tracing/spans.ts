@@ -7,7 +7,7 @@
  */
 import type * as Api from '@opentelemetry/api'
 import type { HostPort } from '../../base/address.ts'
-import { jobBounds } from '../../domain/job-bounds.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { loadPackage } from '../../base/load-package.ts'
 import { withoutSecrets } from '../../base/text/secrets.ts'
 import { isError } from '../../base/host/realms.ts'

@@ -1,7 +1,7 @@
 /** Sends the messages of one transaction in order, batched by partition, and stops at the first failure. */
 import { copyArgument } from '../../base/copy-argument.ts'
 import { timeoutSignal } from '../../base/host/real-timers.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { Admission } from '../admission.ts'
 import { durationMs, type HeaderValue } from '../arguments.ts'

@@ -13,9 +13,9 @@
  * ```
  */
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode, isRetriable } from '../../domain/error-code.ts'
-import { transactionsTopic } from '../../domain/internal-topics.ts'
-import { levelFeature } from '../../base/versions.ts'
+import { ErrorCode, isRetriable } from '../../protocol/domain/error-code.ts'
+import { transactionsTopic } from '../../protocol/domain/internal-topics.ts'
+import { levelFeature } from '../../protocol/domain/versions.ts'
 import { addOffsetsToTxn } from '../../protocol/apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../protocol/apis/add-partitions-to-txn.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'

@@ -1,9 +1,9 @@
 /** Shows the messages of one request. A key or value that names a schema gets its decoded form beside its bytes. */
 import { setImmediate } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
-import type { Decoder } from '../../schemas/decoder.ts'
-import type { Decoding } from '../../schemas/schema.ts'
-import { type Content, frameOf, type Part } from '../../schemas/wire.ts'
+import type { Decoder } from '../schemas/decoder.ts'
+import type { Decoding } from '../schemas/schema.ts'
+import { type Content, frameOf, type Part } from '../schemas/wire.ts'
 import type { RouteContext } from '../route-context.ts'
 import { maybeCollectGarbage } from '../memory-pool.ts'
 import { pageBytesMax, showBytes, type Showing } from './bytes.ts'

@@ -1,6 +1,6 @@
 /** Converts the keys and values of one request to bytes, and encodes those that name a subject of the registry. */
-import type { RecordHeader } from '../../record/records.ts'
-import { headerNames, type IdPlace, type Part } from '../../schemas/wire.ts'
+import type { RecordHeader } from '../../protocol/record/records.ts'
+import { headerNames, type IdPlace, type Part } from '../schemas/wire.ts'
 import type { RouteContext } from '../route-context.ts'
 import { bytesFrom } from './bytes.ts'
 import type { openEncoder } from './registry.ts'

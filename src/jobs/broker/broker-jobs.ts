@@ -1,7 +1,7 @@
 /** Converts jobs from the broker client's format to the `JobStorage` format, which leaves out unused fields. */
 import { bufferOf } from '../../base/buffers.ts'
-import { jobBounds } from '../../domain/job-bounds.ts'
-import { tickOfRunKey } from '../../base/timing/timing.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
+import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
 import { invalidArgument } from '../../client/errors/error.ts'
 import type { ClaimedJob, SeenJob, TubeCounts, TubeLimits } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'

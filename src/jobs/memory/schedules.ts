@@ -1,8 +1,8 @@
 /** The schedules of a storage in memory. They follow the wall clock, unlike its jobs. */
 import type { Clock } from '../../base/clock.ts'
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
-import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
-import { skewMsMax } from '../../base/timing/timetable.ts'
+import type { ScheduledJobs } from '../../protocol/domain/scheduled-jobs.ts'
+import { skewMsMax } from '../../protocol/domain/schedules/timetable.ts'
 import type { ScheduleStore } from '../schedules/local-schedules.ts'
 import type { Schedule, Template } from '../schedules/schedule.ts'
 import { sweepStepsMax } from '../schedules/ticking.ts'

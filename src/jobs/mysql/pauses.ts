@@ -1,5 +1,5 @@
 /** Stores the paused topics in MySQL. The queries that reserve jobs check them inline, which saves a round trip. */
-import { jobBounds } from '../../domain/job-bounds.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { tooManyPauses } from '../storage/bounds.ts'
 import type { MySQLDatabase } from './database.ts'
 import type { MySQLTables } from './tables.ts'

@@ -2,8 +2,8 @@
  * Stores schedules in MySQL. For each run, one transaction locks the schedule, sets its next run time and inserts the
  * job. So each run happens once, however many programs poll, and even if the response to the commit is lost.
  */
-import { afterRun, planTrigger } from '../../base/timing/progression.ts'
-import { schedulesMax } from '../../base/timing/timing.ts'
+import { afterRun, planTrigger } from '../../protocol/domain/schedules/progression.ts'
+import { schedulesMax } from '../../protocol/domain/schedules/timing.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { aliasRange, dueRanges, freeId, rowOf, scheduleOf, shiftMs } from '../schedules/rows.ts'
 import {

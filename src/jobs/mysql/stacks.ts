@@ -7,7 +7,7 @@
  * The total can therefore exceed the limit by what other programs store in those seconds.
  */
 import { systemClock } from '../../base/clock.ts'
-import { jobBounds } from '../../domain/job-bounds.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import type { Row } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import type { MySQLTables } from './tables.ts'

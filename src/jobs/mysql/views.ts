@@ -1,6 +1,6 @@
 /** Reads jobs in MySQL without reserving them. */
-import { searchBounds } from '../../domain/job-search.ts'
-import { tickOfRunKey } from '../../base/timing/timing.ts'
+import { searchBounds } from '../../protocol/domain/job-search.ts'
+import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
 import { idsOf, type Row, type Session, type Value } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import { stackOf } from './stacks.ts'

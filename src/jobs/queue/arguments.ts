@@ -1,7 +1,7 @@
 /**
  * The arguments of a queue's methods, and their validation. An invalid one throws a RingMQError, `INVALID_ARGUMENT`.
  */
-import { jobBounds, jobDefaults } from '../../domain/job-bounds.ts'
+import { jobBounds, jobDefaults } from '../../protocol/domain/job-bounds.ts'
 import { type Duration, durationMs, isBytes, optionsProblem, sizeBytes } from '../../client/arguments.ts'
 import { checkedDelay, checkedDuration, invalidDuration, warnIfSeconds } from '../../client/durations.ts'
 import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'

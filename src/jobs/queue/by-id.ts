@@ -1,7 +1,7 @@
 /** The operations that take only a job's id. Each must first look up the job's state, and who has reserved the job. */
 import { RingMQError } from '../../client/errors/error.ts'
 import { warn } from '../../client/warnings.ts'
-import { debouncedKickText } from '../../domain/debounced-kicks.ts'
+import { debouncedKickText } from '../../protocol/domain/debounced-kicks.ts'
 import { checkedId } from './arguments.ts'
 import type { Job } from '../job.ts'
 import { QueueCore } from './queue-core.ts'

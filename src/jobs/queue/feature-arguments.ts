@@ -1,8 +1,8 @@
 /** The arguments of results, flows, limits and schedules, and their validation. */
 import { isDate } from '../../base/host/realms.ts'
-import { jobBounds } from '../../domain/job-bounds.ts'
-import { keyRateProblem } from '../../base/timing/key-rate.ts'
-import { scheduleNameProblem, timingProblem } from '../../base/timing/timing.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
+import { keyRateProblem } from '../../protocol/domain/key-rate.ts'
+import { scheduleNameProblem, timingProblem } from '../../protocol/domain/schedules/timing.ts'
 import { type Duration, durationMs, requireObject } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { errorStack, errorText } from '../../client/errors/error-text.ts'

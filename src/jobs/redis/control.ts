@@ -19,7 +19,7 @@
  * | stores another error | hides the stack trace, because `stackOf` differs from the error |
  * | buries a job, or kicks it and buries it again | starts the period in `tidy`, because the job's `wait` is 0 |
  */
-import { jobBounds } from '../../domain/job-bounds.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { resultsMax } from '../storage/bounds.ts'
 import { finishing } from './flows.ts'
 import { removing, script } from './lua.ts'

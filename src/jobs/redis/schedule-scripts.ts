@@ -11,7 +11,7 @@
  *
  * The client computes the run times, so a script changes a schedule's record only by compare-and-set.
  */
-import { schedulesMax } from '../../base/timing/timing.ts'
+import { schedulesMax } from '../../protocol/domain/schedules/timing.ts'
 import { dueRanges, shiftMs } from '../schedules/rows.ts'
 import { sweepStepsMax } from '../schedules/ticking.ts'
 import { puttingFlow, referring } from './flows.ts'

@@ -6,9 +6,9 @@
  * writing a record, `set` gives the index entry a new version, so that a concurrent deletion cannot remove it.
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
-import { afterRun, type Plan, planTrigger } from '../../base/timing/progression.ts'
-import type { Position } from '../../base/timing/timetable.ts'
-import { schedulesMax } from '../../base/timing/timing.ts'
+import { afterRun, type Plan, planTrigger } from '../../protocol/domain/schedules/progression.ts'
+import type { Position } from '../../protocol/domain/schedules/timetable.ts'
+import { schedulesMax } from '../../protocol/domain/schedules/timing.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { aliasOf, rowOf, scheduleOf } from '../schedules/rows.ts'
 import {

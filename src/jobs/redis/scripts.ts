@@ -3,7 +3,7 @@
  * is out of memory. A script defines the functions for results and flows only once it has met such a job, because
  * defining them costs time in each call.
  */
-import { searchBounds } from '../../domain/job-search.ts'
+import { searchBounds } from '../../protocol/domain/job-search.ts'
 import { resultsMax } from '../storage/bounds.ts'
 import { controlling, controlScripts } from './control.ts'
 import { finishedJobBytes, finishing, flowScripts } from './flows.ts'

@@ -1,5 +1,5 @@
 /** Converts jobs to the arguments of the Redis scripts, and their responses to jobs. */
-import { tickOfRunKey } from '../../base/timing/timing.ts'
+import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
 import type { Argument } from './request.ts'
 import { type RedisTopics, textOf } from './topics.ts'
 import type { ChildFailurePolicy, NewFlowJob } from '../storage/storage-features.ts'

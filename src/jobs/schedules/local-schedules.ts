@@ -1,7 +1,7 @@
 /** The schedules of the storages whose calls are synchronous and atomic: memory and SQLite. */
-import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
-import { afterRun, planTrigger } from '../../base/timing/progression.ts'
-import { schedulesMax } from '../../base/timing/timing.ts'
+import type { ScheduledJobs } from '../../protocol/domain/scheduled-jobs.ts'
+import { afterRun, planTrigger } from '../../protocol/domain/schedules/progression.ts'
+import { schedulesMax } from '../../protocol/domain/schedules/timing.ts'
 import { canRun, type JobNode, type JobNodes } from '../storage/flow-rules.ts'
 import type { StoredSchedule } from '../storage/storage-control.ts'
 import type { NewFlowJob, NewSchedule, JobScheduleInfo } from '../storage/storage-features.ts'

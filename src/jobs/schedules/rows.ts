@@ -12,8 +12,8 @@
  * | counts intervals from the due time | an overdue tick of a former timing is stored beside one of the new timing |
  */
 import { createHash } from 'node:crypto'
-import { type Position, skewMsMax, Timetable } from '../../base/timing/timetable.ts'
-import { ruleOf, timingOfRule } from '../../base/timing/timing.ts'
+import { type Position, skewMsMax, Timetable } from '../../protocol/domain/schedules/timetable.ts'
+import { ruleOf, timingOfRule } from '../../protocol/domain/schedules/timing.ts'
 import type { Schedule } from './schedule.ts'
 
 export interface ScheduleRow extends Position {

@@ -1,8 +1,14 @@
 /** The schedule type and the logic to set, find and pause one, for the memory, SQLite, MySQL and Redis storages. */
-import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../domain/scheduled-jobs.ts'
-import { afterPause, afterSet, lossOfChange, type Progression, upcoming } from '../../base/timing/progression.ts'
-import { Timetable } from '../../base/timing/timetable.ts'
-import { ambiguityText, namesakeText, schedulesMax } from '../../base/timing/timing.ts'
+import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../protocol/domain/scheduled-jobs.ts'
+import {
+  afterPause,
+  afterSet,
+  lossOfChange,
+  type Progression,
+  upcoming
+} from '../../protocol/domain/schedules/progression.ts'
+import { Timetable } from '../../protocol/domain/schedules/timetable.ts'
+import { ambiguityText, namesakeText, schedulesMax } from '../../protocol/domain/schedules/timing.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import type { StoredSchedule } from '../storage/storage-control.ts'

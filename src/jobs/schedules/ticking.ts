@@ -1,9 +1,15 @@
 /** Shared logic for running due schedules without a broker: paging, pauses, warnings, and building a run's jobs. */
-import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
+import type { ScheduledJobs } from '../../protocol/domain/scheduled-jobs.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
-import { clockProblem, lossOfStep, outageMsMin, type Plan, planStep } from '../../base/timing/progression.ts'
-import { runTrace } from '../../base/timing/run-trace.ts'
-import { runKey } from '../../base/timing/timing.ts'
+import {
+  clockProblem,
+  lossOfStep,
+  outageMsMin,
+  type Plan,
+  planStep
+} from '../../protocol/domain/schedules/progression.ts'
+import { runTrace } from '../../protocol/domain/schedules/run-trace.ts'
+import { runKey } from '../../protocol/domain/schedules/timing.ts'
 import type { RingMQError } from '../../client/errors/error.ts'
 import { warn, warnOnce } from '../../client/warnings.ts'
 import type { NewFlowJob } from '../storage/storage-features.ts'

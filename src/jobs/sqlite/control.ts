@@ -2,7 +2,7 @@
  * Pauses topics, unblocks debounced jobs and expires buried jobs in a SQLite file. Workers of older RingMQ versions
  * know none of these features, so this module also repairs what they leave behind.
  */
-import { jobBounds } from '../../domain/job-bounds.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { tooManyPauses } from '../storage/bounds.ts'
 import { cancel } from '../storage/flow-rules.ts'
 import { limit, type SQLiteFile } from './file.ts'

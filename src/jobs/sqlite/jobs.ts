@@ -8,8 +8,8 @@
  */
 import { bufferOf } from '../../base/buffers.ts'
 import type { Clock } from '../../base/clock.ts'
-import { jobBounds } from '../../domain/job-bounds.ts'
-import { searchBounds } from '../../domain/job-search.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
+import { searchBounds } from '../../protocol/domain/job-search.ts'
 import { stacksBytesMax } from '../storage/bounds.ts'
 import { isFinished, type NodeState, withOptions } from '../storage/flow-rules.ts'
 import { searchStep } from '../storage/search-step.ts'

@@ -3,7 +3,7 @@
  * neither held nor throttled.
  */
 import type { RecentStarts } from '../../base/rate-window.ts'
-import { keyRateOf } from '../../base/timing/key-rate.ts'
+import { keyRateOf } from '../../protocol/domain/key-rate.ts'
 import { limitedTopicsMax } from '../storage/bounds.ts'
 import {
   claimFairly,

@@ -2,7 +2,7 @@
  * The schedules in a SQLite file. The first process to find one due advances it and puts its job in one transaction.
  */
 import { bufferOf } from '../../base/buffers.ts'
-import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
+import type { ScheduledJobs } from '../../protocol/domain/scheduled-jobs.ts'
 import type { ScheduleStore } from '../schedules/local-schedules.ts'
 import { aliasRange, dueRanges, rowOf, scheduleOf, type ScheduleRow, shiftMs } from '../schedules/rows.ts'
 import type { Schedule, Template } from '../schedules/schedule.ts'

@@ -1,5 +1,5 @@
 /** The bounds that the library's storages share. Those of jobs' options and of flows are in `jobBounds`. */
-import { jobBounds } from '../../domain/job-bounds.ts'
+import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 
 export const limitedTopicsMax = 10_000

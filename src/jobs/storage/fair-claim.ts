@@ -14,7 +14,7 @@ import {
   recordStarts,
   windowOf
 } from '../../base/rate-window.ts'
-import { keyRateOf } from '../../base/timing/key-rate.ts'
+import { keyRateOf } from '../../protocol/domain/key-rate.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { limitedTopicsMax } from './bounds.ts'
 import { expiredText, type Outcome } from './storage.ts'

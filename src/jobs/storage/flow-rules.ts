@@ -3,7 +3,7 @@
  * jobs). Each parent counts its children, which takes synchronous, atomic updates, so only the memory and SQLite
  * storages use this module. A lone job whose result is kept (`keep`) is treated as a flow of one job.
  */
-import { tickOfRunKey } from '../../base/timing/timing.ts'
+import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
 import { resultsBytesMax, resultsMax } from './bounds.ts'
 import type { JobState, NewJob, Outcome, StoredJob } from './storage.ts'
 import type { Cancellation } from './storage-control.ts'

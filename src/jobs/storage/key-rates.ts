@@ -3,7 +3,7 @@
  * until its allowance is whole again, even if it has no jobs left. Only sweeps follow the time, so that a claim never
  * has to pass over waiting keys.
  */
-import { charged, converted, isSameRate, type KeyRate, opensAt, refunded } from '../../base/timing/key-rate.ts'
+import { charged, converted, isSameRate, type KeyRate, opensAt, refunded } from '../../protocol/domain/key-rate.ts'
 import { sweepJobsMax } from './storage.ts'
 
 export interface KeyUsage {

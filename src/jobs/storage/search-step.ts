@@ -1,6 +1,6 @@
 /** Searches a topic's jobs in steps, so that the storage serves other calls in between. */
 import { nextTurn } from '../../base/host/real-timers.ts'
-import { jobMatcher, searchBounds } from '../../domain/job-search.ts'
+import { jobMatcher, searchBounds } from '../../protocol/domain/job-search.ts'
 import type { JobInfo } from './storage.ts'
 import type { JobSearch, SearchPage } from './storage-control.ts'
 

@@ -3,7 +3,7 @@
  * argument, so a storage checks only the limits that depend on what it holds (bounds.ts). A rejected call stores
  * nothing.
  */
-import type { Timing } from '../../base/timing/timing.ts'
+import type { Timing } from '../../protocol/domain/schedules/timing.ts'
 import type { NewJob } from './new-job.ts'
 
 /**

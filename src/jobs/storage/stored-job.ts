@@ -1,5 +1,5 @@
 /** The types that describe stored jobs. */
-import type { JobTick } from '../../base/timing/timing.ts'
+import type { JobTick } from '../../protocol/domain/schedules/timing.ts'
 
 /**
  * The state of a job between `put` and `delete`: waiting for its delay, waiting for a worker, held by a worker, or set

@@ -1,5 +1,5 @@
 /** The state and services that all beanstalkd clients of a thread share. */
-import type { MetricRow } from '../../base/metrics/metrics.ts'
+import type { MetricRow } from '../../runtime/metrics/metrics.ts'
 import type { Backlog } from '../backlog.ts'
 import type { FramePool } from '../frame-pool.ts'
 import type { JobsPort } from './jobs-port.ts'

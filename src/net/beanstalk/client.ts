@@ -7,8 +7,8 @@
  * command waits for the responses to the commands before it.
  */
 import type { ClaimedJob, JobDone, JobsClaimed, RetryToken } from '../../actors/partition/jobs/messages.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { metrics } from '../../base/metrics/metrics.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { metrics } from '../../runtime/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { ResponseQueue, type OpenCommand } from './response-queue.ts'
 import { responses, words, type ResponseText } from './response-text.ts'
@@ -19,7 +19,7 @@ import type { Line } from './line.ts'
 import { Reservations } from './reservations.ts'
 import type { ClientHost } from './client-host.ts'
 import { dependsOnReferences } from './tube-references.ts'
-import { isMemoryShortage } from '../../base/text/memory-shortage.ts'
+import { isMemoryShortage } from '../../protocol/domain/memory-shortage.ts'
 
 /** The most commands that one client may have in flight; further commands wait. A power of two. */
 const commandsMax = 64

@@ -2,8 +2,8 @@
  * Checks the right of a beanstalkd command before its request goes to the leader. A denied command gets
  * `NOT_PERMITTED`. A command that names a job's id gets `NOT_FOUND` instead, so that it does not reveal the job.
  */
-import { clusterResource, Operation, resourceText, ResourceType, tubeResource } from '../../domain/acl.ts'
-import { ErrorCode, errorName } from '../../domain/error-code.ts'
+import { clusterResource, Operation, resourceText, ResourceType, tubeResource } from '../../protocol/domain/acl.ts'
+import { ErrorCode, errorName } from '../../protocol/domain/error-code.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { type JobDone, jobRequests } from '../../actors/partition/jobs/messages.ts'
 import type { Audit } from '../../security/audit.ts'

@@ -1,5 +1,5 @@
 /** What a client's session needs to know about a beanstalkd command. commands.ts declares the commands. */
-import type { Operation } from '../../domain/acl.ts'
+import type { Operation } from '../../protocol/domain/acl.ts'
 import type { ClientHost } from './client-host.ts'
 import type { ResponseText } from './response-text.ts'
 

@@ -1,8 +1,8 @@
 /** Declares each beanstalkd command: its text, its arguments, its request to the leader and its response. */
 import type * as Leader from '../../actors/partition/jobs/messages.ts'
 import { assert } from '../../base/assert.ts'
-import { metrics } from '../../base/metrics/metrics.ts'
-import { Operation } from '../../domain/acl.ts'
+import { metrics } from '../../runtime/metrics/metrics.ts'
+import { Operation } from '../../protocol/domain/acl.ts'
 import type { Client } from './client.ts'
 import type { Command } from './command.ts'
 import type { JobRequestBody } from './jobs-port.ts'

@@ -11,9 +11,9 @@
  */
 import { isRepeatable, type JobDone, type UseTubes } from '../../actors/partition/jobs/messages.ts'
 import type { TopicsCreated } from '../../actors/controller/messages.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { jobsTopic } from '../../domain/internal-topics.ts'
+import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
 import { type RandomSource, uint53 } from '../../base/prng.ts'
@@ -22,9 +22,9 @@ import { dependsOnReferences } from './tube-references.ts'
 import type { Flushable, Gateway, TimeWaiter } from '../gateway/gateway.ts'
 import type { Requester } from '../gateway/requests-in-flight.ts'
 import { addressTo, type Leader, leaderOf } from '../gateway/partition-leaders.ts'
-import type { TellPartition } from '../../replica/link-messages.ts'
+import type { TellPartition } from '../../replication/replica/link-messages.ts'
 import { type Reply, type Undeliverable, undeliverable } from '../../runtime/actor.ts'
-import { fullnessLevel } from '../../base/versions.ts'
+import { fullnessLevel } from '../../protocol/domain/versions.ts'
 
 const makeTopicMs = 5000
 const makeTopicPauseMs = 1000

@@ -8,7 +8,7 @@
  */
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
+import { metrics, type Metric, type MetricRow } from '../../runtime/metrics/metrics.ts'
 import { anonymousCaller, type Caller, originOf } from '../../security/caller.ts'
 import { Backlog } from '../backlog.ts'
 import { type ConnectionCapacity, logClosed, memoryShortageOf, rejectionOf, stopReason } from '../client-policy.ts'

@@ -7,9 +7,9 @@
  * dead-letter topics, however, because the group's consumers write there. A claim without an owner is always valid.
  */
 import { claimOwnerKey } from '../../config/topic-config.ts'
-import { Operation, ResourceType } from '../../domain/acl.ts'
-import { claimSetting, isDerivedName, parseClaim } from '../../domain/dead-letters.ts'
-import type { Owner } from '../../domain/owner.ts'
+import { Operation, ResourceType } from '../../protocol/domain/acl.ts'
+import { claimSetting, isDerivedName, parseClaim } from '../../protocol/domain/dead-letters.ts'
+import type { Owner } from '../../protocol/domain/owner.ts'
 import { isDeleted, type Secured } from './owner-rights.ts'
 
 export interface ClaimOwner extends Owner {

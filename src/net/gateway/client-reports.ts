@@ -1,5 +1,5 @@
 /** Messages that let a thread list or close other threads' connections, and read their traffic and audit entries. */
-import type { TrafficReport } from '../../base/metrics/traffic.ts'
+import type { TrafficReport } from '../../protocol/domain/traffic.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { Audit } from '../../security/audit.ts'
 import { shortName } from '../traffic-meter.ts'

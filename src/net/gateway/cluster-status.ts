@@ -1,6 +1,6 @@
 /** Builds /cluster/status: the cluster according to this broker's metadata, for monitoring systems and operators. */
-import type { UnfitCause } from '../../domain/unfitness.ts'
-import { placementRisks, type PlacementRisks } from '../../domain/placement/risks.ts'
+import type { UnfitCause } from '../../protocol/domain/unfitness.ts'
+import { placementRisks, type PlacementRisks } from '../../protocol/domain/placement/risks.ts'
 import {
   noActor,
   noNode,
@@ -9,7 +9,7 @@ import {
   type TopicImage
 } from '../../actors/controller/messages.ts'
 import type { MemberId, NodeId, TopicId } from '../../base/ids.ts'
-import { slotCounts } from '../../domain/message-slots.ts'
+import { slotCounts } from '../../protocol/domain/message-slots.ts'
 
 export interface ClusterStatus {
   /** The active controller, null while none is known. */

@@ -3,9 +3,9 @@
  * of that partition is the coordinator. The metadata may be stale, so the coordinator itself checks that it leads.
  */
 import { noActor, type BrokerImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
-import { groupPartition } from '../../domain/group-partition.ts'
+import { groupPartition } from '../../protocol/domain/group-partition.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { type InternalTopic, isInternal } from '../../domain/internal-topics.ts'
+import { type InternalTopic, isInternal } from '../../protocol/domain/internal-topics.ts'
 import type { MetadataCache } from './metadata-cache.ts'
 
 export class CoordinatorTopic {

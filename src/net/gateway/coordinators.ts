@@ -9,7 +9,7 @@
  */
 import { noActor, noNode, type BrokerImage } from '../../actors/controller/messages.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { groupsTopic, isClosed } from '../../domain/internal-topics.ts'
+import { groupsTopic, isClosed } from '../../protocol/domain/internal-topics.ts'
 import type { MetadataCache } from './metadata-cache.ts'
 import { CoordinatorTopic } from './coordinator-topic.ts'
 

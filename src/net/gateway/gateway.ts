@@ -17,8 +17,8 @@ import type {
   SecuritySynced
 } from '../../actors/controller/messages.ts'
 import type { ActorId, TopicId } from '../../base/ids.ts'
-import { transactionsTopic } from '../../domain/internal-topics.ts'
-import type { AskLeader } from '../../replica/link-messages.ts'
+import { transactionsTopic } from '../../protocol/domain/internal-topics.ts'
+import type { AskLeader } from '../../replication/replica/link-messages.ts'
 import {
   type Actor,
   type Message,

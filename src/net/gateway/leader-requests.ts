@@ -3,11 +3,11 @@
  * gateway finds the leader in its metadata.
  */
 import type { MetadataRead } from '../../actors/controller/messages.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { groupPartition } from '../../domain/group-partition.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { groupPartition } from '../../protocol/domain/group-partition.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { groupsTopic, isClosed, transactionsTopic } from '../../domain/internal-topics.ts'
-import type { AskLeader, Place, TopicUnknown } from '../../replica/link-messages.ts'
+import { groupsTopic, isClosed, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
+import type { AskLeader, Place, TopicUnknown } from '../../replication/replica/link-messages.ts'
 import { type Reply, undeliverable } from '../../runtime/actor.ts'
 import type { ActorRequest } from './actor-request.ts'
 import type { MetadataCache } from './metadata-cache.ts'

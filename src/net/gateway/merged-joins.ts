@@ -4,7 +4,7 @@
  */
 import type { JoinTransaction } from '../../actors/coordinator/transactions/messages.ts'
 import type { TopicId } from '../../base/ids.ts'
-import type { AskLeader } from '../../replica/link-messages.ts'
+import type { AskLeader } from '../../replication/replica/link-messages.ts'
 import { forward, type Router } from './leader-requests.ts'
 
 const joinOf = ({ body }: AskLeader): JoinTransaction => body as JoinTransaction

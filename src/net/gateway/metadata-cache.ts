@@ -3,8 +3,8 @@
  * finds a partition's actor without leaving the thread. The copy may be stale, so a partition itself checks that it
  * leads.
  */
-import type { UnfitCause } from '../../domain/unfitness.ts'
-import { copySlots } from '../../domain/message-slots.ts'
+import type { UnfitCause } from '../../protocol/domain/unfitness.ts'
+import { copySlots } from '../../protocol/domain/message-slots.ts'
 import {
   noNode,
   type BrokerImage,
@@ -14,9 +14,9 @@ import {
   type TopicImage
 } from '../../actors/controller/messages.ts'
 import { isTiered } from '../../config/tiering.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { MemberId, NodeId, TopicId } from '../../base/ids.ts'
-import { isInternal } from '../../domain/internal-topics.ts'
+import { isInternal } from '../../protocol/domain/internal-topics.ts'
 
 const emptyCluster: ClusterImage = { brokers: [], controller: noNode, self: noNode, featureLevel: 0 }
 

@@ -1,6 +1,6 @@
 /** The messages by which any thread queries the metrics history and the alerts, which thread 0 holds. */
 import type { ActorId } from '../../base/ids.ts'
-import type { HistoryRange, SeriesName } from '../../base/metrics/series.ts'
+import type { HistoryRange, SeriesName } from '../../protocol/domain/series.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 
 /** The network actor of thread 0. */

@@ -1,5 +1,5 @@
 /** Stored work, such as a schedule, runs without a client connection. This applies its owner's ACLs and quotas. */
-import type { Owner } from '../../domain/owner.ts'
+import type { Owner } from '../../protocol/domain/owner.ts'
 import { adminPrincipal, type Caller, principalOf } from '../../security/caller.ts'
 import { clientIdLengthMax, clientLimits } from '../../security/quota-limits.ts'
 import { nameLengthMax } from '../../security/tables.ts'

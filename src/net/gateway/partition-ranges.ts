@@ -5,8 +5,8 @@
  */
 import type { BrokerImage, PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
 import { type ListedOffset, offsetQuery } from '../../actors/partition/messages.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import { securityLevel } from '../../base/versions.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { securityLevel } from '../../protocol/domain/versions.ts'
 import { nextTurn } from '../../base/host/real-timers.ts'
 import type { Gateway } from './gateway.ts'
 import { addressTo, leaderOf } from './partition-leaders.ts'

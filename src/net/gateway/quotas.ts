@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { Message } from '../../base/effect.ts'
-import { type MetricRow, metrics, quotaNames } from '../../base/metrics/metrics.ts'
+import { type MetricRow, metrics, quotaNames } from '../../runtime/metrics/metrics.ts'
 import type { TimerId } from '../../runtime/actor.ts'
 import { anonymousPrincipal, type Caller, hostOf } from '../../security/caller.ts'
 import type { ConnectionCounts } from '../../runtime/threads/connection-counts.ts'

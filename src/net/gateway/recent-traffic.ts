@@ -12,7 +12,7 @@ import {
   sourceOf,
   type TrafficReport,
   type TrafficRow
-} from '../../base/metrics/traffic.ts'
+} from '../../protocol/domain/traffic.ts'
 import { shortName } from '../traffic-meter.ts'
 import type { ConnectedClient } from './connected-client.ts'
 

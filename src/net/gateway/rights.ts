@@ -2,7 +2,7 @@
  * Checks the permissions of all Kafka, beanstalkd and HTTP requests. It applies the ACLs, with three additions: super
  * users bypass them, the security mode `migrate` only logs violations, and denials go to the audit log.
  */
-import { aclText, nameIn, Operation, resourceText, type ResourceType, wildcard } from '../../domain/acl.ts'
+import { aclText, nameIn, Operation, resourceText, type ResourceType, wildcard } from '../../protocol/domain/acl.ts'
 import type { Audit, AuditedClient } from '../../security/audit.ts'
 import { adminPrincipal } from '../../security/caller.ts'
 import type { SecurityCache } from './security-cache.ts'

@@ -6,8 +6,8 @@
  * back to an older version, which a restarted controller has until it finds a leader.
  */
 import type { SecurityChanged, SecuritySynced } from '../../actors/controller/messages.ts'
-import type { ScramMechanism } from '../../sasl/mechanisms.ts'
-import type { ScramVerifier } from '../../sasl/scram-keys.ts'
+import type { ScramMechanism } from '../../security/sasl/mechanisms.ts'
+import type { ScramVerifier } from '../../security/sasl/scram-keys.ts'
 import { Authorizer } from '../../security/authorizer.ts'
 import type { SecurityRecord } from '../../security/records.ts'
 import { aclKey, SecurityTables, type User } from '../../security/tables.ts'

@@ -8,7 +8,7 @@
 import { nextTurn } from '../../base/host/real-timers.ts'
 import type { PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
 import type { CommittedGroup, CommittedListed } from '../../actors/coordinator/groups/messages.ts'
-import { isInternal } from '../../domain/internal-topics.ts'
+import { isInternal } from '../../protocol/domain/internal-topics.ts'
 import type { GroupLag, GroupLags, TopicLag } from './group-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { lagIn, partitionRanges, type PartitionRange, type WantedPartition } from '../gateway/partition-ranges.ts'

@@ -1,5 +1,5 @@
 /** Computes the responses to GET /health and /ready. */
-import { diskStalledSeconds } from '../../domain/unfitness.ts'
+import { diskStalledSeconds } from '../../protocol/domain/unfitness.ts'
 import { noNode } from '../../actors/controller/messages.ts'
 import { replicasBehind } from '../gateway/cluster-status.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'

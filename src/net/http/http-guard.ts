@@ -3,8 +3,8 @@
  * `Authorization` header, its certificate or its listener, and needs Describe on the cluster.
  */
 import type { ListenerConfig } from '../../config/listeners.ts'
-import { clusterResource, Operation, ResourceType } from '../../domain/acl.ts'
-import { isScram } from '../../sasl/mechanisms.ts'
+import { clusterResource, Operation, ResourceType } from '../../protocol/domain/acl.ts'
+import { isScram } from '../../security/sasl/mechanisms.ts'
 import { type Audit, insecureKinds } from '../../security/audit.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Connection } from '../connection.ts'

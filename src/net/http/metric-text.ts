@@ -1,5 +1,5 @@
 /** Formats metrics that have thousands of lines by hand, because prom-client would block the thread for too long. */
-import type { Gauge } from '../../base/metrics/series.ts'
+import type { Gauge } from '../../protocol/domain/series.ts'
 
 export const metricHead = (name: string, help: string, type: 'gauge' | 'counter' = 'gauge'): string =>
   `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`

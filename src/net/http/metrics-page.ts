@@ -3,11 +3,11 @@
  * It is loaded with the first page, so a broker that is never scraped does not pay for it.
  */
 import type { Registry as PromRegistry } from 'prom-client'
-import { type Metric, type MetricRow, metricList, metricRows, metrics } from '../../base/metrics/metrics.ts'
-import { residentBytes } from '../../base/metrics/resident-memory.ts'
-import { topicMetricList, topicMetrics } from '../../base/metrics/topic-metrics.ts'
+import { type Metric, type MetricRow, metricList, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import { residentBytes } from '../../runtime/metrics/resident-memory.ts'
+import { topicMetricList, topicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import type { OwnPartitions } from '../gateway/cluster-status.ts'
-import type { Gauge } from '../../base/metrics/series.ts'
+import type { Gauge } from '../../protocol/domain/series.ts'
 import { groupLines, type GroupLags } from './group-lines.ts'
 import { gaugeLines } from './metric-text.ts'
 import { type ShownTubes, tubeLines } from './tube-lines.ts'

@@ -1,6 +1,6 @@
 /** Reads the tube counts for the metrics page, on the broker that leads the job queue. */
 import type { TubesListed } from '../../actors/partition/jobs/messages.ts'
-import { jobsTopic } from '../../domain/internal-topics.ts'
+import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import type { ShownTubes } from './tube-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { leaderOf } from '../gateway/partition-leaders.ts'

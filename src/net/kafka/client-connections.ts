@@ -1,7 +1,7 @@
 /** The Kafka connections of one thread. Enforces the connection limit, closes idle connections and counts traffic. */
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type Metric, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { type Metric, type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
 import {
   type ConnectionCapacity,

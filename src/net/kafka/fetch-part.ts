@@ -2,7 +2,7 @@
 import { noActor, noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import type { Fetch, Fetched } from '../../actors/partition/messages.ts'
 import type { ActorId, NodeId } from '../../base/ids.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import type { FileRange } from '../file-socket.ts'
 import type { Watch, Watcher } from '../gateway/shared-watches.ts'

@@ -3,7 +3,7 @@
  * and garbage will take once its last byte has arrived, because a slow upload would otherwise block every thread.
  */
 import { formatBytes } from '../../base/text/units.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { AnyApi, RequestOf } from '../../protocol/api.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { ClientSockets } from '../client-socket.ts'

@@ -5,7 +5,7 @@
  * connections, the oldest one that is not being served is closed.
  */
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
 import { adminPrincipal } from '../../security/caller.ts'
 import type { Session, SessionHost } from './session.ts'
 

@@ -13,7 +13,7 @@
 import { type BrokerImage, noActor, type PartitionImage } from '../../actors/controller/messages.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { threadNodeId } from '../../domain/thread-node.ts'
+import { threadNodeId } from '../../protocol/domain/thread-node.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import { allOnListener, onListener } from './listener-addresses.ts'
 

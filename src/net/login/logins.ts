@@ -5,11 +5,17 @@
 import type { Clock } from '../../base/clock.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import { subjectRules } from '../../config/subject-rules.ts'
-import { loginOutcomes, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import { isScram, SaslError, type SaslMechanism, type ScramMechanism, scramMechanisms } from '../../sasl/mechanisms.ts'
-import { bearerRejection, readBearer } from '../../sasl/oauth-bearer.ts'
-import { type PlainCredentials, readPlain } from '../../sasl/plain.ts'
-import { ScramServer } from '../../sasl/scram-server.ts'
+import { loginOutcomes, type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import {
+  isScram,
+  SaslError,
+  type SaslMechanism,
+  type ScramMechanism,
+  scramMechanisms
+} from '../../security/sasl/mechanisms.ts'
+import { bearerRejection, readBearer } from '../../security/sasl/oauth-bearer.ts'
+import { type PlainCredentials, readPlain } from '../../security/sasl/plain.ts'
+import { ScramServer } from '../../security/sasl/scram-server.ts'
 import type { Audit } from '../../security/audit.ts'
 import {
   adminPrincipal,

@@ -2,9 +2,9 @@
  * The one password store: the SCRAM verifiers of the users in the metadata, and of the administrator in the security
  * folder. A user that does not exist gets an invented verifier, so that it looks and costs the same as a real one.
  */
-import { type ScramMechanism, scramMechanisms } from '../../sasl/mechanisms.ts'
-import { bytesOf } from '../../sasl/message-text.ts'
-import type { PlainCredentials } from '../../sasl/plain.ts'
+import { type ScramMechanism, scramMechanisms } from '../../security/sasl/mechanisms.ts'
+import { bytesOf } from '../../security/sasl/message-text.ts'
+import type { PlainCredentials } from '../../security/sasl/plain.ts'
 import {
   hmac,
   isSameKey,
@@ -15,7 +15,7 @@ import {
   saltPassword,
   type ScramVerifier,
   verifierOf
-} from '../../sasl/scram-keys.ts'
+} from '../../security/sasl/scram-keys.ts'
 import { adminUser } from '../../security/caller.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
 

@@ -9,7 +9,7 @@
  * brokers of any two versions can report a version mismatch to each other.
  */
 import type { MemberId } from '../../base/ids.ts'
-import { peerRejectionReasons } from '../../base/metrics/metrics.ts'
+import { peerRejectionReasons } from '../../runtime/metrics/metrics.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
 import type { Reader } from '../../protocol/reader.ts'
 import { Writer } from '../../protocol/writer.ts'

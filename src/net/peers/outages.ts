@@ -3,7 +3,7 @@
  * leave a stopped broker at once, and they wait for a silent one. The result is only a hint.
  */
 import type { MemberId } from '../../base/ids.ts'
-import type { Outage } from '../../replica/link-messages.ts'
+import type { Outage } from '../../replication/replica/link-messages.ts'
 import { sweepMs } from './liveness.ts'
 
 /** The threads' reports of what they have received may be this old. */

@@ -7,7 +7,12 @@
 import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../base/ids.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
 import { type RandomSource, uint53 } from '../../base/prng.ts'
-import type { AskPartition, RemoteKinds, PartitionReply, TellPartition } from '../../replica/link-messages.ts'
+import type {
+  AskPartition,
+  RemoteKinds,
+  PartitionReply,
+  TellPartition
+} from '../../replication/replica/link-messages.ts'
 import {
   type Message,
   type Outbox,

@@ -20,7 +20,7 @@
  * the switch loses no frame. Until then the old connection is checked as usual, and if either ends, both do.
  */
 import { backOffMs } from '../../base/back-off.ts'
-import type { PeerAddress } from '../../replica/link-messages.ts'
+import type { PeerAddress } from '../../replication/replica/link-messages.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { TimerId } from '../../runtime/actor.ts'

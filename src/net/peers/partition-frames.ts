@@ -6,7 +6,7 @@
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { integerOf, isAmount, objectOf, type Guard } from '../../base/encoding/guards.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
-import type { RemoteKinds } from '../../replica/link-messages.ts'
+import type { RemoteKinds } from '../../replication/replica/link-messages.ts'
 import type { Message } from '../../runtime/actor.ts'
 
 /** The longest that a request may wait for its reply. */

@@ -29,13 +29,13 @@ import type {
   RaftOut,
   TellPartition,
   ThreadsHeard
-} from '../../replica/link-messages.ts'
+} from '../../replication/replica/link-messages.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId, RaftGroupKey } from '../../base/ids.ts'
-import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
 import { decodeUntrusted, encode } from '../../base/encoding/msgpack.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
-import { groupKeyBytes, raftMessageBytes, readRaftMessage, writeRaftMessage } from '../../raft/wire.ts'
+import { groupKeyBytes, raftMessageBytes, readRaftMessage, writeRaftMessage } from '../../replication/raft/wire.ts'
 import type { Actor, Outbox, Reply } from '../../runtime/actor.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { RemoteRequests } from './remote-requests.ts'

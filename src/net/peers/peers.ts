@@ -10,12 +10,12 @@ import type {
   PeerStatus,
   ThreadsHeard,
   TwinRejected
-} from '../../replica/link-messages.ts'
+} from '../../replication/replica/link-messages.ts'
 import { formatAddress } from '../../base/address.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
-import { type MetricRow, metrics, type peerDropReasons } from '../../base/metrics/metrics.ts'
-import { protocolRange } from '../../base/versions.ts'
+import { type MetricRow, metrics, type peerDropReasons } from '../../runtime/metrics/metrics.ts'
+import { protocolRange } from '../../protocol/domain/versions.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import type { Reader } from '../../protocol/reader.ts'
 import type { Outbox, TimerId } from '../../runtime/actor.ts'

@@ -2,7 +2,7 @@
  * Maps Raft groups to their actors. A group is found by its key, or by its bytes in a frame without making a string.
  */
 import type { ActorId, RaftGroupKey } from '../../base/ids.ts'
-import { groupKeyBytes, writeGroupKey } from '../../raft/wire.ts'
+import { groupKeyBytes, writeGroupKey } from '../../replication/raft/wire.ts'
 
 interface Group {
   readonly bytes: Uint8Array

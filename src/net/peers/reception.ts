@@ -18,7 +18,7 @@
  */
 import type { MemberId } from '../../base/ids.ts'
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
-import { protocolRange } from '../../base/versions.ts'
+import { protocolRange } from '../../protocol/domain/versions.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Caller } from '../../security/caller.ts'

@@ -6,7 +6,7 @@
 import { BoundedMap } from '../../base/collections/bounded.ts'
 import type { ActorId, MemberId } from '../../base/ids.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
-import type { RemoteKinds } from '../../replica/link-messages.ts'
+import type { RemoteKinds } from '../../replication/replica/link-messages.ts'
 import type { Message, Outbox, Reply, Request } from '../../runtime/actor.ts'
 import {
   type RemoteReply,

@@ -11,7 +11,7 @@
 import type net from 'node:net'
 import type tls from 'node:tls'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
 import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'

@@ -2,7 +2,7 @@
 import type { X509Certificate } from 'node:crypto'
 import tls from 'node:tls'
 import type { ListenerConfig } from '../../config/listeners.ts'
-import { loginOutcomes, metrics } from '../../base/metrics/metrics.ts'
+import { loginOutcomes, metrics } from '../../runtime/metrics/metrics.ts'
 import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import type { Audit, AuditedClient } from '../../security/audit.ts'
 import { principalOf } from '../../security/caller.ts'

@@ -2,11 +2,11 @@
 import t from 'tap'
 import { othersRetention } from '../../../src/actors/controller/metadata/others-retention.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
-import { agreedRetentionLevel } from '../../../src/base/versions.ts'
+import { agreedRetentionLevel } from '../../../src/protocol/domain/versions.ts'
 import { partitionConfig } from '../../../src/actors/partition/partition-config.ts'
 import type { BrokerRetention } from '../../../src/config/agreed-retention.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { Cluster } from './cluster-kit.ts'
 import { registration } from './records.ts'
 

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { clearingLimits } from '../../../src/actors/controller/active/archive-clearing.ts'
-import { graceLevel, tieredLevel } from '../../../src/base/versions.ts'
+import { graceLevel, tieredLevel } from '../../../src/protocol/domain/versions.ts'
 import { override } from '../../support/override.ts'
 import { Cluster, type ClusterOptions } from './cluster-kit.ts'
 

@@ -1,7 +1,7 @@
 /** One broker in a test: a real controller, with fakes for the components around it. */
 import { othersRetention } from '../../../src/actors/controller/metadata/others-retention.ts'
 import { agreedGrace } from '../../../src/config/agreed-retention.ts'
-import { singleBrokerClock } from '../../clock/kit.ts'
+import { singleBrokerClock } from '../../broker/clock/kit.ts'
 import { Controller } from '../../../src/actors/controller/controller.ts'
 import type {
   ClusterImage,
@@ -14,11 +14,11 @@ import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
 import type { MetadataRecord } from '../../../src/actors/controller/metadata/record.ts'
 import type { ControllerOptions, ControllerTiming } from '../../../src/actors/controller/options.ts'
 import type { Message } from '../../../src/base/effect.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { ActorId, MemberId, NodeId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { LogEntries } from '../../../src/replica/log-entries.ts'
-import type { Replica } from '../../../src/replica/replica.ts'
+import { LogEntries } from '../../../src/replication/replica/log-entries.ts'
+import type { Replica } from '../../../src/replication/replica/replica.ts'
 import { ActorKit, type KitOutbox } from '../../runtime/kit.ts'
 import type { Cluster } from './cluster-kit.ts'
 import type { FakeGroup, FakePartition } from './fake-groups.ts'

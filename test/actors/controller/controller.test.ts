@@ -1,8 +1,8 @@
 /** The controllers of several brokers together: decisions, forwarding, and the metadata that every broker learns. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
-import { healthLevel } from '../../../src/base/versions.ts'
+import { healthLevel } from '../../../src/protocol/domain/versions.ts'
 import { clientId, groupsId } from './broker-node.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 

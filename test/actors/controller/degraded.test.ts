@@ -1,7 +1,7 @@
 /** What a broker tells and gives its clients when it has lost touch with the others. */
 import t from 'tap'
-import { healthLevel } from '../../../src/base/versions.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { healthLevel } from '../../../src/protocol/domain/versions.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 

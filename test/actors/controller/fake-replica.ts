@@ -1,11 +1,11 @@
 /** A fake replica of the metadata group: an in-memory log, in a group that the test drives directly. */
-import type { Replica, ReplicaMessage, ReplicaOwner } from '../../../src/replica/replica.ts'
-import type { Log } from '../../../src/log/log.ts'
-import { Segment } from '../../../src/log/segments/segment.ts'
+import type { Replica, ReplicaMessage, ReplicaOwner } from '../../../src/replication/replica/replica.ts'
+import type { Log } from '../../../src/storage/log/log.ts'
+import { Segment } from '../../../src/storage/log/segments/segment.ts'
 import type { MemberId, Offset, Term } from '../../../src/base/ids.ts'
-import type { Configuration } from '../../../src/raft/configuration.ts'
-import type { Target } from '../../../src/raft/membership.ts'
-import { lastOffsetDeltaOf } from '../../../src/record/record-batch.ts'
+import type { Configuration } from '../../../src/replication/raft/configuration.ts'
+import type { Target } from '../../../src/replication/raft/membership.ts'
+import { lastOffsetDeltaOf } from '../../../src/protocol/record/record-batch.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
 import type { BrokerNode } from './broker-node.ts'
 

@@ -2,10 +2,10 @@
  * Replaced data folders and returning brokers: which folder may take over a node, and how retired folders are reported.
  */
 import t from 'tap'
-import { unheardBeatsMin } from '../../../src/actors/controller/fitness/twins.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { unheardBeatsMin } from '../../../src/actors/controller/twins.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { MemberId, TopicId } from '../../../src/base/ids.ts'
-import { featureRange } from '../../../src/base/versions.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'
 

@@ -1,8 +1,8 @@
 /** The sequences of events in which brokers could disagree about which of them are short of memory. */
 import t from 'tap'
 import { fullnessReportMs, spareReplicas } from '../../../src/actors/controller/degraded/full-brokers.ts'
-import { fullnessLevel } from '../../../src/base/versions.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { fullnessLevel } from '../../../src/protocol/domain/versions.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { Fullness } from '../../../src/runtime/memory-budget.ts'
 import { Cluster, shown } from './cluster-kit.ts'
 

@@ -2,9 +2,9 @@
 import t from 'tap'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
 import type { MetadataRecord } from '../../../src/actors/controller/metadata/record.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { Offset, Term } from '../../../src/base/ids.ts'
-import { groupsTopic, heldBy, isClosed, isInternal } from '../../../src/domain/internal-topics.ts'
+import { groupsTopic, heldBy, isClosed, isInternal } from '../../../src/protocol/domain/internal-topics.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { batchOf, created, registration, topicId } from './records.ts'
 

@@ -1,6 +1,6 @@
 /** Cluster operations: adding, draining and removing brokers, lost disks, reassignments and leader changes. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'

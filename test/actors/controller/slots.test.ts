@@ -1,8 +1,8 @@
 /** An assigned message group slot keeps its partition, whatever happens to the controllers. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
-import { slotCounts, slotPartition, slotsLevel } from '../../../src/domain/message-slots.ts'
+import { slotCounts, slotPartition, slotsLevel } from '../../../src/protocol/domain/message-slots.ts'
 import { type AnyMessage, type BrokerNode, Cluster } from './cluster-kit.ts'
 
 t.setTimeout(600_000)

@@ -7,7 +7,7 @@ import { LeadersTable, type LeaderReport } from '../../../src/actors/controller/
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import { PeerList } from '../../../src/actors/controller/peer-list.ts'
 import { Sessions } from '../../../src/actors/controller/active/sessions.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { ActorId, MemberId, Offset, PartitionIndex } from '../../../src/base/ids.ts'
 import { ActorKit, KitOutbox } from '../../runtime/kit.ts'
 import { founders, member, members, node, registered, topicId } from './records.ts'

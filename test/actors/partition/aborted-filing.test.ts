@@ -4,12 +4,12 @@
  */
 import t from 'tap'
 import { filingPace } from '../../../src/actors/partition/transactions/aborted-filing.ts'
-import type { ReadPlan } from '../../../src/log/reading/read-plan.ts'
-import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'
-import { buildBatch } from '../../../src/record/records.ts'
-import { markerBatch } from '../../../src/record/transaction-marker.ts'
-import { isAbortMarker, readOnce } from '../../log/kit.ts'
-import { directory } from '../../replica/kit.ts'
+import type { ReadPlan } from '../../../src/storage/log/reading/read-plan.ts'
+import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
+import { isAbortMarker, readOnce } from '../../storage/log/kit.ts'
+import { directory } from '../../replication/replica/kit.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
 class Kit extends PartitionCluster {

@@ -4,12 +4,17 @@ import t from 'tap'
 import { BatchCheck } from '../../../src/actors/partition/writing/batch-check.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
 import { compactionConfig } from '../../../src/actors/partition/partition-config.ts'
-import { AppendProblem } from '../../../src/domain/append-problem.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { AppendProblem } from '../../../src/protocol/domain/append-problem.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { crc32c } from '../../../src/base/encoding/crc32c.ts'
-import { Codec, compress } from '../../../src/record/compression.ts'
-import { BatchFault, maxTimestampOf, setMaxTimestamp, validateBatch } from '../../../src/record/record-batch.ts'
-import { type BatchInput, encodeRecords, frameBatch } from '../../../src/record/records.ts'
+import { Codec, compress } from '../../../src/protocol/record/compression.ts'
+import {
+  BatchFault,
+  maxTimestampOf,
+  setMaxTimestamp,
+  validateBatch
+} from '../../../src/protocol/record/record-batch.ts'
+import { type BatchInput, encodeRecords, frameBatch } from '../../../src/protocol/record/records.ts'
 
 const now = 1_800_000_000_000
 const hour = 3_600_000

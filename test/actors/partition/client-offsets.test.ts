@@ -1,11 +1,11 @@
 /** Clients notice the broker's own batches only as gaps between messages, whichever replica they ask. */
 import t from 'tap'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { visibleOffsetsLevel } from '../../../src/base/versions.ts'
-import { Checkpoint, readCheckpoint } from '../../../src/log/recovery/checkpoint.ts'
-import { markerBatch } from '../../../src/record/transaction-marker.ts'
-import { directory } from '../../replica/kit.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { visibleOffsetsLevel } from '../../../src/protocol/domain/versions.ts'
+import { Checkpoint, readCheckpoint } from '../../../src/storage/log/recovery/checkpoint.ts'
+import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
+import { directory } from '../../replication/replica/kit.ts'
 import { CompactedCluster, deleteRetentionMs, recordOf } from './compaction-kit.ts'
 import type { PartitionClusterOptions, Replying } from './replicated-kit.ts'
 

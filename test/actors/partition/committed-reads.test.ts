@@ -1,13 +1,13 @@
 /** Readers of committed messages: where their log ends, when they are woken, and what they get. */
 import t from 'tap'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import type { ReadPlan } from '../../../src/log/reading/read-plan.ts'
-import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'
-import { buildBatch } from '../../../src/record/records.ts'
-import { markerBatch } from '../../../src/record/transaction-marker.ts'
-import { type BatchSeen, isAbortMarker, readPlan, splitBatches } from '../../log/kit.ts'
-import { directory } from '../../replica/kit.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import type { ReadPlan } from '../../../src/storage/log/reading/read-plan.ts'
+import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
+import { type BatchSeen, isAbortMarker, readPlan, splitBatches } from '../../storage/log/kit.ts'
+import { directory } from '../../replication/replica/kit.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
 const written = (producerId: number, baseSequence = 0): Uint8Array =>

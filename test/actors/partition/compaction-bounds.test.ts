@@ -5,7 +5,7 @@ import { CompactionEntries, noEntry } from '../../../src/actors/partition/cleanu
 import type { CompactionConfig } from '../../../src/actors/partition/messages.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
-import type { Replica } from '../../../src/replica/replica.ts'
+import type { Replica } from '../../../src/replication/replica/replica.ts'
 
 /** Segments of 10 offsets and 100 bytes, written at 1000, 2000 and 3000, and an active one. */
 function setUp (cleaned: object = {}, entry = { cleanTo: 10, purgeTo: 0 }, followerEnd = 40) {

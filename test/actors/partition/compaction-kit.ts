@@ -1,9 +1,9 @@
 /** A compacted partition on several brokers in virtual time, and ways to see what each replica's files hold. */
 import type { MemberId } from '../../../src/base/ids.ts'
-import { isGap } from '../../../src/record/gap-batch.ts'
-import { batchHeaderBytes, isControl, recordCountOf } from '../../../src/record/record-batch.ts'
-import { buildBatch, readRecords } from '../../../src/record/records.ts'
-import { isMarker } from '../../../src/record/transaction-marker.ts'
+import { isGap } from '../../../src/protocol/record/gap-batch.ts'
+import { batchHeaderBytes, isControl, recordCountOf } from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch, readRecords } from '../../../src/protocol/record/records.ts'
+import { isMarker } from '../../../src/protocol/record/transaction-marker.ts'
 import type { PartitionClusterOptions, Replying } from './replicated-kit.ts'
 import { TransactionCluster } from './transactions-kit.ts'
 

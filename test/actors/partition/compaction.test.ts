@@ -1,12 +1,12 @@
 /** When and how far the replicas of a partition compact, and what survives it. */
 import t from 'tap'
 import { retentionPace } from '../../../src/actors/partition/maintenance.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { Offset } from '../../../src/base/ids.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
-import { isTransactional, stamp } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
+import { hiddenTypeOf } from '../../../src/protocol/record/hidden-batch.ts'
+import { isTransactional, stamp } from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { compacted, CompactedCluster, gapsOf, markersOf, recordOf, recordsOf } from './compaction-kit.ts'
 import type { Replying } from './replicated-kit.ts'
 

@@ -1,7 +1,7 @@
 /** A partition's holds for backups, in virtual time. */
 import t, { type Test } from 'tap'
-import { cutLimits, noCut } from '../../../src/domain/cut-steps.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { cutLimits, noCut } from '../../../src/protocol/domain/cut-steps.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { CompactedCluster, recordsOf } from './compaction-kit.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 

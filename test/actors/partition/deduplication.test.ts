@@ -3,10 +3,10 @@ import t from 'tap'
 import fc from '../../support/properties.ts'
 import { type DedupConfig, Deduplication } from '../../../src/actors/partition/writing/deduplication.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { Codec, compress } from '../../../src/record/compression.ts'
-import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { Codec, compress } from '../../../src/protocol/record/compression.ts'
+import { hiddenTypeOf } from '../../../src/protocol/record/hidden-batch.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import {
   BatchFault,
   batchHeaderBytes,
@@ -18,9 +18,15 @@ import {
   setMaxTimestamp,
   stamp,
   validateStoredBatch
-} from '../../../src/record/record-batch.ts'
-import { buildBatch, encodeRecords, frameBatch, readRecords, type RecordInput } from '../../../src/record/records.ts'
-import { markerBatch } from '../../../src/record/transaction-marker.ts'
+} from '../../../src/protocol/record/record-batch.ts'
+import {
+  buildBatch,
+  encodeRecords,
+  frameBatch,
+  readRecords,
+  type RecordInput
+} from '../../../src/protocol/record/records.ts'
+import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
 const nowMs = 1_800_000_000_000

@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
 async function setUp (

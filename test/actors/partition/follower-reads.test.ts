@@ -1,6 +1,6 @@
 /** A follower that may lack messages sends its consumers back to the leader, also those whose fetches wait. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { MemberId } from '../../../src/base/ids.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 

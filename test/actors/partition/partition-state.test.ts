@@ -6,13 +6,13 @@ import { PartitionState } from '../../../src/actors/partition/partition-state.ts
 import { ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import type { Offset } from '../../../src/base/ids.ts'
-import { EntryWriter } from '../../../src/pending/entries.ts'
-import { leaderChangeBatch, logStartBatch } from '../../../src/record/control-record.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { stamp } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
-import { markerBatch } from '../../../src/record/transaction-marker.ts'
-import { fixedDeadline } from '../../../src/pending/deadlines.ts'
+import { EntryWriter } from '../../../src/storage/pending/entries.ts'
+import { leaderChangeBatch, logStartBatch } from '../../../src/protocol/record/control-record.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
+import { stamp } from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
+import { fixedDeadline } from '../../../src/storage/pending/deadlines.ts'
 
 const next = { kind: 'next' }
 

@@ -1,8 +1,8 @@
 /** Tombstones and markers are purged only where no replica and no consumer can still need them. */
 import t from 'tap'
-import { offsetName } from '../../../src/log/segments/segment.ts'
-import { isGap } from '../../../src/record/gap-batch.ts'
-import { directory } from '../../replica/kit.ts'
+import { offsetName } from '../../../src/storage/log/segments/segment.ts'
+import { isGap } from '../../../src/protocol/record/gap-batch.ts'
+import { directory } from '../../replication/replica/kit.ts'
 import { CompactedCluster, deleteRetentionMs, markersOf, recordOf, recordsOf } from './compaction-kit.ts'
 import type { Replying } from './replicated-kit.ts'
 

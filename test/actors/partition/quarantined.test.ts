@@ -1,7 +1,7 @@
 /** A quarantined partition rejects every request with the kind of reply that the requester expects. */
 import t from 'tap'
 import { QuarantinedPartition } from '../../../src/actors/partition/quarantined.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { ActorId } from '../../../src/base/ids.ts'
 import { ActorKit } from '../../runtime/kit.ts'
 

@@ -14,20 +14,27 @@ import { readsOf } from '../../../src/actors/partition/pending/reads.ts'
 import type { OwnerRights } from '../../../src/actors/partition/pending/schedules/parts.ts'
 import { Schedules } from '../../../src/actors/partition/pending/schedules/schedules.ts'
 import { TurnShare } from '../../../src/actors/partition/pending/turn-share.ts'
-import { singleBrokerClock } from '../../clock/kit.ts'
+import { singleBrokerClock } from '../../broker/clock/kit.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
-import { featureRange, sealedTransfersLevel, visibleOffsetsLevel } from '../../../src/base/versions.ts'
+import { featureRange, sealedTransfersLevel, visibleOffsetsLevel } from '../../../src/protocol/domain/versions.ts'
 import { compactionConfig, partitionConfig } from '../../../src/actors/partition/partition-config.ts'
-import type { RoundOutcome } from '../../../src/log/compaction/round.ts'
-import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'
+import type { RoundOutcome } from '../../../src/storage/log/compaction/round.ts'
+import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
 import type { Traffic } from '../../../src/actors/partition/traffic.ts'
-import type { LeaderElected } from '../../../src/replica/placement-messages.ts'
-import { stamp } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import type { LeaderElected } from '../../../src/replication/replica/placement-messages.ts'
+import { stamp } from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
 import { ActorState } from '../../../src/runtime/actors/placement.ts'
-import { Cluster, clientId, type ClusterOptions, controllerId, directory, type Node } from '../../replica/kit.ts'
+import {
+  Cluster,
+  clientId,
+  type ClusterOptions,
+  controllerId,
+  directory,
+  type Node
+} from '../../replication/replica/kit.ts'
 
 export type Replying = Node<PartitionState>
 

@@ -1,11 +1,11 @@
 /** Tests a partition with replicas on three brokers: when it acknowledges, what it serves, and what it rejects. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { findTimestamp } from '../../../src/log/reading/timestamp-search.ts'
-import { buildBatch } from '../../../src/record/records.ts'
-import { batchOf } from '../../log/kit.ts'
-import { clientId } from '../../replica/kit.ts'
+import { findTimestamp } from '../../../src/storage/log/reading/timestamp-search.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { batchOf } from '../../storage/log/kit.ts'
+import { clientId } from '../../replication/replica/kit.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
 /** One leader and two followers that hold a few batches. */

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { ShareLoader } from '../../../src/actors/partition/reading/share-loader.ts'
 import { shareLimits } from '../../../src/actors/partition/share/limits.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { ActorKit, KitOutbox } from '../../runtime/kit.ts'
 
 const { NONE, NOT_LEADER_OR_FOLLOWER } = ErrorCode

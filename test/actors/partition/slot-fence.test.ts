@@ -1,10 +1,10 @@
 /** The fence against outdated ordered producers, through failovers and snapshots. */
 import t from 'tap'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { Offset } from '../../../src/base/ids.ts'
-import { buildBatch } from '../../../src/record/records.ts'
-import { setSlotGeneration } from '../../../src/domain/slot-generation.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { setSlotGeneration } from '../../../src/protocol/domain/slot-generation.ts'
 import { done, setUp } from './transactions-kit.ts'
 import { PartitionCluster } from './replicated-kit.ts'
 

@@ -2,9 +2,9 @@
 import t from 'tap'
 import { TransactionCuts } from '../../../src/actors/common/backup/coordinator-cuts.ts'
 import { isBackupMessage } from '../../../src/actors/common/backup/messages.ts'
-import { cutLimits } from '../../../src/domain/cut-steps.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import type { Replica } from '../../../src/replica/replica.ts'
+import { cutLimits } from '../../../src/protocol/domain/cut-steps.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import type { Replica } from '../../../src/replication/replica/replica.ts'
 import { ActorKit } from '../../runtime/kit.ts'
 
 const { NONE, RESOURCE_NOT_FOUND, CONCURRENT_TRANSACTIONS, INVALID_TXN_STATE, NOT_LEADER_OR_FOLLOWER } = ErrorCode

@@ -5,9 +5,9 @@ import { Transactions } from '../../../src/actors/partition/transactions/transac
 import { ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { stamp } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
-import { markerBatch } from '../../../src/record/transaction-marker.ts'
+import { stamp } from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
 import { firstSeed } from '../../support/seeds.ts'
 
 /** An entry's offset is its index. */

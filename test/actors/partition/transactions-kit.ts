@@ -4,10 +4,10 @@ import type {
   OutcomeKnown,
   TransactionJoined
 } from '../../../src/actors/coordinator/transactions/messages.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { transactionsTopic } from '../../../src/domain/internal-topics.ts'
-import type { AskLeader } from '../../../src/replica/link-messages.ts'
-import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { transactionsTopic } from '../../../src/protocol/domain/internal-topics.ts'
+import type { AskLeader } from '../../../src/replication/replica/link-messages.ts'
+import { buildBatch, type RecordInput } from '../../../src/protocol/record/records.ts'
 import { PartitionCluster, type PartitionClusterOptions, type Replying } from './replicated-kit.ts'
 
 interface Written {

@@ -2,9 +2,9 @@
 import t from 'tap'
 import type { Append } from '../../../src/actors/partition/messages.ts'
 import { outgrowsMemory, turnWorkMax, UnpackQueue } from '../../../src/actors/partition/writing/unpack-queue.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { Codec, compress, decompress, excessWork } from '../../../src/record/compression.ts'
-import { frameBatch } from '../../../src/record/records.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { Codec, compress, decompress, excessWork } from '../../../src/protocol/record/compression.ts'
+import { frameBatch } from '../../../src/protocol/record/records.ts'
 import { ActorKit, KitOutbox } from '../../runtime/kit.ts'
 import { MemoryKit } from '../../runtime/memory-kit.ts'
 

@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import { ResponseBuffers } from '../../../src/backup/copy/response-buffers.ts'
-import { DirectWrites } from '../../../src/store/direct-writes.ts'
-import { openStore } from '../../../src/store/open-store.ts'
+import { DirectWrites } from '../../../src/storage/objects/direct-writes.ts'
+import { openStore } from '../../../src/storage/objects/open-store.ts'
 import { shrinkChunks } from './kit.ts'
 
 t.test('only recycled buffers are used again', async t => {

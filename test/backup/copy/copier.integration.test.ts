@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { checkBatches, checkChunk, type Chunk, trimBatches } from '../../../src/store/batches.ts'
+import { checkBatches, checkChunk, type Chunk, trimBatches } from '../../../src/storage/objects/batches.ts'
 import { copyTuning } from '../../../src/backup/copy/tuning.ts'
 import { TopicDeleted } from '../../../src/backup/source.ts'
 import { verifyBackup } from '../../../src/backup/verify.ts'

@@ -1,6 +1,6 @@
 /** The spare copies of manifests, in backups and pruning. */
 import t from 'tap'
-import { BackupError, StoreFull } from '../../../src/store/backup-error.ts'
+import { BackupError, StoreFull } from '../../../src/storage/objects/backup-error.ts'
 import { findRecoverable, readManifest } from '../../../src/backup/catalog.ts'
 import { verifyBackup } from '../../../src/backup/verify.ts'
 import { dayMs, intercepted, metadataBytes, World } from './kit.ts'

@@ -5,9 +5,9 @@ import { existsSync, globSync, promises, utimesSync, writeFileSync } from 'node:
 import { syncBuiltinESMExports } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
-import { openStore } from '../../../src/store/open-store.ts'
+import { openStore } from '../../../src/storage/objects/open-store.ts'
 import { exitCode } from '../../../src/cli/failure.ts'
-import { Site } from '../../recovery/salvage/kit.ts'
+import { Site } from '../salvage/kit.ts'
 
 t.setTimeout(300_000)
 
@@ -91,7 +91,7 @@ t.test('a read-only disk is named as the cause', async t => {
   const folder = t.testdir()
   const mount = ['-rm', 'sh', '-c', 'mount -t tmpfs -o ro none "$0" && "$@"', folder]
   if (spawnSync('unshare', [...mount, 'true']).status !== 0) return t.pass('mounting', { skip: 'no mount namespaces' })
-  const module = import.meta.resolve('../../../src/store/folder-store.ts')
+  const module = import.meta.resolve('../../../src/storage/objects/folder-store.ts')
   const script = `import('${module}').then(({ FolderStore }) => FolderStore.open(process.argv[1], true))`
   const { stderr } = spawnSync('unshare', [...mount, process.execPath, '-e', script, join(folder, 'new/store')])
   return t.match(String(stderr), /cannot use the store .*: EROFS: read-only file system/)

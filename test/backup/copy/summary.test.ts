@@ -2,7 +2,7 @@
 import t from 'tap'
 import { summaryEnding } from '../../../src/backup/copy/summary.ts'
 import { checkPresent } from '../../../src/backup/manifest-objects.ts'
-import { ObjectLocked } from '../../../src/store/backup-error.ts'
+import { ObjectLocked } from '../../../src/storage/objects/backup-error.ts'
 import { dayMs, FakeLog, intercepted, World } from './kit.ts'
 
 const runsPerDay = 8

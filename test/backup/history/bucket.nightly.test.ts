@@ -1,7 +1,7 @@
 /** Three founders fill their folder of a bucket at once, in which no object can be replaced. */
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
-import { Site } from '../../recovery/salvage/kit.ts'
+import { Site } from '../salvage/kit.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { large, openSite } from '../import/site.ts'
 import { needsSeaweed, startSeaweed } from '../seaweed.ts'

@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
 import { assignmentBytes } from '../../../src/client/consumer/assignment.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { override } from '../../support/override.ts'
 import { openSite } from './site.ts'

@@ -1,7 +1,7 @@
 /** A rehearsal prints the obstacles that a final import refuses, all at once. */
 import t, { type Test } from 'tap'
 import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { override } from '../../support/override.ts'
 import { openSite } from './site.ts'

@@ -5,14 +5,14 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import type { Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { RequestOf } from '../../../src/protocol/api.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { lengthBytes, readRequest, readRequestHeader, writeResponse } from '../../../src/protocol/frame.ts'
 import { Reader } from '../../../src/protocol/reader.ts'
 import { Writer } from '../../../src/protocol/writer.ts'
-import { baseOffsetOf, nextOffsetOf, stamp } from '../../../src/record/record-batch.ts'
-import { type BatchInput, buildBatch } from '../../../src/record/records.ts'
+import { baseOffsetOf, nextOffsetOf, stamp } from '../../../src/protocol/record/record-batch.ts'
+import { type BatchInput, buildBatch } from '../../../src/protocol/record/records.ts'
 import { serve } from '../../client/kit.ts'
 
 export const timestamp = Date.UTC(2026, 0, 1)

@@ -20,7 +20,7 @@ import { dataFolder } from '../../support/programs/subjects.ts'
 import { produceRequest, recordBatch } from '../../support/wire/wire.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { parseSize } from '../../../src/base/text/units.ts'
-import { writeHeader } from '../../../src/record/frame-records.ts'
+import { writeHeader } from '../../../src/protocol/record/frame-records.ts'
 
 const dataBytes = parseSize(takeOption('--size') ?? '1GB') ?? assert.fail('--size: expected a size such as 10GB')
 const [partitions = 8, count = 16, repeats = 3] = ['--partitions', '--messages', '--repeats'].map(flag =>

@@ -1,7 +1,7 @@
 /** Kafka 3 accepts any timestamp, so an import may bring some in nanoseconds. */
 import t from 'tap'
 import { crc32c } from '../../../src/base/encoding/crc32c.ts'
-import { frameBatch } from '../../../src/record/records.ts'
+import { frameBatch } from '../../../src/protocol/record/records.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { timestamp } from './scripted-kafka.ts'
 import { openSite } from './site.ts'

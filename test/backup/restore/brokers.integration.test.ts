@@ -1,7 +1,7 @@
 /** Real brokers restore backups, and clients continue where the backup ended. */
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { openStore } from '../../../src/store/open-store.ts'
+import { openStore } from '../../../src/storage/objects/open-store.ts'
 import { type Broker, type ReaderOptions, RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'

@@ -6,19 +6,24 @@ import { TransactionTable } from '../../../src/actors/coordinator/transactions/t
 import { writeManifest } from '../../../src/backup/catalog.ts'
 import type { Manifest, PartitionCopy } from '../../../src/backup/manifest.ts'
 import { dataFolder } from '../../../src/backup/names.ts'
-import { putObject } from '../../../src/store/objects.ts'
-import type { Store } from '../../../src/store/store.ts'
+import { putObject } from '../../../src/storage/objects/objects.ts'
+import type { Store } from '../../../src/storage/objects/store.ts'
 import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../../src/base/ids.ts'
-import { backupLevel } from '../../../src/base/versions.ts'
-import { groupPartition } from '../../../src/domain/group-partition.ts'
-import { groupsTopic, internalConfig, internalTopics, transactionsTopic } from '../../../src/domain/internal-topics.ts'
-import { votersOnly } from '../../../src/raft/configuration.ts'
-import { configurationBatch } from '../../../src/record/control-record.ts'
-import { gapBatch } from '../../../src/record/gap-batch.ts'
-import { stamp } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
-import { LogEntries } from '../../../src/replica/log-entries.ts'
-import { type DerivedState, ReplicaState } from '../../../src/replica/replica-state.ts'
+import { backupLevel } from '../../../src/protocol/domain/versions.ts'
+import { groupPartition } from '../../../src/protocol/domain/group-partition.ts'
+import {
+  groupsTopic,
+  internalConfig,
+  internalTopics,
+  transactionsTopic
+} from '../../../src/protocol/domain/internal-topics.ts'
+import { votersOnly } from '../../../src/replication/raft/configuration.ts'
+import { configurationBatch } from '../../../src/protocol/record/control-record.ts'
+import { gapBatch } from '../../../src/protocol/record/gap-batch.ts'
+import { stamp } from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { LogEntries } from '../../../src/replication/replica/log-entries.ts'
+import { type DerivedState, ReplicaState } from '../../../src/replication/replica/replica-state.ts'
 
 export const sampleId = '20200101-000000-aaaa'
 const at = Date.UTC(2020, 0, 1)

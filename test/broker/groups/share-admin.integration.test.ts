@@ -1,6 +1,6 @@
 /** Three real brokers serve group settings and the offsets of share groups. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { until } from '../../support/until.ts'
 import { Brokers } from '../../support/brokers.ts'

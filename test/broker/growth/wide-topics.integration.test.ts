@@ -1,7 +1,7 @@
 /** Topics with many partitions: how their changes are published, and what the CLI says while they are created. */
 import { once } from 'node:events'
 import t from 'tap'
-import { Openings } from '../../../src/maintenance/openings.ts'
+import { Openings } from '../../../src/storage/maintenance/openings.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { openBroker, openClient } from '../kit.ts'

@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { ffiProblem } from '../../../src/linux/ffi.ts'
+import { ffiProblem } from '../../../src/runtime/linux/ffi.ts'
 
 t.setTimeout(600_000)
 

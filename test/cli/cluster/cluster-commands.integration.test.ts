@@ -1,8 +1,8 @@
 /** Tests the cluster commands against a fake controller. Most cases run in-process, which is faster. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { featureRange } from '../../../src/base/versions.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import {
   type AnyMessage,
   brokerImage,

@@ -9,7 +9,7 @@ import { RingMQ } from '../../../src/index.ts'
 import { consumerGroupHeartbeat } from '../../../src/protocol/apis/consumer-group-heartbeat.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { apiOf, okOf } from '../../console/api/kit.ts'
-import { blockGroup } from '../../monitor/blocked-group.ts'
+import { blockGroup } from '../../broker/monitor/blocked-group.ts'
 import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 

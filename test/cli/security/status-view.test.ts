@@ -1,5 +1,5 @@
 import t from 'tap'
-import { securityLevel } from '../../../src/base/versions.ts'
+import { securityLevel } from '../../../src/protocol/domain/versions.ts'
 import { type BrokerSecurity, faultsOf, statusAsText } from '../../../src/cli/security/status-view.ts'
 
 const nowMs = Date.parse('2027-01-01')

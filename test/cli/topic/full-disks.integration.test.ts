@@ -1,9 +1,9 @@
 /** An operator frees full disks with the `topic` commands. Each broker has a small file system of its own. */
 import { readdirSync } from 'node:fs'
 import t, { type Test } from 'tap'
-import { RealDisk } from '../../../src/disk/real-disk.ts'
+import { RealDisk } from '../../../src/storage/disk/real-disk.ts'
 import { RingMQ } from '../../../src/index.ts'
-import { readCheckpoint } from '../../../src/log/recovery/checkpoint.ts'
+import { readCheckpoint } from '../../../src/storage/log/recovery/checkpoint.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { SmallDisk } from '../../system/cluster/disks.ts'
 import { until } from '../../support/until.ts'

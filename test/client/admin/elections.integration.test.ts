@@ -1,6 +1,6 @@
 /** Administrative calls against scripted brokers that elect a controller. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { leaderResponse, serveApis, topicId } from '../kit.ts'
 

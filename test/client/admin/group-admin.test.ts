@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'
 import { serveApis } from '../kit.ts'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { readLag } from '../../../src/client/admin/group-lag.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'
 import { serveApis } from '../kit.ts'

@@ -1,6 +1,6 @@
 /** A topic is deleted, and perhaps made anew, while a consumer works on its messages. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { BrokerError } from '../../../src/client/errors/broker-error.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { Connection } from '../../../src/client/cluster/connection.ts'

@@ -7,7 +7,7 @@ import type { NextOffset } from '../../../src/client/consumer/consumed-message.t
 import { FinishedOffsets } from '../../../src/client/consumer/finished-offsets.ts'
 import type { Reading } from '../../../src/client/consumer/reading.ts'
 import { BrokerError } from '../../../src/client/errors/broker-error.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 

@@ -2,10 +2,10 @@
 import t from 'tap'
 import { createPartitions } from '../../../src/protocol/apis/create-partitions.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
-import { Codec, compress } from '../../../src/record/compression.ts'
-import { encodeRecords, frameBatch } from '../../../src/record/records.ts'
+import { Codec, compress } from '../../../src/protocol/record/compression.ts'
+import { encodeRecords, frameBatch } from '../../../src/protocol/record/records.ts'
 import { append, createTopic, deleteTopic, whenLed } from '../../broker/requests.ts'
-import { failOnce, noMemory } from '../../record/failing-codec.ts'
+import { failOnce, noMemory } from '../../protocol/record/failing-codec.ts'
 import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 

@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { Connection } from '../../../src/client/cluster/connection.ts'
 import { BrokerError } from '../../../src/client/errors/broker-error.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { consumerGroupHeartbeat } from '../../../src/protocol/apis/consumer-group-heartbeat.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'

@@ -1,7 +1,7 @@
 /** Queries return the key, value and headers of pending messages, in responses of a bounded size. */
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { TransactionState } from '../../../src/index.ts'
 import { delayedQuery } from '../../../src/protocol/apis/delayed-query.ts'
 import { temporaryFolder } from '../../broker/kit.ts'

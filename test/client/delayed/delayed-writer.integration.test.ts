@@ -1,10 +1,10 @@
 /** Tests the retries and sequence numbers of the delayed producer when responses are lost or unusual. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { PendingStatus } from '../../../src/domain/pending-status.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
 import { openClient } from '../../../src/client/open-client.ts'
 import { RingMQ } from '../../../src/index.ts'
-import { baseSequenceOf, producerIdOf } from '../../../src/record/record-batch.ts'
+import { baseSequenceOf, producerIdOf } from '../../../src/protocol/record/record-batch.ts'
 import { leaderResponse, serveApis, topicId, valuesOf } from '../kit.ts'
 
 interface Sent {

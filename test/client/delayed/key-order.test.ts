@@ -1,7 +1,7 @@
 /** A key keeps its partition and its order beside delays, conditions and added partitions, or the SDK warns. */
 import t, { type Test } from 'tap'
 import { warned } from '../../../src/client/warnings.ts'
-import { keyPartitionsSetting } from '../../../src/domain/key-partitions.ts'
+import { keyPartitionsSetting } from '../../../src/protocol/domain/key-partitions.ts'
 import { RingMQ, startBroker } from '../../../src/index.ts'
 
 const broker = await startBroker({ dataDir: 'memory', port: 0, clock: 'manual' })

@@ -1,6 +1,6 @@
 /** Idempotency keys reach their waiting messages after a topic has got more partitions. */
 import t from 'tap'
-import { keyPartitionsSetting } from '../../../src/domain/key-partitions.ts'
+import { keyPartitionsSetting } from '../../../src/protocol/domain/key-partitions.ts'
 import { type OutgoingMessage, RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openBroker } from '../../broker/kit.ts'

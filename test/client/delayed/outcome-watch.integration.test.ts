@@ -1,7 +1,7 @@
 /** Tests `onOutcome` against a broker with a manual clock, and against a fake broker for outages and backlogs. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { PendingStatus } from '../../../src/domain/pending-status.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { OutcomeWatch } from '../../../src/client/delayed/outcome-watch.ts'
 import { openClient } from '../../../src/client/open-client.ts'

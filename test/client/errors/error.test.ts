@@ -1,6 +1,6 @@
 /** Tests the properties and messages of the client's errors. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { BrokerError } from '../../../src/client/errors/broker-error.ts'
 import { RingMQError } from '../../../src/index.ts'
 

@@ -1,7 +1,7 @@
 /** The job client when its leader goes silent. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import type { Connection } from '../../../src/client/cluster/connection.ts'

@@ -1,7 +1,7 @@
 /** Releasing slots moves message groups to added partitions, and is refused where that could reorder one. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { slotOf } from '../../../src/domain/message-slots.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { slotOf } from '../../../src/protocol/domain/message-slots.ts'
 import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { TopicRouter } from '../../../src/client/cluster/topic-router.ts'

@@ -4,7 +4,7 @@ import t from 'tap'
 import { BatchBuilder } from '../../../src/client/producer/batch-builder.ts'
 import { HeaderBlock } from '../../../src/client/producer/header-block.ts'
 import { messagesIn } from '../../../src/client/reader/topic-reader.ts'
-import { Codec } from '../../../src/record/compression.ts'
+import { Codec } from '../../../src/protocol/record/compression.ts'
 import {
   BatchFault,
   baseSequenceOf,
@@ -13,8 +13,8 @@ import {
   producerIdOf,
   recordCountOf,
   validateBatch
-} from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+} from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 
 const bytes = fc.uint8Array({ maxLength: 200 })
 const header = fc.record({

@@ -1,10 +1,15 @@
 /** Tests sequence numbers and retries against a faithful model of a partition behind an unreliable connection. */
 import t, { type Test } from 'tap'
 import { ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { type ProducerOptions, RingMQ } from '../../../src/index.ts'
-import { baseSequenceOf, lastOffsetDeltaOf, producerEpochOf, producerIdOf } from '../../../src/record/record-batch.ts'
+import {
+  baseSequenceOf,
+  lastOffsetDeltaOf,
+  producerEpochOf,
+  producerIdOf
+} from '../../../src/protocol/record/record-batch.ts'
 import { testSeeds } from '../../support/seeds.ts'
 import { leaderResponse, serveApis, valuesOf } from '../kit.ts'
 

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { BatchBuilder } from '../../../src/client/producer/batch-builder.ts'
 import { ProducerSequence } from '../../../src/client/producer/producer-sequence.ts'
-import { Codec } from '../../../src/record/compression.ts'
+import { Codec } from '../../../src/protocol/record/compression.ts'
 
 /** The producer id, epoch and base sequence in the header of the next batch. */
 function stamped (sequence: ProducerSequence): number[] {

@@ -8,7 +8,7 @@ import {
   RingMQError,
   type Transaction
 } from '../../../src/index.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { Connection } from '../../../src/client/cluster/connection.ts'
 import { ConnectionError } from '../../../src/client/errors/connection-error.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'

@@ -4,14 +4,19 @@ import { channel } from 'node:diagnostics_channel'
 import t, { type Test } from 'tap'
 import { ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'
 import { formatAddress, type HostPort } from '../../../src/base/address.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { Connection } from '../../../src/client/cluster/connection.ts'
 import { TopicRouter } from '../../../src/client/cluster/topic-router.ts'
 import { ProducerSession } from '../../../src/client/producer/producer-session.ts'
 import { type ProducerOptions, RingMQ } from '../../../src/index.ts'
-import { baseSequenceOf, lastOffsetDeltaOf, producerEpochOf, producerIdOf } from '../../../src/record/record-batch.ts'
+import {
+  baseSequenceOf,
+  lastOffsetDeltaOf,
+  producerEpochOf,
+  producerIdOf
+} from '../../../src/protocol/record/record-batch.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { testSeeds } from '../../support/seeds.ts'
 import { until } from '../../support/until.ts'

@@ -1,9 +1,9 @@
 /** A reader with a rack returns to the leader whatever goes wrong at its follower, and misses nothing. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { sleep } from '../../../src/client/timers.ts'
 import { RingMQ } from '../../../src/index.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { serveApis, topicId } from '../kit.ts'
 
 t.setTimeout(600_000)

@@ -1,9 +1,9 @@
 import t from 'tap'
 import { damageIn, intactBatches } from '../../../src/client/reader/intact-batches.ts'
-import { fillerBatch } from '../../../src/record/hidden-batch.ts'
-import { writeHeader } from '../../../src/record/frame-records.ts'
-import { batchHeaderBytes } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { fillerBatch } from '../../../src/protocol/record/hidden-batch.ts'
+import { writeHeader } from '../../../src/protocol/record/frame-records.ts'
+import { batchHeaderBytes } from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 
 const batchAt = (baseOffset: number): Uint8Array =>
   buildBatch({ baseOffset, records: [{ value: 'a' }, { value: 'b' }, { value: 'c' }] })

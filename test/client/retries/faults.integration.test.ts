@@ -1,6 +1,6 @@
 /** Tests that each failure is stored once despite lost responses, crashes and badly timed rebalances. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { BrokerError } from '../../../src/client/errors/broker-error.ts'
 import { Connection } from '../../../src/client/cluster/connection.ts'
 import { ConnectionError } from '../../../src/client/errors/connection-error.ts'

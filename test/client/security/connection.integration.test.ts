@@ -1,12 +1,12 @@
 /** Logins and throttle times of one connection, before brokers with scripted responses. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { Cluster, type ClusterOptions } from '../../../src/client/cluster/cluster.ts'
 import type { Connection } from '../../../src/client/cluster/connection.ts'
 import { RingMQ } from '../../../src/client/index.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
-import { makeVerifier } from '../../../src/sasl/scram-keys.ts'
-import { ScramServer } from '../../../src/sasl/scram-server.ts'
+import { makeVerifier } from '../../../src/security/sasl/scram-keys.ts'
+import { ScramServer } from '../../../src/security/sasl/scram-server.ts'
 import { until } from '../../support/until.ts'
 import { leaderResponse, serve, serveApis } from '../kit.ts'
 

@@ -1,6 +1,6 @@
 /** A writer loses its lock to a skip while its dead letter is on the way. */
 import t, { type Test } from 'tap'
-import { letterFenceHeader } from '../../../src/domain/share-skip.ts'
+import { letterFenceHeader } from '../../../src/protocol/domain/share-skip.ts'
 import { RingMQ, startBroker } from '../../../src/index.ts'
 import { OutageProxy } from '../../support/outage-proxy.ts'
 import { until } from '../../support/until.ts'

@@ -2,7 +2,7 @@
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { startBroker } from '../../../src/index.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { temporaryFolder } from '../../broker/kit.ts'

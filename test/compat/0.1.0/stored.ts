@@ -4,7 +4,7 @@ import { describeConfigs } from '../../../src/protocol/apis/describe-configs.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import {
   batchBytesOf, baseOffsetOf, codecOf, isControl, nextOffsetOf, producerEpochOf, producerIdOf, recordCountOf, validateStoredBatch
-} from '../../../src/record/record-batch.ts'
+} from '../../../src/protocol/record/record-batch.ts'
 import { RawClient } from '../../support/raw-client.ts'
 import { append, fetchFrom, offsetAt } from '../../broker/requests.ts'
 

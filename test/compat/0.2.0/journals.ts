@@ -2,7 +2,7 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { Test } from 'tap'
-import type * as Format from '../../../src/log/journal/journal-format.ts'
+import type * as Format from '../../../src/storage/log/journal/journal-format.ts'
 import { until } from '../../support/until.ts'
 import { committed } from '../0.1.0-second/checks.ts'
 import { createTopic } from '../0.1.0-second/store.ts'

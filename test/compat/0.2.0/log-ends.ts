@@ -3,7 +3,7 @@
  * committed an offset above the one that later versions report.
  */
 import { apis } from '../../../src/protocol/apis.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { sleep } from '../../support/cluster-client.ts'
 import { until } from '../../support/until.ts'
 import type { ProducerIdentity } from '../0.1.0-second/contents.ts'

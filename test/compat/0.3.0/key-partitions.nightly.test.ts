@@ -1,6 +1,6 @@
 /** Beside a broker of the release, which would not report it, the count of key partitions is never pinned. */
 import t from 'tap'
-import { keyPartitionsSetting } from '../../../src/domain/key-partitions.ts'
+import { keyPartitionsSetting } from '../../../src/protocol/domain/key-partitions.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { numbers } from '../../client/consumer-kit.ts'

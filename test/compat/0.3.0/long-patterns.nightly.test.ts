@@ -1,6 +1,6 @@
 /** A coordinator of the release would find no topic for a long pattern, so none is stored while one can take over. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { ClusterClient } from '../../support/cluster-client.ts'
 import { Cluster } from '../../support/cluster.ts'

@@ -1,6 +1,6 @@
 /** Today's SDK works with the release's broker, and the release's SDK with today's, beside what the other has left. */
 import type { Test } from 'tap'
-import { retryingMark } from '../../../src/domain/dead-letters.ts'
+import { retryingMark } from '../../../src/protocol/domain/dead-letters.ts'
 import type { RingMQ } from '../../../src/index.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { until } from '../../support/until.ts'

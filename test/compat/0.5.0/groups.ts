@@ -1,6 +1,6 @@
 /** A group with members of both protocols, and one that has begun but has no offsets. */
 import { assignmentBytes, subscriptionBytes } from '../../../src/client/consumer/assignment.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { until } from '../../support/until.ts'
 import { createTopic } from '../0.1.0-second/store.ts'

@@ -2,7 +2,7 @@
 import { globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { Test } from 'tap'
-import { recordsOf, saltOf, ticketsOf } from '../../../src/log/journal/journal-format.ts'
+import { recordsOf, saltOf, ticketsOf } from '../../../src/storage/log/journal/journal-format.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { batchOf, createTopic, fetchFrom, partitionsOf, readAll } from '../../broker/requests.ts'

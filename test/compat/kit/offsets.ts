@@ -1,6 +1,6 @@
 /** Offsets as the protocol reports them. An SDK would conceal a position that is out of range by resetting it. */
-import { errorName } from '../../../src/domain/error-code.ts'
-import { levelFeature } from '../../../src/base/versions.ts'
+import { errorName } from '../../../src/protocol/domain/error-code.ts'
+import { levelFeature } from '../../../src/protocol/domain/versions.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import type { ClusterClient } from '../../support/cluster-client.ts'
 

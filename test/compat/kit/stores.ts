@@ -1,7 +1,7 @@
 /** The backups that a release wrote, for today's commands and brokers. */
 import { mkdirSync } from 'node:fs'
 import type { Test } from 'tap'
-import { Site } from '../../recovery/salvage/kit.ts'
+import { Site } from '../../backup/salvage/kit.ts'
 import { SecurityFolder, securityFolder } from '../../security/kit.ts'
 import { setDate } from './shifted-date.ts'
 import type { Archive } from './archive.ts'

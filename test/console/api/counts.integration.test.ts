@@ -2,7 +2,7 @@
 import t from 'tap'
 import { RingMQ } from '../../../src/client/index.ts'
 import { countLimits } from '../../../src/console/api/survey/counts.ts'
-import { blockGroup } from '../../monitor/blocked-group.ts'
+import { blockGroup } from '../../broker/monitor/blocked-group.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { apiOf, okOf } from './kit.ts'

@@ -1,5 +1,5 @@
 /** The conformance tests of results, progress and last errors. */
-import { jobBounds } from '../../../src/domain/job-bounds.ts'
+import { jobBounds } from '../../../src/protocol/domain/job-bounds.ts'
 import { newJob } from '../kit.ts'
 import { type Check, deleted, end, hourMs, kicked, resultOf, take } from './kit.ts'
 

@@ -1,5 +1,5 @@
 /** The conformance tests of schedules. */
-import type { Timing } from '../../../src/base/timing/timing.ts'
+import type { Timing } from '../../../src/protocol/domain/schedules/timing.ts'
 import { type JobScheduleTiming, timingOf } from '../../../src/client/schedule-timing.ts'
 import type { NewSchedule, JobScheduleInfo } from '../../../src/jobs/storage/storage-features.ts'
 import { until } from '../../support/until.ts'

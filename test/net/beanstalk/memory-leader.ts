@@ -9,7 +9,7 @@ import type {
   SeenJob,
   TubeCounts
 } from '../../../src/actors/partition/jobs/messages.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { RequestBody, Reply } from '../../../src/runtime/actor.ts'
 
 type Requested = RequestBody<JobRequest>

@@ -1,9 +1,9 @@
 /** Actors that ask a partition's leader through the network actor of their thread. */
 import t from 'tap'
-import { groupPartition } from '../../../src/domain/group-partition.ts'
+import { groupPartition } from '../../../src/protocol/domain/group-partition.ts'
 import type { ActorId, TopicId } from '../../../src/base/ids.ts'
-import { internalConfig, transactionsTopic } from '../../../src/domain/internal-topics.ts'
-import type { AskLeader, Place } from '../../../src/replica/link-messages.ts'
+import { internalConfig, transactionsTopic } from '../../../src/protocol/domain/internal-topics.ts'
+import type { AskLeader, Place } from '../../../src/replication/replica/link-messages.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'
 import { until } from '../../support/until.ts'
 import {

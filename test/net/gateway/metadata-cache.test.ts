@@ -1,8 +1,8 @@
 /** A network actor's copy of the metadata: topics by name and by id, through changes that come in any order. */
 import t from 'tap'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { groupsTopic, internalConfig } from '../../../src/domain/internal-topics.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { groupsTopic, internalConfig } from '../../../src/protocol/domain/internal-topics.ts'
 import { MetadataCache, noPartition, openPartition } from '../../../src/net/gateway/metadata-cache.ts'
 import { partitionImage } from '../network-kit.ts'
 

@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import type { ClusterImage } from '../../../src/actors/controller/messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { newPartitionLimits } from '../../../src/net/gateway/new-partitions.ts'
 import { describeTopicPartitions } from '../../../src/protocol/apis/describe-topic-partitions.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'

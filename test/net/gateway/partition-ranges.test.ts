@@ -1,7 +1,7 @@
 /** Offsets of partitions that another broker leads. The test of group lag covers them in a cluster. */
 import t from 'tap'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
-import { securityLevel } from '../../../src/base/versions.ts'
+import { securityLevel } from '../../../src/protocol/domain/versions.ts'
 import type { Gateway } from '../../../src/net/gateway/gateway.ts'
 import { partitionRanges } from '../../../src/net/gateway/partition-ranges.ts'
 import { undeliverable } from '../../../src/runtime/actor.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { screenOf, snapshotOf } from '../../../src/cli/top/top-view.ts'
-import { ranked, trafficRowsMax } from '../../../src/base/metrics/traffic.ts'
+import { ranked, trafficRowsMax } from '../../../src/protocol/domain/traffic.ts'
 import type { ConnectedClient } from '../../../src/net/gateway/connected-client.ts'
 import { handshakeMsMax, RecentTraffic, sourcesMax, trafficWindowMs } from '../../../src/net/gateway/recent-traffic.ts'
 import { TrafficMeter } from '../../../src/net/traffic-meter.ts'

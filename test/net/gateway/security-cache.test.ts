@@ -1,7 +1,7 @@
 /** A thread's copy of users and ACLs, with a controller whose messages are lost, repeated or outdated. */
 import t from 'tap'
 import type { SecuritySynced } from '../../../src/actors/controller/messages.ts'
-import { Operation, ResourceType } from '../../../src/domain/acl.ts'
+import { Operation, ResourceType } from '../../../src/protocol/domain/acl.ts'
 import { SecurityCache, type SecurityChange } from '../../../src/net/gateway/security-cache.ts'
 import type { SecurityRecord } from '../../../src/security/records.ts'
 import { SecurityTables } from '../../../src/security/tables.ts'

@@ -1,6 +1,6 @@
 /** The lag of consumer groups on the metrics pages of brokers. */
 import t, { type Test } from 'tap'
-import { groupsTopic } from '../../../src/domain/internal-topics.ts'
+import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'
 import { type Broker, RingMQ } from '../../../src/index.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { apiIndex, createMetrics, MetricRow, metrics } from '../../../src/base/metrics/metrics.ts'
+import { apiIndex, createMetrics, MetricRow, metrics } from '../../../src/runtime/metrics/metrics.ts'
 import type { GroupLags } from '../../../src/net/http/group-lines.ts'
 import { metricsPage } from '../../../src/net/http/metrics-page.ts'
 

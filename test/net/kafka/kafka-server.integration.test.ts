@@ -3,8 +3,8 @@
  */
 import t from 'tap'
 import { systemClock } from '../../../src/base/clock.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { apiIndex, metrics } from '../../../src/base/metrics/metrics.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { apiIndex, metrics } from '../../../src/runtime/metrics/metrics.ts'
 import { apiVersions } from '../../../src/protocol/apis/api-versions.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'

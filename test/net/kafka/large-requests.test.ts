@@ -1,7 +1,7 @@
 /** What a request may weigh, and how many large requests and lookups a client may have in flight. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { metrics } from '../../../src/base/metrics/metrics.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { metrics } from '../../../src/runtime/metrics/metrics.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { weightLimits } from '../../../src/broker/reactor/thread-budgets.ts'
 import { until } from '../../support/until.ts'

@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import type { ClusterImage } from '../../../src/actors/controller/messages.ts'
 import { apis } from '../../../src/protocol/apis.ts'
-import type { Outage } from '../../../src/replica/link-messages.ts'
+import type { Outage } from '../../../src/replication/replica/link-messages.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { appended, brokerImage, clusterImage, NetworkKit, topic } from '../network-kit.ts'

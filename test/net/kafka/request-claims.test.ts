@@ -1,6 +1,6 @@
 /** How requests claim memory, and what they meet on a broker that is short of it. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { claimLimits, RequestClaims } from '../../../src/net/kafka/request-claims.ts'
 import { Exchange, type Session } from '../../../src/net/kafka/session.ts'
 import { apis } from '../../../src/protocol/apis.ts'

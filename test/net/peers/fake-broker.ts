@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import net from 'node:net'
 import type { Test } from 'tap'
-import type { PeerAddress } from '../../../src/replica/link-messages.ts'
+import type { PeerAddress } from '../../../src/replication/replica/link-messages.ts'
 import type { MemberId, NodeId } from '../../../src/base/ids.ts'
 import {
   FrameKey,

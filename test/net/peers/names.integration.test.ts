@@ -1,6 +1,6 @@
 /** Links to a peer whose name fails, lags or changes its address, in virtual time. */
 import t, { type Test } from 'tap'
-import { metrics } from '../../../src/base/metrics/metrics.ts'
+import { metrics } from '../../../src/runtime/metrics/metrics.ts'
 import { FrameKey } from '../../../src/net/peers/frames.ts'
 import { type Resolution, Resolver } from '../../../src/net/peers/resolver.ts'
 import type { Transport } from '../../../src/net/peers/transport.ts'

@@ -1,8 +1,8 @@
 /** How a link finds its thread of the peer. All tests but the last run in virtual time, on a network in memory. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
-import { metrics, peerDropReasons } from '../../../src/base/metrics/metrics.ts'
-import { protocolRange } from '../../../src/base/versions.ts'
+import { metrics, peerDropReasons } from '../../../src/runtime/metrics/metrics.ts'
+import { protocolRange } from '../../../src/protocol/domain/versions.ts'
 import { FrameKey } from '../../../src/net/peers/frames.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 import { override } from '../../support/override.ts'

@@ -1,9 +1,9 @@
 /** The discover and join calls of brokers without a cluster. */
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../../src/base/logging/logger.ts'
-import { metrics, peerRejectionReasons } from '../../../src/base/metrics/metrics.ts'
+import { metrics, peerRejectionReasons } from '../../../src/runtime/metrics/metrics.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
-import { readJoinRequest } from '../../../src/discovery/responses.ts'
+import { readJoinRequest } from '../../../src/net/discovery/responses.ts'
 import { FrameKey, helloFrame, packedFrame, RejectReason } from '../../../src/net/peers/frames.ts'
 import { PeerCalls } from '../../../src/net/peers/peer-calls.ts'
 import { SocketTransport } from '../../../src/net/peers/socket-transport.ts'

@@ -2,8 +2,8 @@ import fc from '../../support/properties.ts'
 import t from 'tap'
 import type { ActorId, RaftGroupKey } from '../../../src/base/ids.ts'
 import { RaftGroups } from '../../../src/net/peers/raft-groups.ts'
-import { readGroupKey } from '../../../src/raft/wire.ts'
-import { groupKeys } from '../../raft/messages.ts'
+import { readGroupKey } from '../../../src/replication/raft/wire.ts'
+import { groupKeys } from '../../replication/raft/messages.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

@@ -6,7 +6,7 @@ import { seededRandom } from '../../../src/base/prng.ts'
 import { RemoteRequests, remoteRequestsMax, incarnationsMax } from '../../../src/net/peers/remote-requests.ts'
 import { OutgoingRequests, outgoingRequestsMax } from '../../../src/net/peers/outgoing-requests.ts'
 import { type RemoteMessage, waitMsMax } from '../../../src/net/peers/partition-frames.ts'
-import type { AskPartition, PartitionReply } from '../../../src/replica/link-messages.ts'
+import type { AskPartition, PartitionReply } from '../../../src/replication/replica/link-messages.ts'
 import type { Message, Reply } from '../../../src/runtime/actor.ts'
 import { ActorKit } from '../../runtime/kit.ts'
 

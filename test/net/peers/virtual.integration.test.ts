@@ -1,7 +1,7 @@
 /** Liveness and reconnects of peer links, in virtual time, over a network that the test controls. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
-import { metrics, peerDropReasons } from '../../../src/base/metrics/metrics.ts'
+import { metrics, peerDropReasons } from '../../../src/runtime/metrics/metrics.ts'
 import { FrameKey } from '../../../src/net/peers/frames.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 import { MemoryNetwork, type Side } from './memory-network.ts'

@@ -1,6 +1,6 @@
 /** The parts that TLS on a port needs, with the log lines kept. */
 import type { Logger } from '../../../src/base/logging/logger.ts'
-import { createMetrics, MetricRow } from '../../../src/base/metrics/metrics.ts'
+import { createMetrics, MetricRow } from '../../../src/runtime/metrics/metrics.ts'
 import { nodeScheduler, type Scheduler } from '../../../src/runtime/actors/scheduler.ts'
 
 /** A timer of a second or more, which waits for the test. */

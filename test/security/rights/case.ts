@@ -1,5 +1,5 @@
 /** A request with the rights that it needs, and the trials that follow from it. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { type ApiName, type Apis, apis } from '../../../src/protocol/apis.ts'
 import { flatten } from '../../system/kafka-clients/answers/flatten.ts'

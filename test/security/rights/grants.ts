@@ -8,7 +8,7 @@ import {
   ResourceType,
   tubeResource,
   wildcard
-} from '../../../src/domain/acl.ts'
+} from '../../../src/protocol/domain/acl.ts'
 
 const operations = {
   Topic: ['Read', 'Write', 'Create', 'Delete', 'Alter', 'Describe', 'DescribeConfigs', 'AlterConfigs'],

@@ -2,7 +2,7 @@
  * The rights that Kafka's APIs need. Many requests fail after the check, or change nothing, so that the scene lasts for
  * all trials.
  */
-import { Operation, PatternType, Permission, ResourceType } from '../../../src/domain/acl.ts'
+import { Operation, PatternType, Permission, ResourceType } from '../../../src/protocol/domain/acl.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { nowhere, timeoutMs, unknownId } from '../../system/kafka-clients/answers/probe.ts'

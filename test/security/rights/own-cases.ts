@@ -1,5 +1,5 @@
 /** The rights that RingMQ's own APIs and its extensions of Kafka's need. */
-import { Operation, ResourceType } from '../../../src/domain/acl.ts'
+import { Operation, ResourceType } from '../../../src/protocol/domain/acl.ts'
 import { timingOf } from '../../../src/client/schedule-timing.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { timeoutMs } from '../../system/kafka-clients/answers/probe.ts'

@@ -2,9 +2,9 @@
  * The state in which the cases are tried, on RingMQ or on Apache Kafka: a user for each grant, and a topic, a group and
  * a transaction both inside and outside the prefix that the grants cover.
  */
-import type { Timing } from '../../../src/base/timing/timing.ts'
-import { Operation } from '../../../src/domain/acl.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { Timing } from '../../../src/protocol/domain/schedules/timing.ts'
+import { Operation } from '../../../src/protocol/domain/acl.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'

@@ -1,7 +1,7 @@
 /** What ACL changes and quotas do to a share consumer that is already fetching. */
 import t, { type Test } from 'tap'
-import { Operation, ResourceType } from '../../../src/domain/acl.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { Operation, ResourceType } from '../../../src/protocol/domain/acl.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'

@@ -4,7 +4,7 @@
  */
 import { connect } from 'node:net'
 import type { Test } from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { aclsOfRole, clusterPattern, patternOf } from '../../../src/cli/acl/roles.ts'
 import { retryNames } from '../../../src/client/retries/retry-names.ts'
 import type { Acl } from '../../../src/index.ts'

@@ -7,9 +7,9 @@ import { archiveSpaceLimits } from '../../../src/actors/partition/archive/free-s
 import { retryPace } from '../../../src/actors/partition/archive/job-slot.ts'
 import { removalPace } from '../../../src/actors/partition/archive/removals.ts'
 import { notingPace } from '../../../src/actors/common/grace-timer.ts'
-import { storeLimits } from '../../../src/archive/guarded-store.ts'
-import { archiveLimits } from '../../../src/archive/job-ports.ts'
-import { markerLimits } from '../../../src/archive/markers.ts'
+import { storeLimits } from '../../../src/storage/tiering/guarded-store.ts'
+import { archiveLimits } from '../../../src/storage/tiering/job-ports.ts'
+import { markerLimits } from '../../../src/storage/tiering/markers.ts'
 import { adjust, undoAll } from '../undo.ts'
 import type { ArchiveShape } from './archive-shape.ts'
 

@@ -4,9 +4,9 @@
  *
  * An object may remain if a listing has omitted it, or if it arrived after the start had passed it.
  */
-import { sizeOf } from '../../../src/store/objects.ts'
-import { endInName } from '../../../src/domain/archive.ts'
-import { offsetOfName } from '../../../src/log/segments/segment.ts'
+import { sizeOf } from '../../../src/storage/objects/objects.ts'
+import { endInName } from '../../../src/protocol/domain/archive.ts'
+import { offsetOfName } from '../../../src/storage/log/segments/segment.ts'
 import type { ReplicaView } from '../group-view.ts'
 import { visibleIn } from '../offset-view.ts'
 import type { ArchiveJudge } from './archive-judge.ts'

@@ -1,8 +1,8 @@
 /** The course of a run with a tiered topic. It has none of the general shape's clients. */
 import { metadataTopicId } from '../../../src/actors/controller/options.ts'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { metrics } from '../../../src/base/metrics/metrics.ts'
-import { Replica } from '../../../src/replica/replica.ts'
+import { metrics } from '../../../src/runtime/metrics/metrics.ts'
+import { Replica } from '../../../src/replication/replica/replica.ts'
 import { Admin } from '../clients/admin.ts'
 import { outputTopic } from '../clients/caller.ts'
 import type { Ledger } from '../clients/ledger.ts'

@@ -1,7 +1,7 @@
 /** The store that the brokers share for their archive. Each reaches it through a `FaultyStore`, and may be told lies. */
-import { notesFolder } from '../../../src/store/archive-notes.ts'
-import { BackupError } from '../../../src/store/backup-error.ts'
-import type { Store } from '../../../src/store/store.ts'
+import { notesFolder } from '../../../src/storage/objects/archive-notes.ts'
+import { BackupError } from '../../../src/storage/objects/backup-error.ts'
+import type { Store } from '../../../src/storage/objects/store.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
 import { FaultyStore, type StoreWeather } from '../backups/faulty-store.ts'
 import type { Count } from '../backups/pipeline.ts'

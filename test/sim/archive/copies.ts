@@ -4,8 +4,8 @@
  * - LastCopyStays: if the store has lost a chunk, each of its batches that a replica still has stays in some log until
  *   the store has it again, or the agreed retention ends.
  */
-import type { ArchiveIndex, ArchiveRow } from '../../../src/domain/archive.ts'
-import { sha256Of } from '../../../src/store/objects.ts'
+import type { ArchiveIndex, ArchiveRow } from '../../../src/protocol/domain/archive.ts'
+import { sha256Of } from '../../../src/storage/objects/objects.ts'
 import { entriesIn } from '../entries.ts'
 import type { Entry } from '../group-view.ts'
 import { visibleIn } from '../offset-view.ts'

@@ -1,9 +1,9 @@
 /** What the archive of one partition should hold, by plain rules over its committed log and the committed metadata. */
-import { sizeOf } from '../../../src/store/objects.ts'
-import type { ArchiveRow } from '../../../src/domain/archive.ts'
-import { controlRecordOf } from '../../../src/record/control-record.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { maxTimestampOf } from '../../../src/record/record-batch.ts'
+import { sizeOf } from '../../../src/storage/objects/objects.ts'
+import type { ArchiveRow } from '../../../src/protocol/domain/archive.ts'
+import { controlRecordOf } from '../../../src/protocol/record/control-record.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
+import { maxTimestampOf } from '../../../src/protocol/record/record-batch.ts'
 import { typeOf } from '../compaction-view.ts'
 import type { Entry, GroupView } from '../group-view.ts'
 

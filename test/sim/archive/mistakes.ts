@@ -4,7 +4,7 @@
  * A broker that cannot use the cluster's store must report a problem, and give way if that lasts. A lost object must be
  * stored again at the next check if a copy exists, and be reported otherwise.
  */
-import { metrics } from '../../../src/base/metrics/metrics.ts'
+import { metrics } from '../../../src/runtime/metrics/metrics.ts'
 import type { BrokerConfig } from '../../../src/config/config.ts'
 import { describeLogDirs } from '../../../src/protocol/apis/describe-log-dirs.ts'
 import type { SimBroker } from '../sim-broker.ts'

@@ -1,10 +1,10 @@
 /** The clients that work on the tiered topic while faults happen. */
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { offsetForLeaderEpoch } from '../../../src/protocol/apis/offset-for-leader-epoch.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { maxTimestampOf } from '../../../src/record/record-batch.ts'
+import { maxTimestampOf } from '../../../src/protocol/record/record-batch.ts'
 import type { Caller } from '../clients/caller.ts'
 import { entryAt } from '../group-view.ts'
 import { runWriters } from '../groups/writers.ts'

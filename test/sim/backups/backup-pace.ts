@@ -2,7 +2,7 @@
 import { shareLimits } from '../../../src/actors/partition/share/limits.ts'
 import { clusterWaits } from '../../../src/backup/cluster/brokers.ts'
 import { copyTuning } from '../../../src/backup/copy/tuning.ts'
-import { cutLimits } from '../../../src/domain/cut-steps.ts'
+import { cutLimits } from '../../../src/protocol/domain/cut-steps.ts'
 import { handleBackupRead, handleBackupStep } from '../../../src/net/kafka/requests/admin/backup.ts'
 import { routes } from '../../../src/net/kafka/routes.ts'
 import { override } from '../mutations/mutation.ts'

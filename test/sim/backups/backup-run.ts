@@ -1,5 +1,5 @@
 /** One process of `ringmq backup create`: the product's own code, with this world's network, clock and store. */
-import { BackupError } from '../../../src/store/backup-error.ts'
+import { BackupError } from '../../../src/storage/objects/backup-error.ts'
 import type { Located } from '../../../src/backup/cluster/brokers.ts'
 import { RunningCluster } from '../../../src/backup/cluster/running-cluster.ts'
 import { Pruning } from '../../../src/backup/copy/prune.ts'

@@ -7,7 +7,7 @@
  * - BodyThere: the copy holds the body of every message and job that was pending at its end.
  */
 import type { PartitionCopy } from '../../../src/backup/manifest.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { MemoryStore } from '../../backup/memory-store.ts'
 import { committedRecords, differenceOf, markersOf, originalsOf, tableOf, typeOf } from '../compaction-view.ts'
 import { entriesIn } from '../entries.ts'

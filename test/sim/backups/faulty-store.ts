@@ -1,6 +1,6 @@
 /** A store as one process reaches it: requests take time, and some fail, hang, are repeated or take effect late. */
-import { BackupError } from '../../../src/store/backup-error.ts'
-import type { ListedObject, Store } from '../../../src/store/store.ts'
+import { BackupError } from '../../../src/storage/objects/backup-error.ts'
+import type { ListedObject, Store } from '../../../src/storage/objects/store.ts'
 import type { RandomSource } from '../../../src/base/prng.ts'
 import type { Incarnation } from '../incarnation.ts'
 import type { World } from '../world.ts'

@@ -3,7 +3,7 @@
  *
  * ProgressBehindData: a restored cluster has the output of every committed offset and of every deleted job.
  */
-import { jobsTopic } from '../../../src/domain/internal-topics.ts'
+import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { jobFinish, jobPut, jobReserve, jobTubes } from '../../../src/protocol/apis/jobs.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { to } from '../clients/job-calls.ts'

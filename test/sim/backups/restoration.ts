@@ -3,8 +3,8 @@
  * the original cluster's.
  */
 import type { Manifest } from '../../../src/backup/manifest.ts'
-import type { Store } from '../../../src/store/store.ts'
-import { jobsTopic } from '../../../src/domain/internal-topics.ts'
+import type { Store } from '../../../src/storage/objects/store.ts'
+import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { ClientNetwork } from '../client-network.ts'
 import { SimClient } from '../clients/sim-client.ts'
 import type { Violate } from '../invariant.ts'

@@ -5,9 +5,9 @@
  * LogMatching: every founder's log reaches the end of the backup, and continues only with the same markers.
  */
 import type { PartitionCopy } from '../../../src/backup/manifest.ts'
-import { internalTopic } from '../../../src/domain/internal-topics.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { gapBatch } from '../../../src/record/gap-batch.ts'
+import { internalTopic } from '../../../src/protocol/domain/internal-topics.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
+import { gapBatch } from '../../../src/protocol/record/gap-batch.ts'
 import { noteCleanup, typeOf } from '../compaction-view.ts'
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'

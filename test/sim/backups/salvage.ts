@@ -5,11 +5,11 @@
  * one on its disk.
  */
 import type { Manifest } from '../../../src/backup/manifest.ts'
-import type { LogEnd } from '../../../src/store/batches.ts'
-import type { Store } from '../../../src/store/store.ts'
-import { finishSalvage } from '../../../src/recovery/salvage/finish.ts'
-import { Survivor } from '../../../src/recovery/salvage/survivor.ts'
-import { uploadSurvivor } from '../../../src/recovery/salvage/upload.ts'
+import type { LogEnd } from '../../../src/storage/objects/batches.ts'
+import type { Store } from '../../../src/storage/objects/store.ts'
+import { finishSalvage } from '../../../src/backup/salvage/finish.ts'
+import { Survivor } from '../../../src/backup/salvage/survivor.ts'
+import { uploadSurvivor } from '../../../src/backup/salvage/upload.ts'
 import { BrokerClock } from '../broker-clock.ts'
 import { entryAt, type GroupView, indexAt, type ReplicaView } from '../group-view.ts'
 import { dataDir, type SimBroker } from '../sim-broker.ts'

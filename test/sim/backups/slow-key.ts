@@ -9,7 +9,7 @@ import { shareAcknowledge } from '../../../src/protocol/apis/share-acknowledge.t
 import { shareFetch } from '../../../src/protocol/apis/share-fetch.ts'
 import { shareGroupHeartbeat } from '../../../src/protocol/apis/share-group-heartbeat.ts'
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { beginningMs } from '../broker-clock.ts'
 import { type Caller, outputTopic } from '../clients/caller.ts'
 import { type KeyedRecord, recordsOf } from '../compaction-view.ts'

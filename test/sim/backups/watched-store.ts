@@ -6,7 +6,7 @@
  */
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { manifestsFolder } from '../../../src/backup/names.ts'
-import { getDocument } from '../../../src/store/objects.ts'
+import { getDocument } from '../../../src/storage/objects/objects.ts'
 import { objectsOf } from '../../../src/backup/manifest-objects.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
 import type { World } from '../world.ts'

@@ -1,6 +1,6 @@
 /** Makes the topic that everybody else uses, and tries until that is done. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { levelFeature } from '../../../src/base/versions.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { levelFeature } from '../../../src/protocol/domain/versions.ts'
 import { apiVersions } from '../../../src/protocol/apis/api-versions.ts'
 import { createTopics } from '../../../src/protocol/apis/create-topics.ts'
 import type { Ledger } from './ledger.ts'

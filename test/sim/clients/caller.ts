@@ -1,10 +1,10 @@
 /** Requests as promises, for the clients whose work is a sequence of steps. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
+import { buildBatch, type RecordInput } from '../../../src/protocol/record/records.ts'
 import { beginningMs } from '../broker-clock.ts'
 import type { Server } from '../client-network.ts'
 import { Coordinator, CoordinatorKey } from './coordinator.ts'

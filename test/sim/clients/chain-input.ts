@@ -3,7 +3,7 @@
  * come to. The copies and the group's next offsets are one transaction, so each record is copied once, whoever gets the
  * partition next.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { RequestToWrite } from '../../../src/protocol/api.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'

@@ -4,7 +4,7 @@
  *
  * Compaction removes acknowledged records, so their history is not checked. Invariants compare tables instead.
  */
-import type { RecordInput } from '../../../src/record/records.ts'
+import type { RecordInput } from '../../../src/protocol/record/records.ts'
 import { skewMsOf } from '../broker-clock.ts'
 import type { CompactionShape } from '../compaction-shape.ts'
 import type { TableRead } from '../compaction-view.ts'

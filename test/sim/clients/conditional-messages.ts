@@ -1,6 +1,6 @@
 /** Draws messages that race each other: short delays and holds, and signals for the newest few keys. */
-import { conditionHeaders } from '../../../src/domain/conditions.ts'
-import type { RecordInput } from '../../../src/record/records.ts'
+import { conditionHeaders } from '../../../src/protocol/domain/conditions.ts'
+import type { RecordInput } from '../../../src/protocol/record/records.ts'
 import type { Conditional } from '../workflow-observations.ts'
 import type { SimClient } from './sim-client.ts'
 

@@ -3,12 +3,12 @@
  * transactions of the newer protocol, which it leaves open for a while and then commits or aborts. When a batch or a
  * transaction is rejected, it asks for a new identity, which also aborts the transaction.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { endTxn } from '../../../src/protocol/apis/end-txn.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { Codec, compress } from '../../../src/record/compression.ts'
-import { encodeRecords, frameBatch } from '../../../src/record/records.ts'
+import { Codec, compress } from '../../../src/protocol/record/compression.ts'
+import { encodeRecords, frameBatch } from '../../../src/protocol/record/records.ts'
 import { beginningMs } from '../broker-clock.ts'
 import type { Invariant } from '../invariant.ts'
 import type { ConditionalBatch } from '../workflow-observations.ts'

@@ -1,7 +1,7 @@
 /**
  * Reads partitions of a topic one fetch after the other, now and then from somewhere else, and writes down what it saw.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { ResponseToRead } from '../../../src/protocol/api.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'

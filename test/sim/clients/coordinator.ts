@@ -1,5 +1,5 @@
 /** Asks who coordinates one group or one transactional id, whoever that is at the moment. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
 import type { Server } from '../client-network.ts'

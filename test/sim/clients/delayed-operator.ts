@@ -2,8 +2,8 @@
  * Asks for the state of delayed messages, cancels them and gives them other times, by their ids and by their own ids;
  * and lists them.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { PendingStatus } from '../../../src/domain/pending-status.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
 import { delayedCancel } from '../../../src/protocol/apis/delayed-cancel.ts'
 import { delayedList } from '../../../src/protocol/apis/delayed-list.ts'
 import { delayedQuery } from '../../../src/protocol/apis/delayed-query.ts'

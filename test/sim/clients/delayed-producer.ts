@@ -3,11 +3,11 @@
  * clients do, it has several under way, sends what failed again, and becomes somebody else when it does not know what
  * became of a batch. Now and then it sends one again that was answered.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { Codec, compress } from '../../../src/record/compression.ts'
-import { encodeRecords, frameBatch, type RecordInput } from '../../../src/record/records.ts'
+import { Codec, compress } from '../../../src/protocol/record/compression.ts'
+import { encodeRecords, frameBatch, type RecordInput } from '../../../src/protocol/record/records.ts'
 import type { DelayedMessage, PutResponse } from '../delayed-observations.ts'
 import type { Invariant } from '../invariant.ts'
 import type { DelayedMessages } from './delayed-messages.ts'

@@ -3,7 +3,7 @@
  * read. When they are done it waits until all that is due was delivered, lists what is still pending, and reads up to
  * the end.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { delayedList } from '../../../src/protocol/apis/delayed-list.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'

@@ -1,9 +1,9 @@
 /** What one fetch brought: whole batches, of which the first may begin before the offset that was asked for. */
 import type { ResponseToRead } from '../../../src/protocol/api.ts'
 import type { fetch } from '../../../src/protocol/apis/fetch.ts'
-import { decompress } from '../../../src/record/compression.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
+import { decompress } from '../../../src/protocol/record/compression.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
+import { hiddenTypeOf } from '../../../src/protocol/record/hidden-batch.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -14,9 +14,9 @@ import {
   isHidden,
   nextOffsetOf,
   recordCountOf
-} from '../../../src/record/record-batch.ts'
-import { readRecords } from '../../../src/record/records.ts'
-import { isMarker, markerOf } from '../../../src/record/transaction-marker.ts'
+} from '../../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../../src/protocol/record/records.ts'
+import { isMarker, markerOf } from '../../../src/protocol/record/transaction-marker.ts'
 import { valueIn } from '../../system/cluster/history.ts'
 import type { SimClient } from './sim-client.ts'
 

@@ -2,7 +2,7 @@
  * A worker for jobs with results, keys and flows. It completes most of its jobs, and releases, postpones, buries or
  * forgets the others. It repeats a request that had no response, and now and then one that had.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { jobFinish } from '../../../src/protocol/apis/jobs.ts'
 import type { Invariant } from '../invariant.ts'
 import type { JobHeld } from '../job-observations.ts'

@@ -2,8 +2,8 @@
  * Jobs with results, keys, limits and flows, in tubes of their own. One client puts them, one waits for them, and an
  * operator kicks, cancels and reserves single jobs and sets the limits again.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { jobsTopic } from '../../../src/domain/internal-topics.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { jobFinish, jobLimits, jobPut, jobTubes, jobWait } from '../../../src/protocol/apis/jobs.ts'
 import { childFailurePolicies, jobOutcomes } from '../../../src/protocol/jobs.ts'

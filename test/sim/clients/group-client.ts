@@ -2,7 +2,7 @@
  * Asks the coordinator of one group, whoever that is at the moment; commits and fetches offsets, and tells the
  * invariants what came of it.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'

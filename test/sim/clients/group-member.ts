@@ -2,7 +2,7 @@
  * A consumer as a member of a group: joins, gets its partitions, says that it lives, commits, and begins anew when it
  * is told so. Now and then it leaves, dies without a word, or is silent until its session is over and commits then.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { heartbeat } from '../../../src/protocol/apis/heartbeat.ts'
 import { joinGroup } from '../../../src/protocol/apis/join-group.ts'
 import { leaveGroup } from '../../../src/protocol/apis/leave-group.ts'

@@ -2,9 +2,9 @@
  * The consumer groups of one cluster: their members, somebody who commits without being one, and a last look at all
  * offsets.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { groupPartition } from '../../../src/domain/group-partition.ts'
-import { groupsTopic } from '../../../src/domain/internal-topics.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { groupPartition } from '../../../src/protocol/domain/group-partition.ts'
+import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import type { Invariant } from '../invariant.ts'
 import type { GroupsShape } from '../swarm.ts'
 import { GroupClient, noMember } from './group-client.ts'

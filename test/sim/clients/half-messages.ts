@@ -2,13 +2,13 @@
  * Prepares half messages in one partition of a topic, and decides them: soon, late, again and against each other, by
  * their ids and by the names of their transactions; and when the broker asks.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import type { PendingStatus } from '../../../src/domain/pending-status.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import type { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
 import { halfCheck } from '../../../src/protocol/apis/half-check.ts'
 import { halfCommit } from '../../../src/protocol/apis/half-commit.ts'
 import { halfPrepare } from '../../../src/protocol/apis/half-prepare.ts'
 import { halfRollback } from '../../../src/protocol/apis/half-rollback.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import type { HalfMessage } from '../delayed-observations.ts'
 import type { Invariant } from '../invariant.ts'
 import type { DelayedMessages } from './delayed-messages.ts'

@@ -1,5 +1,5 @@
 /** How the clients of a job queue send their requests and reserve jobs. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { jobReserve } from '../../../src/protocol/apis/jobs.ts'
 import type { Invariant } from '../invariant.ts'

@@ -2,7 +2,7 @@
  * A program that cancels jobs, and puts flows and debounced jobs, all with retry tokens. It awaits no call before the
  * next, holds some first attempts back, and repeats some calls that have had their response.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { jobCancel, jobPut } from '../../../src/protocol/apis/jobs.ts'
 import { cancellations } from '../../../src/protocol/jobs.ts'

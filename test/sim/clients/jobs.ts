@@ -2,8 +2,8 @@
  * The job queue of one cluster: clients that put jobs, workers that reserve them and do all that can be done with them,
  * or fall silent, and somebody who kicks and pauses tubes. In the end a last worker takes what is left.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { jobsTopic } from '../../../src/domain/internal-topics.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { jobFinish, jobPut, jobTubes } from '../../../src/protocol/apis/jobs.ts'
 import type { JobHeld } from '../job-observations.ts'
 import type { JobsShape } from '../swarm.ts'

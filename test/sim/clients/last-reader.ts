@@ -1,5 +1,5 @@
 /** Reads every partition from its start to its end, once nobody writes any more, however often it has to try. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { readBatches, type OnBatch } from './fetched.ts'
 import type { Ledger } from './ledger.ts'

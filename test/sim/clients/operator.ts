@@ -2,7 +2,7 @@
  * Somebody who keeps the cluster busy with changes: moves replicas and leaderships, makes and deletes topics, turns
  * settings.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { alterPartitionReassignments } from '../../../src/protocol/apis/alter-partition-reassignments.ts'
 import { createPartitions } from '../../../src/protocol/apis/create-partitions.ts'
 import { createTopics } from '../../../src/protocol/apis/create-topics.ts'

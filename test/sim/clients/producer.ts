@@ -3,10 +3,10 @@
  * answered or given up. Idempotent as Kafka's clients are: what is sent again keeps its sequence. A producer that has
  * given a batch up begins anew under another identity, as nobody knows what became of the batch.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
+import { buildBatch, type RecordInput } from '../../../src/protocol/record/records.ts'
 import type { ResponseToRead } from '../../../src/protocol/api.ts'
 import { textOf } from '../../system/cluster/history.ts'
 import type { Planned } from '../event-queue.ts'

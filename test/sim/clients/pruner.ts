@@ -3,11 +3,11 @@
  * that must begin anew. What was deleted with success stays deleted: looked at when all faults are over. If the topic
  * is deduplicated, a message that is sent again is left out, also after it was deleted.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import type { SimClient } from './sim-client.ts'
 
 const produceVersion = 9

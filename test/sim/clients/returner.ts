@@ -1,10 +1,10 @@
 /** A client that comes back to a cluster after a long time. Each of its errands is repeated until it succeeds. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { jobPut, jobReserve } from '../../../src/protocol/apis/jobs.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { fetchOffsets } from './chain-input.ts'
 import { Coordinator, CoordinatorKey } from './coordinator.ts'
 import { readTexts } from './fetched.ts'

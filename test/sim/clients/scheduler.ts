@@ -2,9 +2,9 @@
  * Sets a few schedules of messages or of jobs, as deployments do: mostly with the timing that they have, sometimes with
  * another one. Now and then it deletes, pauses or triggers one.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { jobsTopic } from '../../../src/domain/internal-topics.ts'
-import type { Timing } from '../../../src/base/timing/timing.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
+import type { Timing } from '../../../src/protocol/domain/schedules/timing.ts'
 import { scheduleControl } from '../../../src/protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../../src/protocol/apis/schedule-delete.ts'
 import { scheduleSet } from '../../../src/protocol/apis/schedule-set.ts'

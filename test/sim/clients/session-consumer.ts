@@ -2,10 +2,10 @@
  * Follows the partitions of one broker in a fetch session. Like Java's consumer, it often removes a partition that has
  * brought records, and adds it again. It also seeks and pauses. The invariants check its responses.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
-import { leaderEpochOf } from '../../../src/record/record-batch.ts'
-import { splitBatches } from '../../log/kit.ts'
+import { leaderEpochOf } from '../../../src/protocol/record/record-batch.ts'
+import { splitBatches } from '../../storage/log/kit.ts'
 import type { Server } from '../client-network.ts'
 import type { Shape } from '../swarm.ts'
 import { topicsOfSubjects } from '../topics.ts'

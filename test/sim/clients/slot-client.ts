@@ -2,7 +2,7 @@
  * Asks where message groups go, all the time and each time another broker: an answer must never be another one than
  * before.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { orderedSlots } from '../../../src/protocol/apis/ordered-slots.ts'
 import type { Invariant } from '../invariant.ts'
 import type { SimClient } from './sim-client.ts'

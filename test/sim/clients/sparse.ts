@@ -3,13 +3,13 @@
  * deletions remove what they write. The invariants compare each of their responses with the committed log instead.
  */
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'
 import { offsetForLeaderEpoch } from '../../../src/protocol/apis/offset-for-leader-epoch.ts'
-import type { RecordInput } from '../../../src/record/records.ts'
+import type { RecordInput } from '../../../src/protocol/record/records.ts'
 import type { GroupView } from '../group-view.ts'
 import type { SparseShape } from '../offsets-shape.ts'
 import type { SimBroker } from '../sim-broker.ts'

@@ -2,11 +2,11 @@
  * Reads the committed records of a compacted partition from its start to its end, again and again. A pass stays with
  * one leader, because each replica keeps tombstones only for its own readers.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'
-import { nextOffsetOf } from '../../../src/record/record-batch.ts'
-import { splitBatches } from '../../log/kit.ts'
+import { nextOffsetOf } from '../../../src/protocol/record/record-batch.ts'
+import { splitBatches } from '../../storage/log/kit.ts'
 import type { Server } from '../client-network.ts'
 import { type KeyedRecord, recordsIn, type TableRead } from '../compaction-view.ts'
 import type { SimClient } from './sim-client.ts'

@@ -3,10 +3,10 @@
  * until it is answered or given up. What cannot be sent again ends the transaction, and its producer decides how to go
  * on.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { ResponseToRead } from '../../../src/protocol/api.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { textOf } from '../../system/cluster/history.ts'
 import type { Planned } from '../event-queue.ts'
 import type { Ledger } from './ledger.ts'

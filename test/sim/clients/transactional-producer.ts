@@ -8,7 +8,7 @@
  *                                              └─ refused, or not answered -> abort -> (next epoch) ────────────────────┘
  * ```
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { addOffsetsToTxn } from '../../../src/protocol/apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../src/protocol/apis/add-partitions-to-txn.ts'

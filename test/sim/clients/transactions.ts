@@ -2,9 +2,9 @@
  * A topic in one cluster that transactional producers write to, and others beside them. Some read all of it, some only
  * what is committed; each of the two has a last reader.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { groupPartition } from '../../../src/domain/group-partition.ts'
-import { transactionsTopic } from '../../../src/domain/internal-topics.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { groupPartition } from '../../../src/protocol/domain/group-partition.ts'
+import { transactionsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import type { Invariant } from '../invariant.ts'
 import type { TransactionsShape } from '../swarm.ts'
 import type { World } from '../world.ts'

@@ -2,10 +2,10 @@
  * Follows a topic as Kafka's consumers do: it advances only by the batches that it receives, sends the epoch of the
  * last one, and waits at the end. The invariants check its responses.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
-import { leaderEpochOf } from '../../../src/record/record-batch.ts'
-import { splitBatches } from '../../log/kit.ts'
+import { leaderEpochOf } from '../../../src/protocol/record/record-batch.ts'
+import { splitBatches } from '../../storage/log/kit.ts'
 import type { PartitionResponse } from './fetched.ts'
 import type { SimClient } from './sim-client.ts'
 

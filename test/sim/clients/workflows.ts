@@ -1,5 +1,5 @@
 /** All clients of schedules, conditional messages and flows, and the topic that their messages go to. */
-import { jobsTopic } from '../../../src/domain/internal-topics.ts'
+import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import type { GroupView } from '../group-view.ts'
 import { undoneIn } from '../invariants/nothing-stuck.ts'
 import type { SimBroker } from '../sim-broker.ts'

@@ -1,5 +1,5 @@
 /** Moves of partitions between the threads of a broker. */
-import type { MovablePartition } from '../../../src/balance/balancer.ts'
+import type { MovablePartition } from '../../../src/broker/thread-balance/balancer.ts'
 import { ActorState, stateOf, threadOf } from '../../../src/runtime/actors/placement.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import type { Battlefield, FaultKind } from './fault-kind.ts'

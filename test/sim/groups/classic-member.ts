@@ -5,7 +5,7 @@
  */
 import { parseSubscription } from '../../../src/actors/coordinator/groups/subscription.ts'
 import { assignedTopics, assignmentBytes } from '../../../src/client/consumer/assignment.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { heartbeat } from '../../../src/protocol/apis/heartbeat.ts'
 import { joinGroup } from '../../../src/protocol/apis/join-group.ts'

@@ -9,7 +9,7 @@
  *
  * HandoverDrains: without faults, an acceptance succeeds during a planned change of leader.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
 import { recordsOf } from '../compaction-view.ts'
 import type { SimBroker } from '../sim-broker.ts'

@@ -6,7 +6,7 @@ import { ChunkReader } from '../../../src/actors/partition/share/chunk-reader.ts
 import { shareLimits } from '../../../src/actors/partition/share/limits.ts'
 import { routes } from '../../../src/net/kafka/routes.ts'
 import { lazyRoutes } from '../../../src/net/kafka/lazy-routes.ts'
-import { Replica } from '../../../src/replica/replica.ts'
+import { Replica } from '../../../src/replication/replica/replica.ts'
 import { override } from '../mutations/mutation.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { adjust, undoAll } from '../undo.ts'

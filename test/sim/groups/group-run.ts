@@ -1,5 +1,5 @@
 /** The course of a run with the new group protocols. It has none of the general shape's clients. */
-import { groupsTopic } from '../../../src/domain/internal-topics.ts'
+import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { Admin } from '../clients/admin.ts'
 import { outputTopic } from '../clients/caller.ts'
 import type { Ledger } from '../clients/ledger.ts'

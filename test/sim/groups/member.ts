@@ -4,7 +4,7 @@
  * CommitsFenced: a commit with an older epoch is refused if the member has given up the partition since that epoch, and
  * is not refused as stale if the member has owned it throughout.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { consumerGroupHeartbeat } from '../../../src/protocol/apis/consumer-group-heartbeat.ts'
 import { type Caller, outputTopic } from '../clients/caller.ts'
 import { GroupClient } from '../clients/group-client.ts'

@@ -1,5 +1,5 @@
 /** One member of a share group. It speaks the protocol and informs the judges; its user decides what it sends. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { shareAcknowledge } from '../../../src/protocol/apis/share-acknowledge.ts'
 import { shareFetch } from '../../../src/protocol/apis/share-fetch.ts'

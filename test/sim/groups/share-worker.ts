@@ -2,7 +2,7 @@
  * Drives a share consumer in one of two ways. Like Java's, it works through a response and acknowledges with its next
  * fetch. Like the SDK's, it works on each record separately, renews locks, and acknowledges on a second connection.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { AcknowledgeType } from '../../../src/protocol/group-fields.ts'
 import type { Server } from '../client-network.ts'
 import type { ShareConsumer } from './share-consumer.ts'

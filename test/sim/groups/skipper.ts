@@ -1,6 +1,6 @@
 /** An operator who skips records of the first partition: heads, later and parked records, and finished ones. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import type { SkipStep } from '../../../src/domain/share-skip.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import type { SkipStep } from '../../../src/protocol/domain/share-skip.ts'
 import { skipShareRecord } from '../../../src/protocol/apis/skip-share-record.ts'
 import { outputTopic } from '../clients/caller.ts'
 import { shareGroup } from './share-consumer.ts'

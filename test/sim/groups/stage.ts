@@ -1,5 +1,5 @@
 /** What the clients of a run with the new group protocols have in common: the cluster, its logs, and the counts. */
-import { groupsTopic } from '../../../src/domain/internal-topics.ts'
+import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { alterPartitionReassignments } from '../../../src/protocol/apis/alter-partition-reassignments.ts'
 import { createPartitions } from '../../../src/protocol/apis/create-partitions.ts'
 import { electLeaders } from '../../../src/protocol/apis/elect-leaders.ts'

@@ -5,10 +5,10 @@
  * ElectionsEnd: in the scenarios `burst` and `burst-and-kill`, where Raft messages cost time, writes to all partitions
  * succeed, and all fall asleep again. Without a fault, hardly any has an election.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { buildBatch } from '../../../src/record/records.ts'
-import { Replica } from '../../../src/replica/replica.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { Replica } from '../../../src/replication/replica/replica.ts'
 import { beginningMs } from '../broker-clock.ts'
 import type { Caller } from '../clients/caller.ts'
 import { override } from '../mutations/mutation.ts'

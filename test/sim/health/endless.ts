@@ -9,7 +9,7 @@
  * NoFalseClockAlert: no broker raises an alert about clocks while all are right.
  */
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
-import { hasQuorum } from '../../../src/raft/configuration.ts'
+import { hasQuorum } from '../../../src/replication/raft/configuration.ts'
 import { requestMs } from '../clients/sim-client.ts'
 import type { GroupView } from '../group-view.ts'
 import type { SimBroker } from '../sim-broker.ts'

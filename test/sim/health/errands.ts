@@ -2,7 +2,7 @@
  * One small task of each kind of work, from its first request to its visible result. An acknowledgement alone proves
  * too little: a leader with a stalled disk acknowledges messages and delivers none.
  */
-import { jobsTopic } from '../../../src/domain/internal-topics.ts'
+import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { endTxn } from '../../../src/protocol/apis/end-txn.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
@@ -11,7 +11,7 @@ import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
+import { buildBatch, type RecordInput } from '../../../src/protocol/record/records.ts'
 import { beginningMs } from '../broker-clock.ts'
 import type { Server } from '../client-network.ts'
 import type { Caller } from '../clients/caller.ts'

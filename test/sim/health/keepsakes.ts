@@ -7,7 +7,7 @@
  * NothingComesEarly: no delayed message or job is delivered before it is due.
  * DueComes: each one that was due 20 s ago has been delivered.
  */
-import { jobsTopic } from '../../../src/domain/internal-topics.ts'
+import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { jobFind, jobFinish, jobPut, jobReserve } from '../../../src/protocol/apis/jobs.ts'
 import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'

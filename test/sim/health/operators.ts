@@ -5,7 +5,7 @@
  * MovesEnd: when the operators have stopped, every move ends whose target has only working brokers.
  * CancelsEnd: the others end when they are cancelled.
  */
-import { groupsTopic, jobsTopic, transactionsTopic } from '../../../src/domain/internal-topics.ts'
+import { groupsTopic, jobsTopic, transactionsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { alterPartitionReassignments } from '../../../src/protocol/apis/alter-partition-reassignments.ts'
 import { drainBroker } from '../../../src/protocol/apis/drain-broker.ts'

@@ -1,5 +1,5 @@
 /** What the work that accompanies endless faults shares: the cluster's healthy part, and how to judge it. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { listPartitionReassignments } from '../../../src/protocol/apis/list-partition-reassignments.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'

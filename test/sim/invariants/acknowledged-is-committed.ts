@@ -1,7 +1,7 @@
 /**
  * A write that is acknowledged to its client, with acks=all, is committed by then: the very batch, at the very offset.
  */
-import { crcOf, maxTimestampOf, setMaxTimestamp } from '../../../src/record/record-batch.ts'
+import { crcOf, maxTimestampOf, setMaxTimestamp } from '../../../src/protocol/record/record-batch.ts'
 import { type Entry, entryAt, type GroupView } from '../group-view.ts'
 import type { Acknowledged, Invariant, Violate } from '../invariant.ts'
 

@@ -2,7 +2,7 @@
  * Each reservation spends one attempt. It is refunded only if the worker postpones the job or never got it. A job that
  * the leader takes back is buried exactly if it has had its tube's number of attempts.
  */
-import { RowState } from '../../../src/pending/rows.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import { outcomeOf } from '../flow-view.ts'
 import type { GroupView } from '../group-view.ts'

@@ -4,9 +4,9 @@
  * are gone: it is looked at from its log's end on.
  */
 import { placeToRead } from '../../../src/actors/partition/pending/row-bodies.ts'
-import { isBody } from '../../../src/pending/body.ts'
-import { unpack } from '../../../src/pending/packs.ts'
-import type { PendingStore } from '../../../src/pending/store.ts'
+import { isBody } from '../../../src/storage/pending/body.ts'
+import { unpack } from '../../../src/storage/pending/packs.ts'
+import type { PendingStore } from '../../../src/storage/pending/store.ts'
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import { filesOf } from '../models/journaled-log.ts'

@@ -3,7 +3,7 @@
  * `run`. Under that policy the child of an unfinished parent is never buried, so that no kick can revive it. A
  * job of a flow keeps its row while its parent or one of its children is unfinished.
  */
-import { RowState } from '../../../src/pending/rows.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import { blocksParent, isUnfinished, runsAnyway } from '../flow-view.ts'
 import type { GroupView } from '../group-view.ts'

@@ -2,8 +2,8 @@
  * A search by time finds the first remaining message of that time or later, whether it lies in the archive or in the
  * log. `BatchesWereWritten` and `FetchesSkipNothing` judge cold fetches like any other.
  */
-import { batchHeaderBytes, recordCountOf } from '../../../src/record/record-batch.ts'
-import { readRecords, timestampOf } from '../../../src/record/records.ts'
+import { batchHeaderBytes, recordCountOf } from '../../../src/protocol/record/record-batch.ts'
+import { readRecords, timestampOf } from '../../../src/protocol/record/records.ts'
 import { committedStartOf } from '../archive/history.ts'
 import type { Entry, GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'

@@ -4,7 +4,7 @@
  * way; whose did knows it, and is in doubt. So does a broker whose files were removed.
  */
 import type { MemberId } from '../../../src/base/ids.ts'
-import { hasQuorum, membersOf } from '../../../src/raft/configuration.ts'
+import { hasQuorum, membersOf } from '../../../src/replication/raft/configuration.ts'
 import { entryAt, type Entry, type GroupView, type Moving, type ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 

@@ -2,8 +2,8 @@
  * The messages of a partition that have the same time and priority are delivered in the order in which they were
  * stored. Among those of one delivery, the smallest priority goes first.
  */
-import { RowState } from '../../../src/pending/rows.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 import { CommittedRows, type Counted } from '../pending-view.ts'

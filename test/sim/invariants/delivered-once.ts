@@ -1,5 +1,5 @@
 /** A message that the broker has taken is read once, or pending, or cancelled; one that was refused is never read. */
-import { PendingStatus } from '../../../src/domain/pending-status.ts'
+import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
 import type { DelayedResponse, DelayedEnd, DelayedMessage } from '../delayed-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

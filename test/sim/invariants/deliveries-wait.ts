@@ -1,5 +1,5 @@
 /** A leader whose disk has been far below the floor for some seconds delivers nothing, so that the rest stays free. */
-import { ControlType } from '../../../src/record/control-types.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 import { readEntries } from '../pending-view.ts'

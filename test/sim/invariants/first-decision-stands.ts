@@ -2,7 +2,7 @@
  * Whoever decides a half message is told the same: it was delivered, and where, or rolled back. The one is read once,
  * the other never, and one that nobody decided is not read either.
  */
-import { PendingStatus } from '../../../src/domain/pending-status.ts'
+import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
 import type { HalfDecided, HalfEnd, HalfMessage } from '../delayed-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

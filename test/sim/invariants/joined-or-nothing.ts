@@ -2,8 +2,8 @@
  * An entry that was appended together with a batch counts exactly if that batch stands behind it: no message ends
  * undelivered, and none is there of a batch whose rest is not.
  */
-import type { PendingStore } from '../../../src/pending/store.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
+import type { PendingStore } from '../../../src/storage/pending/store.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import { entriesOf, isJoined } from '../pending-view.ts'

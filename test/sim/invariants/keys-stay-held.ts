@@ -4,8 +4,8 @@
  *
  * It goes by what the workers have asked for, and not by the stored flag.
  */
-import { RowState } from '../../../src/pending/rows.ts'
-import { baseTimestampOf } from '../../../src/record/record-batch.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
+import { baseTimestampOf } from '../../../src/protocol/record/record-batch.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import { isUnfinished, outcomeOf, parentOf } from '../flow-view.ts'
 import type { GroupView } from '../group-view.ts'

@@ -3,7 +3,7 @@
  * (pre-vote, and votes that are withheld while a leader is heard). Only where check-quorum is on, and no change was
  * asked for.
  */
-import { hasQuorum } from '../../../src/raft/configuration.ts'
+import { hasQuorum } from '../../../src/replication/raft/configuration.ts'
 import type { GroupView, Moving, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

@@ -6,7 +6,7 @@
  * In a compacted log this holds for the original batches. What replaces them keeps their offsets, their term and
  * producer, and the records that survive.
  */
-import { ControlType } from '../../../src/record/control-types.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import { recordsOf, typeOf } from '../compaction-view.ts'
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'

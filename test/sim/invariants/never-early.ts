@@ -1,7 +1,7 @@
 /** A message is delivered when it is due by the clock of the leader that delivers it, not a millisecond before. */
-import { RowState } from '../../../src/pending/rows.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { baseTimestampOf } from '../../../src/record/record-batch.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
+import { baseTimestampOf } from '../../../src/protocol/record/record-batch.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 import { PlainRows } from '../pending-view.ts'

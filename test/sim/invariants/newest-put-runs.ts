@@ -2,7 +2,7 @@
  * A put with a retry token is stored once, and all its responses name that job. Among the jobs with one debounce id,
  * one runs at a time, none runs after a newer one, and only a newer one ends or displaces a job that has not run.
  */
-import { RowState } from '../../../src/pending/rows.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import { isUnfinished } from '../flow-view.ts'
 import type { GroupView } from '../group-view.ts'

@@ -2,7 +2,7 @@
  * After the faults, and with a worker waiting at each tube, a moment comes at which no work is left: no signal or open
  * row remains, nothing is overdue, no job could be reserved, and no cancellation of a flow is half done.
  */
-import { RowState } from '../../../src/pending/rows.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
 import { holdMsMax } from '../clients/flow-worker.ts'
 import { blocksParent, childrenOf, isNeeded, isUnfinished, outcomeOf, parentOf, runsAnyway } from '../flow-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'

@@ -3,9 +3,9 @@
  * The time begins when the reservation is committed.
  */
 import type { JobHeld } from '../job-observations.ts'
-import { Changed } from '../../../src/pending/entries.ts'
-import { RowState } from '../../../src/pending/rows.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
+import { Changed } from '../../../src/storage/pending/entries.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 import { CommittedRows, type Counted } from '../pending-view.ts'

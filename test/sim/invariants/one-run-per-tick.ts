@@ -5,9 +5,9 @@
  *
  * The ticks are computed here by arithmetic, because the clients' cron expressions only step through seconds.
  */
-import { type Timing, timingOfRule } from '../../../src/base/timing/timing.ts'
-import { RowState } from '../../../src/pending/rows.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
+import { type Timing, timingOfRule } from '../../../src/protocol/domain/schedules/timing.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'

@@ -1,7 +1,7 @@
 /** A pause of a tube is acknowledged only when an entry with its length is committed. */
-import { RowState } from '../../../src/pending/rows.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { baseTimestampOf } from '../../../src/record/record-batch.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
+import { baseTimestampOf } from '../../../src/protocol/record/record-batch.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 import type { TubePaused } from '../job-observations.ts'

@@ -3,7 +3,7 @@
  * and each deletion in a log removes a message or marker, or is the first request to erase expired ones from the
  * archive. The clients of `sparse.ts` also try both at rest.
  */
-import { controlRecordOf } from '../../../src/record/control-record.ts'
+import { controlRecordOf } from '../../../src/protocol/record/control-record.ts'
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import type { FetchSeen, StartTold } from '../offset-observations.ts'

@@ -1,7 +1,7 @@
 /** Pending messages are written again only to give room back: no more bytes than others have appended. */
-import { RowState } from '../../../src/pending/rows.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
+import { hiddenTypeOf } from '../../../src/protocol/record/hidden-batch.ts'
 import type { Entry, GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import { entriesOf } from '../pending-view.ts'

@@ -4,8 +4,8 @@
  *
  * Relocation changes no column of any row.
  */
-import { RowState } from '../../../src/pending/rows.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import { isNeeded, outcomeOf } from '../flow-view.ts'
 import type { GroupView } from '../group-view.ts'

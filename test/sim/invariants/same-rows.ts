@@ -2,8 +2,8 @@
  * Replicas that have taken in the same have the same pending messages: those that the committed entries make. A store
  * that was read from a file is right once it has taken in all that was committed by then.
  */
-import { RowState } from '../../../src/pending/rows.ts'
-import type { PendingStore } from '../../../src/pending/store.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
+import type { PendingStore } from '../../../src/storage/pending/store.ts'
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import { difference, plainRowOf, PlainRows, type PlainRow } from '../pending-view.ts'

@@ -2,8 +2,8 @@
  * Whoever starts with a file of rows, and goes on with the log from where that begins, has the right pending messages:
  * looked at for every file, as few of them are ever read.
  */
-import { RowsReader } from '../../../src/pending/rows-file.ts'
-import type { PendingStore } from '../../../src/pending/store.ts'
+import { RowsReader } from '../../../src/storage/pending/rows-file.ts'
+import type { PendingStore } from '../../../src/storage/pending/store.ts'
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import { difference, PlainRows } from '../pending-view.ts'

@@ -2,7 +2,7 @@
  * A replica of a compacted log knows its producers as if it had seen every original batch. It accepts the next sequence
  * of each, and does not store the last batch of a recent producer again.
  */
-import { maxTimestampOf } from '../../../src/record/record-batch.ts'
+import { maxTimestampOf } from '../../../src/protocol/record/record-batch.ts'
 import { beginningMs } from '../broker-clock.ts'
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'

@@ -3,9 +3,9 @@
  * signal acts at its own offset, and aborted transactions never happened. The reading takes the meaning of each
  * message from its producer, and from the log only the order. It runs at the end, when all transactions are decided.
  */
-import { PendingStatus } from '../../../src/domain/pending-status.ts'
-import { RowState } from '../../../src/pending/rows.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
+import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { Entry, GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 import { messagesOf, type SeenMessage } from '../message-view.ts'

@@ -1,5 +1,5 @@
 /** The files of a replica at rest are bounded by what is alive: its pending messages, or the state of a coordinator. */
-import type { PendingStore } from '../../../src/pending/store.ts'
+import type { PendingStore } from '../../../src/storage/pending/store.ts'
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 

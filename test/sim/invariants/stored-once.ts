@@ -2,7 +2,7 @@
  * A batch that is sent again is stored once: it gets the offsets that it got before. And no two pending messages have
  * the same own id.
  */
-import { RowState } from '../../../src/pending/rows.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
 import type { PutResponse } from '../delayed-observations.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'

@@ -2,7 +2,7 @@
  * What a client is told of a message is true, and stays true: a cancelled one is never seen, a delivered one is seen in
  * the end, and whoever asks later is told the same.
  */
-import { PendingStatus } from '../../../src/domain/pending-status.ts'
+import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
 import type { DelayedResponse, DelayedEnd, DelayedMessage } from '../delayed-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

@@ -3,7 +3,7 @@
  * been purged, until it loses its files or a leader writes a compaction entry for a group without it.
  */
 import type { MemberId } from '../../../src/base/ids.ts'
-import { membersOf } from '../../../src/raft/configuration.ts'
+import { membersOf } from '../../../src/replication/raft/configuration.ts'
 import { compactionOf } from '../compaction-view.ts'
 import { type Entry, entryAt, type GroupView, type ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'

@@ -3,8 +3,8 @@
  * another thread, unless something newer is. Those of a deleted topic may be dropped, because its id is never used
  * again.
  */
-import type { HardState } from '../../../src/disk/hard-state-store.ts'
-import { noMember } from '../../../src/raft/configuration.ts'
+import type { HardState } from '../../../src/storage/disk/hard-state-store.ts'
+import { noMember } from '../../../src/replication/raft/configuration.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
 export class VotesKept implements Invariant {

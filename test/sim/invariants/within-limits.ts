@@ -6,8 +6,8 @@
  *
  * The moment of a pick is not in the log. It lies between the claim, or the election, and the append.
  */
-import type { OptionalColumns } from '../../../src/pending/optional-columns.ts'
-import { RowState } from '../../../src/pending/rows.ts'
+import type { OptionalColumns } from '../../../src/storage/pending/optional-columns.ts'
+import { RowState } from '../../../src/storage/pending/rows.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'

@@ -5,7 +5,7 @@
  */
 import type { TransactionMarker, TransactionReply } from '../../../src/actors/coordinator/transactions/messages.ts'
 import type { Identity } from '../../../src/actors/coordinator/transactions/transaction-entry.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { Reply } from '../../../src/runtime/actor.ts'
 import { parts, TransactionKit } from '../../actors/coordinator/transactions/transaction-kit.ts'
 import { Draws } from './draws.ts'

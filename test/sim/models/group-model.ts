@@ -5,11 +5,11 @@
  * committed before it was asked for.
  */
 import type { MemberId, Offset } from '../../../src/base/ids.ts'
-import type { Replica } from '../../../src/replica/replica.ts'
-import type { RaftMessage } from '../../../src/raft/messages.ts'
-import type { Node } from '../../replica/kit.ts'
+import type { Replica } from '../../../src/replication/replica/replica.ts'
+import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
+import type { Node } from '../../replication/replica/kit.ts'
 import { configurationsIn } from '../snapshot.ts'
-import { type Values, ValuesCluster } from '../../replica/values.ts'
+import { type Values, ValuesCluster } from '../../replication/replica/values.ts'
 import { Draws } from './draws.ts'
 
 const everybody = [1, 2, 3, 4, 5]

@@ -2,7 +2,7 @@
  * One producer's transactions at a partition's leader, whose coordinator is a counter. The coordinator's responses to
  * the partition and its markers arrive late and in any order. A transaction that no marker will end must not begin.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { done, setUp } from '../../actors/partition/transactions-kit.ts'
 import { Draws } from './draws.ts'
 

@@ -4,8 +4,8 @@
  */
 import type { Clock } from '../../../src/base/clock.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { ThreadJournals } from '../../../src/log/journal/thread-journals.ts'
-import { FaultyDisk } from '../../disk/faulty-disk.ts'
+import { ThreadJournals } from '../../../src/storage/log/journal/thread-journals.ts'
+import { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
 import { settlePromises } from '../microtasks.ts'
 import type { Draws } from './draws.ts'
 

@@ -4,9 +4,9 @@
  * any step. Whenever a log opens, it must have every batch that it called durable, and none that was removed.
  */
 import { seededRandom } from '../../../src/base/prng.ts'
-import { DataDirectory } from '../../../src/disk/data-directory.ts'
-import { journalPace } from '../../../src/log/journal/thread-journals.ts'
-import { paddingPace } from '../../../src/log/writing/padding.ts'
+import { DataDirectory } from '../../../src/storage/disk/data-directory.ts'
+import { journalPace } from '../../../src/storage/log/journal/thread-journals.ts'
+import { paddingPace } from '../../../src/storage/log/writing/padding.ts'
 import { fromLoop } from '../microtasks.ts'
 import { adjust, undoAll } from '../undo.ts'
 import { Draws } from './draws.ts'

@@ -1,13 +1,13 @@
 /** One log of the journal walk with its owner, which reopens it after any failure, and the list of its batches. */
 import type { Offset, Term } from '../../../src/base/ids.ts'
 import type { Effect, EffectSink, Message } from '../../../src/base/effect.ts'
-import { removeLogFolder } from '../../../src/disk/folder-removal.ts'
-import { BlockPool } from '../../../src/log/writing/block-pool.ts'
-import type { LogFiles } from '../../../src/log/log-files.ts'
-import { defaultLogConfig, Log, type LogMessage } from '../../../src/log/log.ts'
-import { segmentPath } from '../../../src/log/segments/segment.ts'
-import { validateStoredBatch } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { removeLogFolder } from '../../../src/storage/disk/folder-removal.ts'
+import { BlockPool } from '../../../src/storage/log/writing/block-pool.ts'
+import type { LogFiles } from '../../../src/storage/log/log-files.ts'
+import { defaultLogConfig, Log, type LogMessage } from '../../../src/storage/log/log.ts'
+import { segmentPath } from '../../../src/storage/log/segments/segment.ts'
+import { validateStoredBatch } from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { dataDir, type JournalMachine, type Thread } from './journal-machine.ts'
 
 /** The bytes from here on are the same before and after the log stamps a batch. */

@@ -12,21 +12,21 @@ import { basename } from 'node:path'
 import { inspect } from 'node:util'
 import type { Offset, Term } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { BlockPool } from '../../../src/log/writing/block-pool.ts'
-import type { FlushMode, LogReplay } from '../../../src/log/log.ts'
-import { offsetOfName, segmentPath } from '../../../src/log/segments/segment.ts'
-import { isGap } from '../../../src/record/gap-batch.ts'
+import { BlockPool } from '../../../src/storage/log/writing/block-pool.ts'
+import type { FlushMode, LogReplay } from '../../../src/storage/log/log.ts'
+import { offsetOfName, segmentPath } from '../../../src/storage/log/segments/segment.ts'
+import { isGap } from '../../../src/protocol/record/gap-batch.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
   leaderEpochOf,
   nextOffsetOf,
   validateStoredBatch
-} from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
-import { markerBatch } from '../../../src/record/transaction-marker.ts'
-import { FaultyDisk } from '../../disk/faulty-disk.ts'
-import { LogHost, splitBatches } from '../../log/kit.ts'
+} from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
+import { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
+import { LogHost, splitBatches } from '../../storage/log/kit.ts'
 import { Draws } from './draws.ts'
 
 interface Entry {

@@ -4,8 +4,8 @@
  */
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import type { Offset } from '../../../src/base/ids.ts'
-import { stamp } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { stamp } from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { Draws } from './draws.ts'
 
 interface Entry {

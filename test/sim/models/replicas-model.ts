@@ -13,7 +13,7 @@ import type {
 import type { MetadataRecord } from '../../../src/actors/controller/metadata/record.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import type { Message } from '../../../src/base/effect.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { ActorId, Offset, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
 import { created, founders, member, members, topicId } from '../../actors/controller/records.ts'
 import { ActorKit, KitOutbox } from '../../runtime/kit.ts'

@@ -6,11 +6,11 @@
  */
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import type { Offset } from '../../../src/base/ids.ts'
-import type { AbortedRange } from '../../../src/log/aborted-range.ts'
-import { AbortedRanges } from '../../../src/log/aborted-ranges.ts'
-import { stamp } from '../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../src/record/records.ts'
-import { markerBatch } from '../../../src/record/transaction-marker.ts'
+import type { AbortedRange } from '../../../src/storage/log/aborted-range.ts'
+import { AbortedRanges } from '../../../src/storage/log/aborted-ranges.ts'
+import { stamp } from '../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
+import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
 import { Draws } from './draws.ts'
 
 interface Written {

@@ -5,8 +5,8 @@
  */
 import type { Term } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { type HardState, HardStateStore } from '../../../src/disk/hard-state-store.ts'
-import { FaultyDisk } from '../../disk/faulty-disk.ts'
+import { type HardState, HardStateStore } from '../../../src/storage/disk/hard-state-store.ts'
+import { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
 import { Draws } from './draws.ts'
 
 const groups = ['a-0', 'a-1', 'b-0']

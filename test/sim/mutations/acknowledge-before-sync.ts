@@ -1,4 +1,4 @@
-import { ReplicaLog } from '../../../src/replica/replica-log.ts'
+import { ReplicaLog } from '../../../src/replication/replica/replica-log.ts'
 import type { Mutation } from './mutation.ts'
 
 export const acknowledgeBeforeSync: Mutation = {

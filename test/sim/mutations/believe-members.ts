@@ -1,7 +1,7 @@
 /** What a leader takes from others, or gives to them, without the question that belongs to it. */
-import { ReplicaState } from '../../../src/replica/replica-state.ts'
+import { ReplicaState } from '../../../src/replication/replica/replica-state.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
-import { Leader } from '../../../src/raft/leader.ts'
+import { Leader } from '../../../src/replication/raft/leader.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const readUnconfirmed: Mutation = {

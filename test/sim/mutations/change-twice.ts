@@ -1,4 +1,4 @@
-import { Configurations } from '../../../src/raft/configurations.ts'
+import { Configurations } from '../../../src/replication/raft/configurations.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const changeTwice: Mutation = {

@@ -1,6 +1,6 @@
 import type { Offset } from '../../../src/base/ids.ts'
-import { quorumEnd } from '../../../src/raft/quorum.ts'
-import { Raft } from '../../../src/raft/raft.ts'
+import { quorumEnd } from '../../../src/replication/raft/quorum.ts'
+import { Raft } from '../../../src/replication/raft/raft.ts'
 import { override, type Mutation } from './mutation.ts'
 
 /** Figure 8 of the Raft paper. */

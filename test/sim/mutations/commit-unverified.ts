@@ -1,5 +1,5 @@
 import type { Offset } from '../../../src/base/ids.ts'
-import { Raft } from '../../../src/raft/raft.ts'
+import { Raft } from '../../../src/replication/raft/raft.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const commitUnverified: Mutation = {

@@ -2,16 +2,16 @@
 import { CompactionBounds } from '../../../src/actors/partition/cleanup/compaction-bounds.ts'
 import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
 import type { Offset } from '../../../src/base/ids.ts'
-import { BatchFilter } from '../../../src/log/compaction/batch-filter.ts'
-import { Cleaning } from '../../../src/log/compaction/cleaning.ts'
-import { LogCompaction } from '../../../src/log/compaction/log-compaction.ts'
-import { LogFiles } from '../../../src/log/log-files.ts'
-import { ReadableLog } from '../../../src/log/readable-log.ts'
-import type { MapRequest } from '../../../src/log/compaction/round.ts'
-import { SegmentCopy } from '../../../src/log/compaction/segment-copy.ts'
-import type { Edition } from '../../../src/raft/messages.ts'
-import { isGap } from '../../../src/record/gap-batch.ts'
-import { KeyedRecords } from '../../../src/record/keyed-records.ts'
+import { BatchFilter } from '../../../src/storage/log/compaction/batch-filter.ts'
+import { Cleaning } from '../../../src/storage/log/compaction/cleaning.ts'
+import { LogCompaction } from '../../../src/storage/log/compaction/log-compaction.ts'
+import { LogFiles } from '../../../src/storage/log/log-files.ts'
+import { ReadableLog } from '../../../src/storage/log/readable-log.ts'
+import type { MapRequest } from '../../../src/storage/log/compaction/round.ts'
+import { SegmentCopy } from '../../../src/storage/log/compaction/segment-copy.ts'
+import type { Edition } from '../../../src/replication/raft/messages.ts'
+import { isGap } from '../../../src/protocol/record/gap-batch.ts'
+import { KeyedRecords } from '../../../src/protocol/record/keyed-records.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -23,11 +23,11 @@ import {
   nextOffsetOf,
   setMaxTimestamp,
   stamp
-} from '../../../src/record/record-batch.ts'
-import { frameKept, RecordParts } from '../../../src/record/record-parts.ts'
-import { Editions } from '../../../src/replica/editions.ts'
-import { Replica } from '../../../src/replica/replica.ts'
-import { FaultyDisk } from '../../disk/faulty-disk.ts'
+} from '../../../src/protocol/record/record-batch.ts'
+import { frameKept, RecordParts } from '../../../src/protocol/record/record-parts.ts'
+import { Editions } from '../../../src/replication/replica/editions.ts'
+import { Replica } from '../../../src/replication/replica/replica.ts'
+import { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
 import { undoAll } from '../undo.ts'
 import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
 

@@ -1,6 +1,6 @@
-import { Raft } from '../../../src/raft/raft.ts'
-import { isJoint } from '../../../src/raft/configuration.ts'
-import { quorumEnd } from '../../../src/raft/quorum.ts'
+import { Raft } from '../../../src/replication/raft/raft.ts'
+import { isJoint } from '../../../src/replication/raft/configuration.ts'
+import { quorumEnd } from '../../../src/replication/raft/quorum.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { override, type Mutation } from './mutation.ts'
 

@@ -1,8 +1,8 @@
 /** Bugs in the handling of a disk that fails for a while. */
-import { DataDirectory } from '../../../src/disk/data-directory.ts'
-import { Log } from '../../../src/log/log.ts'
-import { SegmentSyncs } from '../../../src/log/segments/segment-syncs.ts'
-import { LogFiles } from '../../../src/log/log-files.ts'
+import { DataDirectory } from '../../../src/storage/disk/data-directory.ts'
+import { Log } from '../../../src/storage/log/log.ts'
+import { SegmentSyncs } from '../../../src/storage/log/segments/segment-syncs.ts'
+import { LogFiles } from '../../../src/storage/log/log-files.ts'
 import { type Mutation, override } from './mutation.ts'
 
 export const diskFailures: readonly Mutation[] = [

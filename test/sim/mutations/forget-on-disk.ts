@@ -1,7 +1,7 @@
 /** What a cut of the log takes back in memory and leaves on the disk, for the next start to find. */
 import type { Offset } from '../../../src/base/ids.ts'
-import { LeaderEpochs } from '../../../src/log/leader-epochs.ts'
-import { StateSnapshots } from '../../../src/log/recovery/state-snapshots.ts'
+import { LeaderEpochs } from '../../../src/storage/log/leader-epochs.ts'
+import { StateSnapshots } from '../../../src/storage/log/recovery/state-snapshots.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const keepCutTerms: Mutation = {

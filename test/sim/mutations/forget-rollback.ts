@@ -1,5 +1,5 @@
-import { PendingStatus } from '../../../src/domain/pending-status.ts'
-import { Outcomes } from '../../../src/pending/outcomes.ts'
+import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
+import { Outcomes } from '../../../src/storage/pending/outcomes.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const forgetRollback: Mutation = {

@@ -1,5 +1,5 @@
 import { ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'
-import { LeaderEpochs } from '../../../src/log/leader-epochs.ts'
+import { LeaderEpochs } from '../../../src/storage/log/leader-epochs.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const forgetTruncatedTerms: Mutation = {

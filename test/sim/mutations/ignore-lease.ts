@@ -1,4 +1,4 @@
-import { Raft } from '../../../src/raft/raft.ts'
+import { Raft } from '../../../src/replication/raft/raft.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const ignoreLease: Mutation = {

@@ -1,11 +1,11 @@
 /** Bugs in the sharing of syncs through a journal. */
-import { ticketPath, ticketsOf } from '../../../src/log/journal/journal-format.ts'
-import { Journal } from '../../../src/log/journal/journal.ts'
-import { journalPace } from '../../../src/log/journal/thread-journals.ts'
-import { LogFiles } from '../../../src/log/log-files.ts'
-import { Log } from '../../../src/log/log.ts'
-import { DeferredWrite } from '../../../src/log/writing/deferred-write.ts'
-import { FaultyDisk, OpenFaultyFile } from '../../disk/faulty-disk.ts'
+import { ticketPath, ticketsOf } from '../../../src/storage/log/journal/journal-format.ts'
+import { Journal } from '../../../src/storage/log/journal/journal.ts'
+import { journalPace } from '../../../src/storage/log/journal/thread-journals.ts'
+import { LogFiles } from '../../../src/storage/log/log-files.ts'
+import { Log } from '../../../src/storage/log/log.ts'
+import { DeferredWrite } from '../../../src/storage/log/writing/deferred-write.ts'
+import { FaultyDisk, OpenFaultyFile } from '../../storage/disk/faulty-disk.ts'
 import { filesOf } from '../models/journaled-log.ts'
 import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
 

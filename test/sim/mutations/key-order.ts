@@ -9,7 +9,7 @@ import { StateStore } from '../../../src/actors/partition/share/state-store.ts'
 import { Line } from '../../../src/actors/partition/share/turns/line.ts'
 import { Turns } from '../../../src/actors/partition/share/turns/turns.ts'
 import { Window } from '../../../src/actors/partition/share/window.ts'
-import { Drain } from '../../../src/replica/drain.ts'
+import { Drain } from '../../../src/replication/replica/drain.ts'
 import { undoAll } from '../undo.ts'
 import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
 

@@ -4,7 +4,7 @@ import { Deliveries } from '../../../src/actors/partition/pending/deliveries.ts'
 import { LogReplay } from '../../../src/actors/partition/pending/log-replay.ts'
 import { Pending } from '../../../src/actors/partition/pending/pending.ts'
 import type { Offset } from '../../../src/base/ids.ts'
-import { Log } from '../../../src/log/log.ts'
+import { Log } from '../../../src/storage/log/log.ts'
 import { TimingWheel } from '../../../src/runtime/timing-wheel.ts'
 import { override, overrideGetter, type Mutation } from './mutation.ts'
 

@@ -1,12 +1,12 @@
 /** The stores of pending messages, or what else a replica knows of them, are not what its log says. */
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import type { Offset } from '../../../src/base/ids.ts'
-import { EntryCursor } from '../../../src/pending/entries.ts'
-import { Rows } from '../../../src/pending/rows.ts'
-import { PendingStore } from '../../../src/pending/store.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'
-import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
+import { EntryCursor } from '../../../src/storage/pending/entries.ts'
+import { Rows } from '../../../src/storage/pending/rows.ts'
+import { PendingStore } from '../../../src/storage/pending/store.ts'
+import { ControlType } from '../../../src/protocol/record/control-types.ts'
+import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
+import { hiddenTypeOf } from '../../../src/protocol/record/hidden-batch.ts'
 import { override, overrideGetter, type Mutation } from './mutation.ts'
 
 export const ignoreRelocated: Mutation = {

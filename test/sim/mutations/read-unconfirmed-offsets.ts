@@ -1,7 +1,7 @@
 import { CurrentMetadata } from '../../../src/actors/controller/current-metadata.ts'
 import type { MetadataRead } from '../../../src/actors/controller/messages.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { StateMachineHost } from '../../../src/replica/state-machine.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { StateMachineHost } from '../../../src/replication/replica/state-machine.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const readUnconfirmedOffsets: Mutation = {

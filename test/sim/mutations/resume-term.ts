@@ -1,6 +1,6 @@
 import type { Term } from '../../../src/base/ids.ts'
-import { HardStateStore } from '../../../src/disk/hard-state-store.ts'
-import { noMember } from '../../../src/raft/configuration.ts'
+import { HardStateStore } from '../../../src/storage/disk/hard-state-store.ts'
+import { noMember } from '../../../src/replication/raft/configuration.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const resumeTerm: Mutation = {

@@ -1,7 +1,7 @@
 /** Planted bugs in sealed transfers. */
-import { Candidacy } from '../../../src/raft/candidacy.ts'
-import { Raft } from '../../../src/raft/raft.ts'
-import { Transfer } from '../../../src/raft/transfer.ts'
+import { Candidacy } from '../../../src/replication/raft/candidacy.ts'
+import { Raft } from '../../../src/replication/raft/raft.ts'
+import { Transfer } from '../../../src/replication/raft/transfer.ts'
 import { type Mutation, override, overrideGetter } from './mutation.ts'
 
 export const seals: readonly Mutation[] = [

@@ -1,6 +1,6 @@
 /** Bugs in the watches of fetch sessions. */
 import { Reads } from '../../../src/actors/partition/reading/reads.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { FetchSession } from '../../../src/net/kafka/fetch-session.ts'
 import type { Reply, Undeliverable } from '../../../src/runtime/actor.ts'
 import { type Mutation, override } from './mutation.ts'

@@ -1,4 +1,4 @@
-import { ReadableLog } from '../../../src/log/readable-log.ts'
+import { ReadableLog } from '../../../src/storage/log/readable-log.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const showHiddenBatches: Mutation = {

@@ -2,8 +2,8 @@
 import type { Offset } from '../../../src/base/ids.ts'
 import type { GroupEntry } from '../../../src/actors/coordinator/groups/group-entry.ts'
 import type { TransactionEntry } from '../../../src/actors/coordinator/transactions/transaction-entry.ts'
-import { type Decided, LogEntries } from '../../../src/replica/log-entries.ts'
-import { StateMachineHost } from '../../../src/replica/state-machine.ts'
+import { type Decided, LogEntries } from '../../../src/replication/replica/log-entries.ts'
+import { StateMachineHost } from '../../../src/replication/replica/state-machine.ts'
 import { override, type Mutation } from './mutation.ts'
 
 /** @param kind  of the entry that is decided */

@@ -1,7 +1,7 @@
 /** Bugs in the moves of partitions between threads. */
-import { LogFiles } from '../../../src/log/log-files.ts'
-import { noMember } from '../../../src/raft/configuration.ts'
-import { Replica } from '../../../src/replica/replica.ts'
+import { LogFiles } from '../../../src/storage/log/log-files.ts'
+import { noMember } from '../../../src/replication/raft/configuration.ts'
+import { Replica } from '../../../src/replication/replica/replica.ts'
 import { Asks } from '../../../src/runtime/actors/asks.ts'
 import { filesOf } from '../models/journaled-log.ts'
 import { undoAll } from '../undo.ts'

@@ -1,5 +1,5 @@
 import { Forwards } from '../../../src/actors/controller/forwards.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const trustOldMetadata: Mutation = {

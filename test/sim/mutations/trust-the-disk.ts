@@ -1,7 +1,7 @@
 /** What was written is taken for synced. */
-import { HardStateStore } from '../../../src/disk/hard-state-store.ts'
-import { LogFiles } from '../../../src/log/log-files.ts'
-import { SegmentSyncs } from '../../../src/log/segments/segment-syncs.ts'
+import { HardStateStore } from '../../../src/storage/disk/hard-state-store.ts'
+import { LogFiles } from '../../../src/storage/log/log-files.ts'
+import { SegmentSyncs } from '../../../src/storage/log/segments/segment-syncs.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const trustUnsynced: Mutation = {

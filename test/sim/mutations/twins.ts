@@ -1,6 +1,6 @@
 /** Planted bugs in the defences against copies of a running broker. */
-import { Twins } from '../../../src/actors/controller/fitness/twins.ts'
-import { TwinCheck } from '../../../src/discovery/twins.ts'
+import { Twins } from '../../../src/actors/controller/twins.ts'
+import { TwinCheck } from '../../../src/net/discovery/twins.ts'
 import { Peers } from '../../../src/net/peers/peers.ts'
 import { undoAll } from '../undo.ts'
 import { type Mutation, override } from './mutation.ts'

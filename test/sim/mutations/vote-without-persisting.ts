@@ -1,4 +1,4 @@
-import { HardStateStore } from '../../../src/disk/hard-state-store.ts'
+import { HardStateStore } from '../../../src/storage/disk/hard-state-store.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const voteWithoutPersisting: Mutation = {

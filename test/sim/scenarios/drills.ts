@@ -1,5 +1,5 @@
 /** Scenarios that press hard on one part of the broker, so that most of their seeds find the planted bugs there. */
-import { visibleOffsetsLevel } from '../../../src/base/versions.ts'
+import { visibleOffsetsLevel } from '../../../src/protocol/domain/versions.ts'
 import { alone, delays, groups, jobs, producers, quiet, transactions } from './clients.ts'
 import { type Scenario, type Step, times } from './scenario.ts'
 

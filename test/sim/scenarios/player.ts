@@ -1,5 +1,5 @@
 /** Plays the script of a scenario. A step that cannot happen ends the run with a violation of `ScriptPlayed`. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { alterPartitionReassignments } from '../../../src/protocol/apis/alter-partition-reassignments.ts'
 import { electLeaders } from '../../../src/protocol/apis/elect-leaders.ts'
 import type { SimClient } from '../clients/sim-client.ts'

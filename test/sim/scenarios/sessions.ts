@@ -1,5 +1,5 @@
 /** What happens to partitions while fetch sessions watch them. */
-import { anyPrincipal, Operation, PatternType, Permission, ResourceType } from '../../../src/domain/acl.ts'
+import { anyPrincipal, Operation, PatternType, Permission, ResourceType } from '../../../src/protocol/domain/acl.ts'
 import { createAcls } from '../../../src/protocol/apis/create-acls.ts'
 import { deleteAcls } from '../../../src/protocol/apis/delete-acls.ts'
 import { SessionConsumer } from '../clients/session-consumer.ts'

@@ -1,6 +1,6 @@
 /** Cluster-wide defaults change while one of three simulated brokers cannot hear of it. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { incrementalAlterConfigs } from '../../../src/protocol/apis/incremental-alter-configs.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { onStage, type Stage, topic } from './stage.ts'

@@ -1,9 +1,9 @@
 /** A consumer fetches a batch that is journaled, but not yet written to its segment. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
-import { splitBatches } from '../../log/kit.ts'
+import { splitBatches } from '../../storage/log/kit.ts'
 import { override } from '../mutations/mutation.ts'
 import { onStage, type Stage, topic } from './stage.ts'
 

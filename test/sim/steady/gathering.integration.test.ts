@@ -1,9 +1,9 @@
-/** The partitions of a thread gather batches together. See also test/replica/gathering.integration.test.ts. */
+/** The partitions of a thread gather batches together. See also test/replication/replica/gathering.integration.test.ts. */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { Partition } from '../../../src/actors/partition/partition.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { gatheringPace } from '../../../src/replica/pacing/broker-speed.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { gatheringPace } from '../../../src/replication/replica/pacing/broker-speed.ts'
 import { override } from '../mutations/mutation.ts'
 import { onStage, type Stage } from './stage.ts'
 

@@ -1,7 +1,7 @@
 /** The brokers' part of the delays that `npm run trial crowd` and `npm run trial rebalances` measure. */
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { consumerGroupHeartbeat } from '../../../src/protocol/apis/consumer-group-heartbeat.ts'
 import { shareGroupHeartbeat } from '../../../src/protocol/apis/share-group-heartbeat.ts'
 import type { Caller } from '../clients/caller.ts'

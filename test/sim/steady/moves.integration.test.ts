@@ -2,7 +2,7 @@
 import t from 'tap'
 import { Partition } from '../../../src/actors/partition/partition.ts'
 import type { ActorId } from '../../../src/base/ids.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { ActorState } from '../../../src/runtime/actors/placement.ts'
 import { override } from '../mutations/mutation.ts'
 import { onStage } from './stage.ts'

@@ -2,7 +2,7 @@
 import type { BrokerConfig } from '../../../src/config/config.ts'
 import { createTopics } from '../../../src/protocol/apis/create-topics.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { Machines } from '../../trials/ageing/machines.ts'
 import { beginningMs } from '../broker-clock.ts'
 import { Caller } from '../clients/caller.ts'

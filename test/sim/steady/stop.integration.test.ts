@@ -1,6 +1,6 @@
 /** A broker of a cluster that is told to stop does not leave its clients behind. */
 import t from 'tap'
-import { ErrorCode, errorName } from '../../../src/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../../src/protocol/domain/error-code.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { onStage, type Stage, topic } from './stage.ts'

@@ -1,6 +1,6 @@
 /** Rolling restarts leave no gaps between offsets, and clients are not confused by terms without an entry. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'
 import { onStage, type Stage, topic } from './stage.ts'

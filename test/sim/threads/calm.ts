@@ -8,9 +8,9 @@
  *
  * MovesDelayLittle: a waiting consumer, with or without a fetch session, has each message within 300 ms of its commit.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
-import { splitBatches } from '../../log/kit.ts'
+import { splitBatches } from '../../storage/log/kit.ts'
 import { SimClient } from '../clients/sim-client.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Cluster } from '../health/cluster.ts'

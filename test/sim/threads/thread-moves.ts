@@ -1,7 +1,7 @@
 /** Moves partitions between threads during a run's faults, and counts what became of the moves. */
 import { Partition } from '../../../src/actors/partition/partition.ts'
-import { Balancer } from '../../../src/balance/balancer.ts'
-import { Replica } from '../../../src/replica/replica.ts'
+import { Balancer } from '../../../src/broker/thread-balance/balancer.ts'
+import { Replica } from '../../../src/replication/replica/replica.ts'
 import { crashRequest, movePartitions } from '../faults/thread-faults.ts'
 import type { Cluster } from '../health/cluster.ts'
 import { override } from '../mutations/mutation.ts'

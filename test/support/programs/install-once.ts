@@ -3,7 +3,7 @@ import { hash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { lockFile } from '../../../src/disk/file-lock.ts'
+import { lockFile } from '../../../src/storage/disk/file-lock.ts'
 import { peersRoot } from '../folders.ts'
 
 /** The limit of one download or build, on a machine that does much else. */

@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join, resolve } from 'node:path'
-import { groupsTopic } from '../../../src/domain/internal-topics.ts'
+import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { freePort } from '../ports.ts'
 import { type Finished, runProgram, Server } from '../process-stats.ts'
 import { lightJavaFlags, mavenClasspath } from './jvm.ts'

@@ -1,6 +1,6 @@
 /** Connections of the loads: in plaintext, or over TLS with a SCRAM login. */
 import { connect, type OnReadOpts, type Socket } from 'node:net'
-import { ScramClient, ScramPassword } from '../../../src/sasl/scram-client.ts'
+import { ScramClient, ScramPassword } from '../../../src/security/sasl/scram-client.ts'
 import { apiKey, Reader, request } from './wire.ts'
 
 /** Plain data, because loads run in processes of their own. */

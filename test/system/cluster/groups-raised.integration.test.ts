@@ -3,7 +3,7 @@
  * no offset is lost.
  */
 import t from 'tap'
-import { groupsTopic } from '../../../src/domain/internal-topics.ts'
+import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { Cluster } from '../../support/cluster.ts'
 import { ClusterClient, type Metadata } from '../../support/cluster-client.ts'

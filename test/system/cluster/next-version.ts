@@ -1,13 +1,13 @@
 /**
  * Makes brokers of the next version out of this checkout: a module that Node is told to load first (`--import`, in
- * NODE_OPTIONS, so that the broker's threads load it too). With it the one home of versions, src/base/versions.ts, says
+ * NODE_OPTIONS, so that the broker's threads load it too). With it the one home of versions, src/protocol/domain/versions.ts, says
  * one more for what the broker speaks with others and for the feature levels that it can work with. Nothing else is
  * changed: all that such a broker does follows from these two numbers.
  */
 import { registerHooks } from 'node:module'
 import '../../support/from-sources.ts'
 
-const versions = new URL('../../../src/base/versions.ts', import.meta.url).href
+const versions = new URL('../../../src/protocol/domain/versions.ts', import.meta.url).href
 /** What brokers speak with each other, and the feature levels. */
 const ranges = 2
 

@@ -2,7 +2,7 @@
  * A reader of one partition that goes on through everything, from the leader or from any broker, and now and then goes
  * back on purpose. Also asks where the partition ends.
  */
-import { ErrorCode, errorName, isRetriable } from '../../../src/domain/error-code.ts'
+import { ErrorCode, errorName, isRetriable } from '../../../src/protocol/domain/error-code.ts'
 import type { RandomSource } from '../../../src/base/prng.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import {
@@ -12,8 +12,8 @@ import {
   isControl,
   nextOffsetOf,
   recordCountOf
-} from '../../../src/record/record-batch.ts'
-import { readRecords } from '../../../src/record/records.ts'
+} from '../../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../../src/protocol/record/records.ts'
 import { type ClusterClient, sleep } from '../../support/cluster-client.ts'
 import { type History, valueIn } from './history.ts'
 

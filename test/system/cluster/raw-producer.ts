@@ -4,7 +4,7 @@
  * whose checksum is wrong, which must never be stored, and with one that was acknowledged already, which must not be
  * stored again.
  */
-import { ErrorCode, errorName, isRetriable } from '../../../src/domain/error-code.ts'
+import { ErrorCode, errorName, isRetriable } from '../../../src/protocol/domain/error-code.ts'
 import type { RandomSource } from '../../../src/base/prng.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'

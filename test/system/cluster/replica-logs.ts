@@ -5,7 +5,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { cleanedName } from '../../../src/log/compaction/cleaned-file.ts'
+import { cleanedName } from '../../../src/storage/log/compaction/cleaned-file.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -15,7 +15,7 @@ import {
   isControl,
   nextOffsetOf,
   recordCountOf
-} from '../../../src/record/record-batch.ts'
+} from '../../../src/protocol/record/record-batch.ts'
 
 interface StoredBatch {
   readonly baseOffset: number

@@ -1,6 +1,6 @@
 /** A real broker hands its partition over when it is told to stop. test/sim/steady has the order and times of a stop. */
 import t from 'tap'
-import { ErrorCode, errorName } from '../../../src/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../../src/protocol/domain/error-code.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { append, batchOf } from '../../broker/requests.ts'
 import { ClusterClient, sleep } from '../../support/cluster-client.ts'

@@ -4,8 +4,8 @@
  * version of the protocol and one more feature level, so that both are always seen to change.
  */
 import t from 'tap'
-import { errorName } from '../../../src/domain/error-code.ts'
-import { featureRange, levelFeature, protocolRange } from '../../../src/base/versions.ts'
+import { errorName } from '../../../src/protocol/domain/error-code.ts'
+import { featureRange, levelFeature, protocolRange } from '../../../src/protocol/domain/versions.ts'
 import { apiVersions } from '../../../src/protocol/apis/api-versions.ts'
 import { electLeaders } from '../../../src/protocol/apis/elect-leaders.ts'
 import { updateFeatures } from '../../../src/protocol/apis/update-features.ts'

@@ -1,5 +1,5 @@
 /** Producers that go on through crashes of the broker, and write into histories what they were told. */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { RandomSource } from '../../../src/base/prng.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { RawClient } from '../../support/raw-client.ts'

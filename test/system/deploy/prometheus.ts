@@ -9,7 +9,7 @@ import { RingMQ } from '../../../src/client/index.ts'
 import { BrokerStorage, JobQueue } from '../../../src/jobs/index.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { freePort } from '../../support/ports.ts'
-import { blockGroup } from '../../monitor/blocked-group.ts'
+import { blockGroup } from '../../broker/monitor/blocked-group.ts'
 import { deployRoot, run } from './tools.ts'
 
 const configPath = join(deployRoot, 'prometheus/prometheus.yaml')

@@ -20,7 +20,7 @@ const documented = new Set(
 )
 
 t.test('every message of an actor has its row', async t => {
-  const files = globSync(['src/actors/{*,*/*}/messages.ts', 'src/replica/*-messages.ts']).sort()
+  const files = globSync(['src/actors/{*,*/*}/messages.ts', 'src/replication/replica/*-messages.ts']).sort()
   t.ok(files.length >= 4)
   for (const file of [...files, 'src/runtime/actor.ts']) {
     const kinds = kindsIn(file)
@@ -30,7 +30,7 @@ t.test('every message of an actor has its row', async t => {
 })
 
 t.test('every row is of a message that there is', async t => {
-  const folders = ['src/actors', 'src/replica', 'src/net', 'src/runtime', 'src/log']
+  const folders = ['src/actors', 'src/replication/replica', 'src/net', 'src/runtime', 'src/storage/log']
   const known = new Set(folders.flatMap(folder => globSync(`${folder}/**/*.ts`)).flatMap(kindsIn))
   for (const kind of documented) t.ok(known.has(kind), `${kind} of docs/internals/actor-messages.md is in the code`)
 })

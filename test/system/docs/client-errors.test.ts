@@ -1,6 +1,6 @@
 /** The page on clients' errors gives each error its true code. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { sectionsOf, textOf } from './pages.ts'
 
 const page = 'docs/operations/client-errors.md'

@@ -8,8 +8,8 @@ import t, { type Test } from 'tap'
 import { buildProgram } from '../../../src/cli/program.ts'
 import { rateSettings } from '../../../src/config/replication-rates.ts'
 import { topicSettings } from '../../../src/config/topic-config.ts'
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { groupSettingDefinitions } from '../../../src/domain/group-settings.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { groupSettingDefinitions } from '../../../src/protocol/domain/group-settings.ts'
 import { root } from './pages.ts'
 
 process.chdir(root)
@@ -99,7 +99,7 @@ t.test('cluster-wide defaults, options of stores and environment variables are n
   hasAll(
     t,
     'options of stores',
-    found(source('src/store/s3-place.ts'), /\['(\w+)', \{ pattern/g),
+    found(source('src/storage/objects/s3-place.ts'), /\['(\w+)', \{ pattern/g),
     namedIn('## S3 stores')
   )
   const variable = /\b(RINGMQ_\w+)/g
@@ -107,7 +107,11 @@ t.test('cluster-wide defaults, options of stores and environment variables are n
 })
 
 t.test("each of Kafka's error codes that a broker uses has a section with its number", async t => {
-  const broker = source('src/**/*.ts', 'src/{backup,cli,client,jobs,ui}/**', 'src/domain/error-code.ts')
+  const broker = source(
+    'src/**/*.ts',
+    'src/{backup,cli,client,console/ui,jobs}/**',
+    'src/protocol/domain/error-code.ts'
+  )
   const used = new Set(found(broker, /\b([A-Z]+_[A-Z_]+)\b/g))
   hasAll(
     t,
@@ -120,7 +124,10 @@ t.test("each of Kafka's error codes that a broker uses has a section with its nu
 const itemsOf = (heading: string): string[] => found(section(errors, heading), /^- `(\w+)`/gm)
 
 t.test('the errors of the HTTP API are listed', async t => {
-  const statuses = found(source('src/{console,net/http}/**/*.ts'), /(?:status: |[('] ?|^ +)(4\d\d|50\d)\b/gm)
+  const statuses = found(
+    source('src/{console,net/http}/**/*.ts', 'src/console/{schemas,ui}/**'),
+    /(?:status: |[('] ?|^ +)(4\d\d|50\d)\b/gm
+  )
   hasAll(t, 'HTTP statuses', statuses, itemsOf('### HTTP statuses'))
   hasAll(t, 'codes of the HTTP API', found(source('src/console/api/**/*.ts'), /'(?!DELETE'|PATCH')([A-Z_]{5,})'/g), [
     ...itemsOf('## HTTP API'),

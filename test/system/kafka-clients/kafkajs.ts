@@ -5,7 +5,7 @@ import { createReadStream, createWriteStream } from 'node:fs'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { Codec, compress, decompress } from '../../../src/record/compression.ts'
+import { Codec, compress, decompress } from '../../../src/protocol/record/compression.ts'
 import kafkajs, {
   type IHeaders,
   type KafkaConfig,

@@ -4,7 +4,7 @@
  */
 import { open, readdir, rm, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
-import { lastOffsetDeltaOf, stamp } from '../../../src/record/record-batch.ts'
+import { lastOffsetDeltaOf, stamp } from '../../../src/protocol/record/record-batch.ts'
 
 const segmentBytesMax = 2 ** 30
 /** What follows in a batch is zeros. */

@@ -81,7 +81,7 @@ for (const [format, ending] of [['cjs', 'cjs'], ['esm', 'mjs']] as const) {
     const file = join(folder, `client.${ending}`)
     const inputs = await bundle(sendAndRead('src/client/index.ts'), format, file)
     const foreign = inputs.filter(path =>
-      !/^(<stdin>$|src\/(base|client|config|domain|jobs|protocol|record|sasl)\/)/.test(path)
+      !/^(<stdin>$|src\/(base|client|config|jobs|protocol|security\/sasl)\/)/.test(path)
     )
     t.same(
       [...new Set(foreign.map(path => path.split('/dist/')[0]))],

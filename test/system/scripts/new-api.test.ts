@@ -10,7 +10,7 @@ const project = resolve(import.meta.dirname, '../../..')
 t.test('a new API stands in its place and can be loaded', async t => {
   const root = mkdtempSync(join(tmpdir(), 'new-api-'))
   t.teardown(() => rmSync(root, { recursive: true }))
-  for (const folder of ['src/protocol', 'src/record', 'src/base']) {
+  for (const folder of ['src/protocol', 'src/base']) {
     cpSync(join(project, folder), join(root, folder), { recursive: true })
   }
   cpSync(join(project, 'package.json'), join(root, 'package.json'))

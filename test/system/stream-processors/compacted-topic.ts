@@ -10,9 +10,9 @@ import {
   isHidden,
   producerIdOf,
   recordCountOf
-} from '../../../src/record/record-batch.ts'
-import { readRecords } from '../../../src/record/records.ts'
-import { isMarker } from '../../../src/record/transaction-marker.ts'
+} from '../../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../../src/protocol/record/records.ts'
+import { isMarker } from '../../../src/protocol/record/transaction-marker.ts'
 import type { Rig } from './rig.ts'
 
 const eagerSettings = { 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0.01', 'delete.retention.ms': '2000' }

@@ -1,7 +1,7 @@
 /**
  * A client whose calls block: each runs the simulation until its response is there, so the workload reads as a script.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { findCoordinator } from '../../../src/protocol/apis/find-coordinator.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'

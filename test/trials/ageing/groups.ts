@@ -1,6 +1,6 @@
 /** The KIP-848 groups and share groups of the ageing test. Every member has a new id, and some never leave. */
-import { groupsTopic } from '../../../src/domain/internal-topics.ts'
-import { Log } from '../../../src/log/log.ts'
+import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
+import { Log } from '../../../src/storage/log/log.ts'
 import { consumerGroupHeartbeat } from '../../../src/protocol/apis/consumer-group-heartbeat.ts'
 import { deleteGroups } from '../../../src/protocol/apis/delete-groups.ts'
 import { incrementalAlterConfigs } from '../../../src/protocol/apis/incremental-alter-configs.ts'

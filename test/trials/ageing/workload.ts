@@ -2,8 +2,8 @@
  * What the users of the ageing test do. Each round uses every feature that leaves state behind, with names that are
  * never used again: producers, groups, transactional ids, tubes, keys, schedules and topics.
  */
-import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { jobsTopic } from '../../../src/domain/internal-topics.ts'
+import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { addPartitionsToTxn } from '../../../src/protocol/apis/add-partitions-to-txn.ts'
 import { createTopics } from '../../../src/protocol/apis/create-topics.ts'
 import { delayedProduce } from '../../../src/protocol/apis/delayed-produce.ts'
@@ -22,8 +22,8 @@ import { produce } from '../../../src/protocol/apis/produce.ts'
 import { scheduleDelete } from '../../../src/protocol/apis/schedule-delete.ts'
 import { scheduleSet } from '../../../src/protocol/apis/schedule-set.ts'
 import { syncGroup } from '../../../src/protocol/apis/sync-group.ts'
-import { batchBytesOf, nextOffsetOf } from '../../../src/record/record-batch.ts'
-import { type BatchInput, buildBatch, type RecordInput } from '../../../src/record/records.ts'
+import { batchBytesOf, nextOffsetOf } from '../../../src/protocol/record/record-batch.ts'
+import { type BatchInput, buildBatch, type RecordInput } from '../../../src/protocol/record/records.ts'
 import { recordsIn } from '../../broker/requests.ts'
 import { CoordinatorKey } from '../../sim/clients/coordinator.ts'
 import { BlockingClient } from './client.ts'

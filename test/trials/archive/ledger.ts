@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Producer, RingMQ } from '../../../src/client/index.ts'
-import { numbers } from '../../archive/kit.ts'
+import { numbers } from '../../storage/tiering/kit.ts'
 
 const readMsMax = 20 * 60_000
 

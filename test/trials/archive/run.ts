@@ -13,8 +13,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { until } from '../../support/until.ts'
-import { createTiered, metric, segmentsIn, untilCold } from '../../archive/kit.ts'
-import { firingRules, outages, startS3Cluster, untilAlert } from '../../archive/s3-cluster.ts'
+import { createTiered, metric, segmentsIn, untilCold } from '../../storage/tiering/kit.ts'
+import { firingRules, outages, startS3Cluster, untilAlert } from '../../storage/tiering/s3-cluster.ts'
 import { Ledger } from './ledger.ts'
 
 type Site = Awaited<ReturnType<typeof startS3Cluster>>

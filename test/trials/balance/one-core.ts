@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { cpuGroupFolders } from '../../../src/linux/cpu-quotas.ts'
+import { cpuGroupFolders } from '../../../src/runtime/linux/cpu-quotas.ts'
 
 const read = (path: string): string => readFileSync(path, 'utf8')
 

@@ -6,7 +6,7 @@
 import { isMainThread } from 'node:worker_threads'
 import '../../support/from-sources.ts'
 import { Traffic } from '../../../src/actors/partition/traffic.ts'
-import { IdleCores } from '../../../src/linux/idle-cores.ts'
+import { IdleCores } from '../../../src/runtime/linux/idle-cores.ts'
 
 const bytesPerMs = 500
 /** Partitions follow only 200 requests a second, which a busy machine may not reach. So each counts several times. */

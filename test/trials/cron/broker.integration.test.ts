@@ -1,7 +1,7 @@
 /** Schedules as programs use them, at a broker in virtual time. */
 import t from 'tap'
 import { parseAddress } from '../../../src/base/address.ts'
-import { schedulesMax } from '../../../src/base/timing/timing.ts'
+import { schedulesMax } from '../../../src/protocol/domain/schedules/timing.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { JobClient } from '../../../src/client/jobs/job-client.ts'
 import { type JobScheduleTiming, timingOf } from '../../../src/client/schedule-timing.ts'

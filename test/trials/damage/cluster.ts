@@ -1,5 +1,5 @@
 /** Real brokers in the simulator's world, without faults. A start and a restore cost milliseconds there. */
-import type { Store } from '../../../src/store/store.ts'
+import type { Store } from '../../../src/storage/objects/store.ts'
 import type { BrokerConfig } from '../../../src/config/config.ts'
 import { ClientNetwork } from '../../sim/client-network.ts'
 import { Caller } from '../../sim/clients/caller.ts'

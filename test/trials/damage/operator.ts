@@ -2,7 +2,7 @@
 import { CheckedReader } from '../../../src/backup/assembly/checked-reader.ts'
 import { findRecoverable, readManifest } from '../../../src/backup/catalog.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { repairBackup } from '../../../src/recovery/salvage/repair.ts'
+import { repairBackup } from '../../../src/backup/salvage/repair.ts'
 import type { MemoryStore } from '../../backup/memory-store.ts'
 import { type Recovered, salvageInto, storeOf } from './recovery.ts'
 import type { Files } from './scene.ts'

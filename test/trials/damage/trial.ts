@@ -74,6 +74,15 @@ export class Trial {
 export const methodsFor = (damages: readonly Damage[]): Method[] =>
   damages.every(({ path }) => path.startsWith('store/')) ? ['repair', 'salvage'] : ['salvage']
 
+/** Where version 0.3 has the files that have moved since. */
+const earlierPlaces = [
+  ['/backup/salvage/', '/broker/salvage/'],
+  ['/backup/manifest-objects', '/backup/objects'],
+  ['/protocol/domain/', '/domain/'],
+  ['/protocol/record/', '/record/'],
+  ['/storage/log/', '/log/']
+] as const
+
 /** Loads a file of this folder so that it takes the product and the simulator from version 0.3. */
 async function loadReleased<Module> (file: string): Promise<Module> {
   const parentURL = `${pathToFileURL(openRelease().root)}/test/trials/damage/`
@@ -81,10 +90,7 @@ async function loadReleased<Module> (file: string): Promise<Module> {
     resolve (specifier, context, next) {
       if (!context.parentURL?.endsWith('?released')) return next(specifier, context)
       if (specifier.startsWith('./')) return next(`${specifier}?released`, context)
-      // That version has its recovery in src/broker, and lists a manifest's objects in objects.ts.
-      return next(specifier.replace('/src/recovery/', '/src/broker/').replace('manifest-objects', 'objects'), {
-        parentURL
-      })
+      return next(earlierPlaces.reduce((path, [now, then]) => path.replace(now, then), specifier), { parentURL })
     }
   })
   return await import(`${file}?released`).finally(() => hooks.deregister())

@@ -1,6 +1,6 @@
 /** The disk trial's checker finds each kind of fault, and accepts the losses that a flush mode allows. */
 import t from 'tap'
-import { stamp } from '../../../src/record/record-batch.ts'
+import { stamp } from '../../../src/protocol/record/record-batch.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { Ledger } from './ledger.ts'
 

@@ -1,5 +1,5 @@
 /** What one partition has acknowledged and promised, and the comparison with what it serves after a fault. */
-import { stamp } from '../../../src/record/record-batch.ts'
+import { stamp } from '../../../src/protocol/record/record-batch.ts'
 import { batchOf, type ReadRecord } from '../../broker/requests.ts'
 
 export interface SegmentFile {

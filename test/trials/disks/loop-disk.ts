@@ -7,7 +7,7 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { ffiProblem, loadFfi } from '../../../src/linux/ffi.ts'
+import { ffiProblem, loadFfi } from '../../../src/runtime/linux/ffi.ts'
 import { until } from '../../support/until.ts'
 
 /** The image begins with ext4's own tables and journal. They stay writable, or ext4 would turn read-only for good. */

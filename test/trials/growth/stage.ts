@@ -2,7 +2,7 @@
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls'
 import type { Test } from 'tap'
-import { errorName } from '../../../src/domain/error-code.ts'
+import { errorName } from '../../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { temporaryFolder } from '../../broker/kit.ts'

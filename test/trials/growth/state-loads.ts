@@ -1,7 +1,7 @@
 /** The loads that leave state in a broker after their requests have ended. */
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { apis } from '../../../src/protocol/apis.ts'
-import { buildBatch } from '../../../src/record/records.ts'
+import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { until } from '../../support/until.ts'
 import { sealBatch } from '../../support/wire/wire.ts'
 import type { Load } from './grow.ts'

@@ -1,7 +1,7 @@
 /** The loads that make a broker hold connections, requests and responses. Each step is a new connection. */
 import { apis } from '../../../src/protocol/apis.ts'
-import { Codec, compress } from '../../../src/record/compression.ts'
-import { buildBatch, encodeRecords, frameBatch } from '../../../src/record/records.ts'
+import { Codec, compress } from '../../../src/protocol/record/compression.ts'
+import { buildBatch, encodeRecords, frameBatch } from '../../../src/protocol/record/records.ts'
 import { requestFrame } from '../../support/raw-client.ts'
 import type { Load } from './grow.ts'
 import { commitOf, fetchOf, type Port, produceTo, type Refusal, type Stage, times } from './stage.ts'

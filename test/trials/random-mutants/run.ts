@@ -44,7 +44,7 @@ const mutantsIn = (file: string): Mutant[] => mutantsOf(file, readFileSync(file,
 function draw (): Mutant[] {
   const files = globSync(positionals.map(path => path.endsWith('.ts') ? path : posix.join(path, '**/*.ts')))
   const all = [...new Set(files)].sort().flatMap(mutantsIn)
-  if (all.length === 0) throw new Error('Name source files or folders, such as src/raft.')
+  if (all.length === 0) throw new Error('Name source files or folders, such as src/replication/raft.')
   if (values['not-run'] === true) return all
   const random = seededRandom(Number(values.seed))
   const count = Math.min(Number(values.count), all.length)

@@ -1,6 +1,6 @@
 /** A short round of `npm run trial rolling-restart` that begins with brokers of a release. */
 import t from 'tap'
-import { featureRange } from '../../../src/base/versions.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import { openRelease, withoutRelease } from '../../compat/0.3.0/release.ts'
 import { rollingRestart } from './rolling-restart.ts'
 import { backlogBytes, short } from './short-round.ts'

@@ -8,7 +8,7 @@
 import { parseArgs } from 'node:util'
 import tap from 'tap'
 import { projectRoot } from '../../support/folders.ts'
-import { featureRange } from '../../../src/base/versions.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import type { ClusterStatus } from '../../../src/net/gateway/cluster-status.ts'
 import { sleep } from '../../support/cluster-client.ts'
 import { prepareCluster, startAll, untilHealthy } from '../security/stage.ts'

@@ -1,7 +1,7 @@
 /** A short round of each trial of `npm run trial security`, but for that in upgrade.nightly.test.ts. */
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
-import { withoutEtcd } from '../../discovery/kit.ts'
+import { withoutEtcd } from '../../net/discovery/kit.ts'
 import { firstSeed } from '../../support/seeds.ts'
 import { certificates } from './certificates.ts'
 import { flood } from './flood.ts'

@@ -1,7 +1,7 @@
 /** The shared parts of the security trials: brokers as processes, their metrics, and the command line of an operator. */
 import type { Test } from 'tap'
 import { cpuOfProcess } from '../../support/process-stats.ts'
-import { securityLevel } from '../../../src/base/versions.ts'
+import { securityLevel } from '../../../src/protocol/domain/versions.ts'
 import type { ClusterStatus } from '../../../src/net/gateway/cluster-status.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { type Output, runHere } from '../../cli/in-process.ts'

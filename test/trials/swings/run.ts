@@ -15,7 +15,7 @@ import assert from 'node:assert/strict'
 import { parseArgs } from 'node:util'
 import { checkOut } from '../../support/earlier-commit.ts'
 import { median } from '../../../bench/harness.ts'
-import { movesAtOnceMax } from '../../../src/balance/shedding.ts'
+import { movesAtOnceMax } from '../../../src/broker/thread-balance/shedding.ts'
 import { runTrial } from './trial.ts'
 import { lineOf, verdictsOf } from './verdicts.ts'
 

@@ -6,7 +6,7 @@ const { isMainThread, threadId } = require('node:worker_threads')
 
 function collect () {
   require(`${process.env.COMPILED_ROOT}/dist/runtime/threads/start-garbage.js`).collectStartGarbage()
-  require(`${process.env.COMPILED_ROOT}/dist/linux/trim-memory.js`).trimMemory()
+  require(`${process.env.COMPILED_ROOT}/dist/runtime/linux/trim-memory.js`).trimMemory()
   writeSync(1, `thread ${threadId} has collected\n`)
 }
 

@@ -7,7 +7,7 @@
 import { parseArgs } from 'node:util'
 import tap from 'tap'
 import { projectRoot } from '../../support/folders.ts'
-import { featureRange } from '../../../src/base/versions.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import { openRelease } from '../last-release.ts'
 import { playRound } from './round.ts'
 

@@ -1,7 +1,7 @@
 /** The part of the group and transaction coordinators in backups. Each contributes a snapshot of its table. */
-import { cutLimits } from '../../../domain/cut-steps.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import { cutLimits } from '../../../protocol/domain/cut-steps.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Cuts, type Hold, reply } from './cuts.ts'
 import type { BackupCheck, BackupMessage, BackupStep } from './messages.ts'

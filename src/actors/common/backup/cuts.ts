@@ -8,9 +8,9 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { cutLimits, digestOf, type ListedHistory } from '../../../domain/cut-steps.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import { cutLimits, digestOf, type ListedHistory } from '../../../protocol/domain/cut-steps.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type {
   BackupCheck,

@@ -1,6 +1,6 @@
 /** The requests of a backup to partitions, coordinators and the controller. They never leave their broker. */
-import type { CutStep } from '../../../domain/cut-steps.ts'
-import type { ReadPlan } from '../../../log/log.ts'
+import type { CutStep } from '../../../protocol/domain/cut-steps.ts'
+import type { ReadPlan } from '../../../storage/log/log.ts'
 import type { Message, Reply, Request } from '../../../runtime/actor.ts'
 
 /** Performs one step of a backup's cut. The reply is {@link BackupStepped}. */

@@ -10,10 +10,10 @@
  * ```
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
-import { transactionsTopic } from '../../../domain/internal-topics.ts'
-import type { AskLeader } from '../../../replica/link-messages.ts'
+import { transactionsTopic } from '../../../protocol/domain/internal-topics.ts'
+import type { AskLeader } from '../../../replication/replica/link-messages.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import type { OutcomeKnown } from '../../coordinator/transactions/messages.ts'
 

@@ -4,13 +4,13 @@
  * decision is committed. When it loses leadership, the whole object is discarded: each uncommitted decision is either
  * committed by the next leader or lost, and none of them was acknowledged.
  */
-import { pacedMovesLevel } from '../../../base/versions.ts'
-import type { Trouble, WaitingMoves } from '../../../domain/placement/move-waits.ts'
-import type { UnfitCause } from '../../../domain/unfitness.ts'
-import { controllerRefusals } from '../../../domain/controller-refusals.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { pacedMovesLevel } from '../../../protocol/domain/versions.ts'
+import type { Trouble, WaitingMoves } from '../../../protocol/domain/placement/move-waits.ts'
+import type { UnfitCause } from '../../../protocol/domain/unfitness.ts'
+import { controllerRefusals } from '../../../protocol/domain/controller-refusals.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
-import type { Decided, StateMachineHost } from '../../../replica/state-machine.ts'
+import type { Decided, StateMachineHost } from '../../../replication/replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply } from '../replies.ts'
 import { ArchiveClearing, archiveRequests } from './archive-clearing.ts'

@@ -4,11 +4,11 @@
  * metadata records the progress, so the next active controller continues the work.
  */
 import { GraceTimer } from '../../common/grace-timer.ts'
-import type { ArchiveResults, RemovalFacts } from '../../../archive/requests.ts'
+import type { ArchiveResults, RemovalFacts } from '../../../storage/tiering/requests.ts'
 import type { TopicId } from '../../../base/ids.ts'
-import { graceLevel } from '../../../base/versions.ts'
-import type { Grace } from '../../../domain/archive.ts'
-import type { Decided } from '../../../replica/state-machine.ts'
+import { graceLevel } from '../../../protocol/domain/versions.ts'
+import type { Grace } from '../../../protocol/domain/archive.ts'
+import type { Decided } from '../../../replication/replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ClearingStep } from '../messages.ts'
 import type { ArchiveCleared } from '../metadata/record.ts'

@@ -1,6 +1,6 @@
 /** Describes the cluster's brokers to the planner, which knows each by the member id of its current data folder. */
 import type { MemberId, NodeId } from '../../../base/ids.ts'
-import type { PlanBroker } from '../../../domain/placement/layout.ts'
+import type { PlanBroker } from '../../../protocol/domain/placement/layout.ts'
 import type { Members } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 

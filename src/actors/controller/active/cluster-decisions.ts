@@ -1,9 +1,9 @@
 /** Decides requests about brokers, feature levels, reassignments and backups. These functions change no state. */
-import { notesOf, storeNotesMax } from '../../../domain/backup-note.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { notesOf, storeNotesMax } from '../../../protocol/domain/backup-note.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { NodeId } from '../../../base/ids.ts'
-import { pacedMovesLevel } from '../../../base/versions.ts'
-import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
+import { pacedMovesLevel } from '../../../protocol/domain/versions.ts'
+import { isClosed, isInternal } from '../../../protocol/domain/internal-topics.ts'
 import { electionsOf } from './leader-choice.ts'
 import type { AdmitBroker, AlterReassignments, DrainBroker, FinalizeFeature, PartitionResult } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'

@@ -1,5 +1,5 @@
 /** Describes the cluster for operators and their tools, as the active controller sees it. */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { MemberId } from '../../../base/ids.ts'
 import type { PlainReply } from '../replies.ts'
 import { brokerImage, liveLeader, presentLeadership } from '../image.ts'

@@ -1,10 +1,10 @@
 /** Applies requested changes to a topic's settings, and validates the result. */
-import { keyPartitionsSetting } from '../../../domain/key-partitions.ts'
-import { pendingProblem } from '../../../domain/pending-level.ts'
+import { keyPartitionsSetting } from '../../../protocol/domain/key-partitions.ts'
+import { pendingProblem } from '../../../protocol/domain/pending-level.ts'
 import { listElements, type ReadValue } from '../../../config/setting-value.ts'
 import { hasCleanupPolicy, readTopicSetting, topicSetting } from '../../../config/topic-config.ts'
 import { generationKey, generationOf, isTiered, tieringSetting } from '../../../config/tiering.ts'
-import { compactionLevel, dedupLevel, keyPartitionsLevel, tieredLevel } from '../../../base/versions.ts'
+import { compactionLevel, dedupLevel, keyPartitionsLevel, tieredLevel } from '../../../protocol/domain/versions.ts'
 import type { ConfigChange, ConfigRequest } from '../messages.ts'
 import { type WithDefaults, withInherited } from '../../../config/cluster-defaults.ts'
 import { localRetentionProblem, switchProblem, type TieringContext } from './tiering-decisions.ts'

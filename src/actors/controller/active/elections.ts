@@ -3,7 +3,7 @@
  * died, or its successor fell behind), so every wait has a deadline. A leader also refuses a transfer until the
  * successor has responded to it once, so the order is repeated.
  */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Respond } from '../replies.ts'

@@ -1,5 +1,5 @@
 /** Creates the internal topics, and brings them to their full replication factor once there are enough brokers. */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import {
   closedConfig,
@@ -11,7 +11,7 @@ import {
   internalTopicsLevel,
   isClosed,
   isInternal
-} from '../../../domain/internal-topics.ts'
+} from '../../../protocol/domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { rejectedTopic } from '../replies.ts'
 import { closedGroups, type OpenGroups } from '../group-handover.ts'

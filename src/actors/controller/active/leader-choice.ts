@@ -1,5 +1,5 @@
 /** Pure functions that choose partition leaders and plan the necessary handovers. */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { MemberId, PartitionIndex } from '../../../base/ids.ts'
 import type { LeadersTable, Leadership } from '../leaders-table.ts'
 import { noNode, type ElectLeaders, type PartitionResult, type TransferLeaders } from '../messages.ts'

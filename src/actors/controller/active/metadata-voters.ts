@@ -12,10 +12,10 @@
  * because each then has every committed change.
  */
 import type { MemberId, NodeId } from '../../../base/ids.ts'
-import { lowest } from '../../../domain/placement/layout.ts'
-import { Racks } from '../../../domain/placement/racks.ts'
-import { isJoint, type Configuration } from '../../../raft/configuration.ts'
-import type { Target } from '../../../raft/membership.ts'
+import { lowest } from '../../../protocol/domain/placement/layout.ts'
+import { Racks } from '../../../protocol/domain/placement/racks.ts'
+import { isJoint, type Configuration } from '../../../replication/raft/configuration.ts'
+import type { Target } from '../../../replication/raft/membership.ts'
 import type { BrokerState, MetadataState } from '../metadata/state.ts'
 import { currentFolders } from './candidates.ts'
 import { hasMajority } from './mover.ts'

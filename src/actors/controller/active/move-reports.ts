@@ -1,6 +1,6 @@
 /** Describes the moves that are running or waiting to start, each with the reason why it does not advance. */
-import { pacedMovesLevel } from '../../../base/versions.ts'
-import type { MoveWait, WaitingMoves } from '../../../domain/placement/move-waits.ts'
+import { pacedMovesLevel } from '../../../protocol/domain/versions.ts'
+import type { MoveWait, WaitingMoves } from '../../../protocol/domain/placement/move-waits.ts'
 import { nodesOf } from '../image.ts'
 import { type ListReassignments, noNode, type Reassignment } from '../messages.ts'
 import type { MetadataState } from '../metadata/state.ts'

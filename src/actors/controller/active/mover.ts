@@ -3,9 +3,9 @@
  * lost and the node has returned with a new one.
  */
 import type { MemberId, NodeId, PartitionIndex } from '../../../base/ids.ts'
-import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
-import { brokersToKeep, shrunk } from '../../../domain/placement/drain.ts'
-import { placeMissing } from '../../../domain/placement/planner.ts'
+import { isClosed, isInternal } from '../../../protocol/domain/internal-topics.ts'
+import { brokersToKeep, shrunk } from '../../../protocol/domain/placement/drain.ts'
+import { placeMissing } from '../../../protocol/domain/placement/planner.ts'
 import { allPlanBrokers, type Candidate, currentFolders } from './candidates.ts'
 import { type Members, type PartitionReassigned, sameMembers } from '../metadata/record.ts'
 import { targetOf, type BrokerState, type MetadataState, type TopicState } from '../metadata/state.ts'

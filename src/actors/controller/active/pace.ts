@@ -4,7 +4,7 @@
  * describes one moment, and counts the moves that it has admitted since.
  */
 import type { MemberId } from '../../../base/ids.ts'
-import type { Trouble, WaitCause } from '../../../domain/placement/move-waits.ts'
+import type { Trouble, WaitCause } from '../../../protocol/domain/placement/move-waits.ts'
 import type { LeadersTable } from '../leaders-table.ts'
 import type { Members } from '../metadata/record.ts'
 import { type Assignment, type MetadataState, targetOf } from '../metadata/state.ts'

@@ -2,7 +2,7 @@
  * Allocates producer ids from blocks. A block is made durable before its first id is used, so most allocations need no
  * disk write. A new active controller skips whatever is left of the blocks that its predecessors reserved.
  */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Respond } from '../replies.ts'
 import type { MetadataState } from '../metadata/state.ts'

@@ -4,9 +4,9 @@
  * request and a new active controller both find nothing to do twice. These functions change no state.
  */
 import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
-import { pacedMovesLevel, rebalanceLevel } from '../../../base/versions.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
+import { pacedMovesLevel, rebalanceLevel } from '../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { isClosed, isInternal } from '../../../protocol/domain/internal-topics.ts'
 import { nodesOf } from '../image.ts'
 import { MovePlan } from '../metadata/move-plan.ts'
 import { type MetadataRecord, type PlannedMove, sameMembers } from '../metadata/record.ts'

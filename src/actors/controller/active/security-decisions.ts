@@ -1,7 +1,7 @@
 /** Decides on changes to users, ACLs and quotas. The network actor has already validated the form of each change. */
-import type { Acl, AclFilter } from '../../../domain/acl.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { securityLevel } from '../../../base/versions.ts'
+import type { Acl, AclFilter } from '../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { securityLevel } from '../../../protocol/domain/versions.ts'
 import { aclsMatching, isOneAcl } from '../../../security/acl-filter.ts'
 import type { SecurityEdit } from '../../../security/edit.ts'
 import { entityKey } from '../../../security/quota.ts'

@@ -1,8 +1,8 @@
 /** Decides requests that create, change or end a silence, which mutes matching alerts for a period of time. */
-import { ruleNames, type Silence, silenceLimits } from '../../../domain/alert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ruleNames, type Silence, silenceLimits } from '../../../protocol/domain/alert.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { suggestion } from '../../../base/text/nearest.ts'
-import { consoleLevel } from '../../../base/versions.ts'
+import { consoleLevel } from '../../../protocol/domain/versions.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { Verdict } from './cluster-decisions.ts'
 

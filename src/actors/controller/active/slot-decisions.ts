@@ -2,8 +2,8 @@
  * Assigns a topic's slots to partitions, and releases them. A slot is a hash bucket of message groups, whose messages
  * must stay in order and therefore in one partition. Each unassigned slot goes to the partition with the fewest slots.
  */
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { isInternal } from '../../../domain/internal-topics.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { isInternal } from '../../../protocol/domain/internal-topics.ts'
 import {
   allSlots,
   isPinned,
@@ -13,8 +13,8 @@ import {
   slotPartition,
   slotPartitionsMax,
   slotsLevel
-} from '../../../domain/message-slots.ts'
-import { schedulesLevel, schedulesLevelProblem } from '../../../base/versions.ts'
+} from '../../../protocol/domain/message-slots.ts'
+import { schedulesLevel, schedulesLevelProblem } from '../../../protocol/domain/versions.ts'
 import type { AssignSlots, ReleaseSlots, SlotsAssigned, SlotsReleased } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'

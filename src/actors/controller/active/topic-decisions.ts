@@ -3,10 +3,10 @@
  * no state.
  */
 import { isThrottledReplicas } from '../../../config/replication-rates.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../base/ids.ts'
-import { internalTopic, isInternal } from '../../../domain/internal-topics.ts'
-import { growthWarning, keyPartitionsSetting, pinnedPartitions } from '../../../domain/key-partitions.ts'
+import { internalTopic, isInternal } from '../../../protocol/domain/internal-topics.ts'
+import { growthWarning, keyPartitionsSetting, pinnedPartitions } from '../../../protocol/domain/key-partitions.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { topicNameProblem } from '../../../config/topic-config.ts'
 import { rejectedTopic, zeroId } from '../replies.ts'
@@ -27,7 +27,7 @@ import type { Members, MetadataRecord, TopicCreated } from '../metadata/record.t
 import { targetOf, type MetadataState } from '../metadata/state.ts'
 import { withInherited } from '../../../config/cluster-defaults.ts'
 import { switchProblem } from './tiering-decisions.ts'
-import { claimSetting } from '../../../domain/dead-letters.ts'
+import { claimSetting } from '../../../protocol/domain/dead-letters.ts'
 
 export interface Decision<Result> {
   readonly records: readonly MetadataRecord[]

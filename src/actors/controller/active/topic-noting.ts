@@ -1,8 +1,8 @@
 /** Keeps the names and settings of tiered topics in the archive's store, for the day when only that is left. */
-import { graceLevel } from '../../../base/versions.ts'
+import { graceLevel } from '../../../protocol/domain/versions.ts'
 import { isTiered } from '../../../config/tiering.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { TopicNote } from '../../../domain/archive.ts'
+import type { TopicNote } from '../../../protocol/domain/archive.ts'
 import type { ClearingStep } from '../messages.ts'
 import { archiveFolderOf, type MetadataState } from '../metadata/state.ts'
 import type { ControllerOptions } from '../options.ts'

@@ -7,8 +7,8 @@
  */
 import type { Effect, Message } from '../../../base/effect.ts'
 import type { MemberId } from '../../../base/ids.ts'
-import { fullnessLevel } from '../../../base/versions.ts'
-import { memoryShortageText } from '../../../base/text/memory-shortage.ts'
+import { fullnessLevel } from '../../../protocol/domain/versions.ts'
+import { memoryShortageText } from '../../../protocol/domain/memory-shortage.ts'
 import type { Fullness, MemoryBudget } from '../../../runtime/memory-budget.ts'
 import type { ClusterImage } from '../messages.ts'
 import type { MetadataState } from '../metadata/state.ts'

@@ -7,7 +7,7 @@
  * copy covers. A restart returns to the stored metadata, which is not trusted until it has caught up.
  */
 import type { MemberId } from '../../../base/ids.ts'
-import { fullDisksLevel } from '../../../base/versions.ts'
+import { fullDisksLevel } from '../../../protocol/domain/versions.ts'
 import type { ControllerOptions } from '../options.ts'
 import type { MetadataCopy, MetadataWanted } from '../peer-messages.ts'
 

@@ -3,8 +3,8 @@
  * to one broker take turns on a slow or throttled link, so one has stalled only if none of them gets on for a while.
  */
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
-import { pacedMovesLevel } from '../../../base/versions.ts'
-import type { LeaderElected } from '../../../replica/placement-messages.ts'
+import { pacedMovesLevel } from '../../../protocol/domain/versions.ts'
+import type { LeaderElected } from '../../../replication/replica/placement-messages.ts'
 import { type MetadataState, targetOf } from '../metadata/state.ts'
 
 export const stallMs = 15_000

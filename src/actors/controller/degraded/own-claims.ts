@@ -4,13 +4,13 @@
  */
 import type { Message } from '../../../base/effect.ts'
 import type { ActorId, PartitionIndex, Term, TopicId } from '../../../base/ids.ts'
-import { fullDisksLevel, healthLevel } from '../../../base/versions.ts'
+import { fullDisksLevel, healthLevel } from '../../../protocol/domain/versions.ts'
 import {
   announceLeader,
   type LeaderElected,
   type LeaderResigned,
   type PartitionStarted
-} from '../../../replica/placement-messages.ts'
+} from '../../../replication/replica/placement-messages.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Gossip } from '../gossip.ts'
 import type { LeaderReport, LeadersTable } from '../leaders-table.ts'

@@ -6,8 +6,8 @@
  * No id is given twice. A block is committed before it is sent, and only the request that asked for it accepts it. A
  * lost reply or a restart wastes the block.
  */
-import { healthLevel } from '../../../base/versions.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { healthLevel } from '../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { ActiveRequest, Respond } from '../replies.ts'

@@ -6,7 +6,7 @@
  * then reaches both, and neither is fenced.
  */
 import type { MemberId } from '../../../base/ids.ts'
-import type { UnfitCause } from '../../../domain/unfitness.ts'
+import type { UnfitCause } from '../../../protocol/domain/unfitness.ts'
 import type { Blamed, Fault } from './messages.ts'
 
 /** A fault that was observed within this time goes before one whose broker only waits to be trusted again. */

@@ -7,8 +7,8 @@
  */
 import { isHostName } from '../../../base/address.ts'
 import type { MemberId } from '../../../base/ids.ts'
-import { archiveNoteLevel, healthLevel, pacedMovesLevel } from '../../../base/versions.ts'
-import { type UnfitCause, unfitReasons } from '../../../domain/unfitness.ts'
+import { archiveNoteLevel, healthLevel, pacedMovesLevel } from '../../../protocol/domain/versions.ts'
+import { type UnfitCause, unfitReasons } from '../../../protocol/domain/unfitness.ts'
 import type { ClusterImage } from '../messages.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { ControllerOptions } from '../options.ts'

@@ -3,7 +3,7 @@
  * stalled disk is its own. A verdict carries its timers, so the next leader continues where this one stopped.
  */
 import type { MemberId } from '../../../base/ids.ts'
-import { storeProbeMs } from '../../../domain/unfitness.ts'
+import { storeProbeMs } from '../../../protocol/domain/unfitness.ts'
 import { blame } from './blame.ts'
 import type { Blamed, Fault, Observation, StoreAccess } from './messages.ts'
 

@@ -1,7 +1,7 @@
 /** What brokers measure and tell each other in order to agree on which of them are unfit to lead. */
 import type { Message } from '../../../base/effect.ts'
 import type { MemberId } from '../../../base/ids.ts'
-import type { UnfitCause } from '../../../domain/unfitness.ts'
+import type { UnfitCause } from '../../../protocol/domain/unfitness.ts'
 
 export interface DiskHealth {
   /** The age that the oldest disk operation has reached in the last few seconds, rounded down to whole seconds. */

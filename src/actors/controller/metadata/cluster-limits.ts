@@ -1,5 +1,5 @@
 /** Measures the limits on the cluster's metadata. */
-import type { Holders, NoteLimit } from '../../../base/metrics/shared-limits.ts'
+import type { Holders, NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
 import { securityLimits } from '../../../security/tables.ts'
 import type { MetadataState } from './state.ts'
 import { partitionsMax } from '../options.ts'

@@ -1,7 +1,7 @@
 /** The controller's part in backups. On any broker, it describes the current metadata and holds snapshots of it. */
-import { noCut } from '../../../domain/cut-steps.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { heldBy } from '../../../domain/internal-topics.ts'
+import { noCut } from '../../../protocol/domain/cut-steps.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { heldBy } from '../../../protocol/domain/internal-topics.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Cuts, type Hold, reply } from '../../common/backup/cuts.ts'
 import type { BackupStep, CutTopic } from '../../common/backup/messages.ts'

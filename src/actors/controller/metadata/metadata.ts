@@ -4,7 +4,7 @@
  */
 import type { Founder } from '../../../base/address.ts'
 import type { TopicId } from '../../../base/ids.ts'
-import type { StateMachine } from '../../../replica/log-entries.ts'
+import type { StateMachine } from '../../../replication/replica/log-entries.ts'
 import type { MetadataRecord } from './record.ts'
 import { packState, unpackState, type Held, type PackedState } from './snapshot.ts'
 import { MetadataState, type Change, type TopicState } from './state.ts'

@@ -2,8 +2,8 @@
  * The records of the metadata log. The meaning of a record never changes: new features add new kinds or optional
  * fields.
  */
-import type { Silence } from '../../../domain/alert.ts'
-import type { BackupNote, StoreNote } from '../../../domain/backup-note.ts'
+import type { Silence } from '../../../protocol/domain/alert.ts'
+import type { BackupNote, StoreNote } from '../../../protocol/domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import type { BrokerRegistration } from '../messages.ts'

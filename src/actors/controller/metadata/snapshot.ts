@@ -1,6 +1,6 @@
 /** The snapshot format of the metadata. */
 import type { TopicId } from '../../../base/ids.ts'
-import { copySlots, type SlotRelease, type SlotTable } from '../../../domain/message-slots.ts'
+import { copySlots, type SlotRelease, type SlotTable } from '../../../protocol/domain/message-slots.ts'
 import type { Members } from './record.ts'
 import type { Assignment, MetadataTables, TopicState } from './state.ts'
 

@@ -3,18 +3,23 @@
  * and has no side effects, so the same records give the same state on every broker. The active controller has a second
  * instance, which also includes its uncommitted decisions.
  */
-import { safeReplicas } from '../../../domain/placement/risks.ts'
-import { Loads } from '../../../domain/placement/loads.ts'
+import { safeReplicas } from '../../../protocol/domain/placement/risks.ts'
+import { Loads } from '../../../protocol/domain/placement/loads.ts'
 import { assert } from '../../../base/assert.ts'
 import type { Founder } from '../../../base/address.ts'
 import type { BrokerConfigs } from '../../../config/replication-rates.ts'
 import { generationOf, isTiered } from '../../../config/tiering.ts'
-import { generationFolder } from '../../../domain/archive.ts'
-import type { Silence } from '../../../domain/alert.ts'
-import type { BackupNote, StoreNote } from '../../../domain/backup-note.ts'
+import { generationFolder } from '../../../protocol/domain/archive.ts'
+import type { Silence } from '../../../protocol/domain/alert.ts'
+import type { BackupNote, StoreNote } from '../../../protocol/domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
-import { type SlotRelease, type SlotTable, withSlots } from '../../../domain/message-slots.ts'
-import { admissionLevel, firstFeatureLevel, rebalanceLevel, twoBrokersLevel } from '../../../base/versions.ts'
+import { type SlotRelease, type SlotTable, withSlots } from '../../../protocol/domain/message-slots.ts'
+import {
+  admissionLevel,
+  firstFeatureLevel,
+  rebalanceLevel,
+  twoBrokersLevel
+} from '../../../protocol/domain/versions.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import { type PackedSecurity, SecurityTables } from '../../../security/tables.ts'
 import type { BrokerRegistration } from '../messages.ts'

@@ -4,8 +4,8 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { RandomSource } from '../../../base/prng.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import type { BusyKeys } from '../../../replica/busy-keys.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import type { BusyKeys } from '../../../replication/replica/busy-keys.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Deadline, Deadlines } from '../../../runtime/deadlines.ts'
 import type { Budget, Usage } from './budget.ts'

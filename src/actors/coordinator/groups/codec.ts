@@ -2,7 +2,7 @@
  * The binary encoding of offset commits, heartbeats and saves of share states in the ring buffers between threads. All
  * other group messages are rare or consist mostly of bytes, so they use MessagePack.
  */
-import type { ShareSettings } from '../../../domain/group-settings.ts'
+import type { ShareSettings } from '../../../protocol/domain/group-settings.ts'
 import {
   bytes,
   codec,

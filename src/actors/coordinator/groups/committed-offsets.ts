@@ -7,7 +7,7 @@ import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import { assert } from '../../../base/assert.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import type { SavedOffset } from './group-entry.ts'
-import { hasRetryingMark } from '../../../domain/dead-letters.ts'
+import { hasRetryingMark } from '../../../protocol/domain/dead-letters.ts'
 import type { CommittedGroup, FetchedGroup, OffsetFetch } from './messages.ts'
 import type { Usage } from './budget.ts'
 

@@ -14,12 +14,12 @@
  */
 import type { Dates } from '../../../base/timing/dates.ts'
 import { assert, unreachable } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import { decode, encode } from '../../../base/encoding/msgpack.ts'
 import type { RandomSource } from '../../../base/prng.ts'
-import { BusyKeys } from '../../../replica/busy-keys.ts'
-import type { Decisions } from '../../../replica/state-machine.ts'
+import { BusyKeys } from '../../../replication/replica/busy-keys.ts'
+import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import { type Actor, type Outbox, type Reply, undeliverable } from '../../../runtime/actor.ts'
 import { Deadlines } from '../../../runtime/deadlines.ts'
 import { reject, rejectJoin, respond } from './replies.ts'
@@ -54,7 +54,7 @@ import type { ShareMembership, SharePorts } from './share/ports.ts'
 import { shareStateLimits, ShareStateRequests } from './share/state-requests.ts'
 import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './transaction-offsets.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
-import type { Holders, NoteLimit } from '../../../base/metrics/shared-limits.ts'
+import type { Holders, NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 const groupTimer: GroupTimer = { kind: 'group-timer' }
 /** The most heartbeats whose changes are committed together. They are handled without a pause. */

@@ -1,5 +1,5 @@
 /** Lists and describes the groups of all types. */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { AssignedGroups } from './assigned/assigned-groups.ts'
 import { classicForm } from './assigned/classic-form.ts'
 import type { DescribeMembers, MembersDescribed } from './assigned/messages.ts'

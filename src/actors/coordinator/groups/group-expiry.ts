@@ -2,7 +2,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { ActorId, TopicId } from '../../../base/ids.ts'
 import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
-import type { Decisions } from '../../../replica/state-machine.ts'
+import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
 import type { AssignedGroups } from './assigned/assigned-groups.ts'

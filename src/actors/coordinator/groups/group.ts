@@ -15,7 +15,7 @@
  * committed.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
 import { type ReplySink, caller, joined, reject, rejectJoin, rejectSync, synced } from './replies.ts'
 import type { Usage } from './budget.ts'

@@ -4,10 +4,10 @@
  * Each group keeps its offsets and members, just like after any other change of coordinator.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
-import { groupPartition } from '../../../domain/group-partition.ts'
-import { MemoryDecisions } from '../../../replica/memory-decisions.ts'
+import { groupPartition } from '../../../protocol/domain/group-partition.ts'
+import { MemoryDecisions } from '../../../replication/replica/memory-decisions.ts'
 import {
   type Actor,
   type Message,

@@ -3,7 +3,7 @@
  * were told their id (MEMBER_ID_REQUIRED) and have not joined with it yet.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Deadline } from '../../../runtime/deadlines.ts'
 import type { Usage } from './budget.ts'
 import type { Joined, JoinGroup } from './messages.ts'

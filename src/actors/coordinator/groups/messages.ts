@@ -7,7 +7,7 @@
  * because a name may pass to another topic.
  */
 import type { ActorId, TopicId } from '../../../base/ids.ts'
-import type { CheckTopics, ForgetTopic } from '../../../replica/placement-messages.ts'
+import type { CheckTopics, ForgetTopic } from '../../../replication/replica/placement-messages.ts'
 import type { Reply, Request, Message } from '../../../runtime/actor.ts'
 import type { MarkersWritten, WriteMarkers } from '../transactions/messages.ts'
 import type { AssignedType, MemberProfile } from './assigned/entries.ts'

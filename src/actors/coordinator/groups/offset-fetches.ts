@@ -4,9 +4,9 @@
  * coordinator waits instead of returning an error, because most clients cannot retry in this case.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { TopicId } from '../../../base/ids.ts'
-import type { Decisions } from '../../../replica/state-machine.ts'
+import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
 import { type ReplySink, reject } from './replies.ts'

@@ -2,10 +2,10 @@
  * Handles offset commits and deletions. Each request is answered once its log entry is committed, and requests do not
  * wait for one another. Offset changes and membership changes reach the log in the order the coordinator made them.
  */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { TopicId } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Decisions } from '../../../replica/state-machine.ts'
+import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import { reject } from './replies.ts'
 import { type Budget, Usage } from './budget.ts'
 import { offsetBytes as committedBytes } from './committed-offsets.ts'

@@ -11,10 +11,10 @@
  * Otherwise a rebalance could give the member's partitions to other members, which would read the older offsets.
  */
 import { BoundedMap } from '../../../base/collections/bounded.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../../base/ids.ts'
-import type { AskLeader } from '../../../replica/link-messages.ts'
-import type { Decisions } from '../../../replica/state-machine.ts'
+import type { AskLeader } from '../../../replication/replica/link-messages.ts'
+import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import type { Outbox, RequestBody, Reply } from '../../../runtime/actor.ts'
 import { hangingPace, Outcomes } from '../../common/participants/outcomes.ts'
 import type {

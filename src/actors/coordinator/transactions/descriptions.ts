@@ -1,5 +1,5 @@
 /** Describes transactions to operators, and to participants that do not know how a transaction ended. */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type {
   DescribedTransaction,
   ListTransactions,

@@ -4,14 +4,14 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { type Dates, dueMsOf, expiryMsOf } from '../../../base/timing/dates.ts'
-import type { BusyKeys } from '../../../replica/busy-keys.ts'
-import type { Decisions } from '../../../replica/state-machine.ts'
+import type { BusyKeys } from '../../../replication/replica/busy-keys.ts'
+import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
 import type { TransactionConfig } from './transaction-config.ts'
 import type { ProducerGone, TransactionEnded, TransactionEntry } from './transaction-entry.ts'
 import type { TransactionRow, TransactionTable } from './transaction-table.ts'
-import type { NoteLimit } from '../../../base/metrics/shared-limits.ts'
+import type { NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 /**
  * How long to wait before recording in the log that a transaction has ended. If its producer begins the next

@@ -3,7 +3,7 @@
  * whose epoch (its id's version number) has reached the maximum needs a new id as soon as its transaction ends.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import type { AllocateProducerId, ProducerIdAllocated } from '../../controller/messages.ts'

@@ -3,8 +3,8 @@
  * validated before it is trusted.
  */
 import { type Guard, integerOf, isAmount, isBoolean, listOf, objectOf, oneOf } from '../../../base/encoding/guards.ts'
-import { isErrorCode, isTopicId, remoteKind } from '../../../replica/remote-kind.ts'
-import type { RemoteKind, RemoteKinds } from '../../../replica/link-messages.ts'
+import { isErrorCode, isTopicId, remoteKind } from '../../../replication/replica/remote-kind.ts'
+import type { RemoteKind, RemoteKinds } from '../../../replication/replica/link-messages.ts'
 import type {
   FindOutcome,
   JoinTransaction,

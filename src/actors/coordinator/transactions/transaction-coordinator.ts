@@ -14,10 +14,10 @@
  */
 import { type Dates, dueMsOf } from '../../../base/timing/dates.ts'
 import { assert, unreachable } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
-import { BusyKeys } from '../../../replica/busy-keys.ts'
-import type { Decisions } from '../../../replica/state-machine.ts'
+import { BusyKeys } from '../../../replication/replica/busy-keys.ts'
+import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import { Deadlines } from '../../../runtime/deadlines.ts'
 import { ConnectionFence, type ProducerRequest } from './connection-fence.ts'
@@ -43,7 +43,7 @@ import { participantBytes, rowBytes, type TransactionRow, type TransactionTable 
 import { type HeldRequest, WaitingRequests } from './waiting-requests.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
 import { MemoryGate, routineBytes } from '../memory-gate.ts'
-import type { NoteLimit } from '../../../base/metrics/shared-limits.ts'
+import type { NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 /**
  * How long a request may wait for earlier requests of the same transactional id. Waiting is better than a retriable

@@ -7,7 +7,7 @@
  * ```
  */
 import { assert, unreachable } from '../../../base/assert.ts'
-import type { StateMachine } from '../../../replica/log-entries.ts'
+import type { StateMachine } from '../../../replication/replica/log-entries.ts'
 import { isSame, type Owners, type Previous } from './identities.ts'
 import { ParticipantSet } from './participants.ts'
 import type {

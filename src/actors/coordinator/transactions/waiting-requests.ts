@@ -3,8 +3,8 @@
  * behind an operation on its transactional id, or is held until markers have been written or a producer id arrives.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import type { BusyKeys } from '../../../replica/busy-keys.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import type { BusyKeys } from '../../../replication/replica/busy-keys.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
 import type { ProducerRequest } from './connection-fence.ts'

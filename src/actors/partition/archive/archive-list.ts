@@ -1,6 +1,6 @@
 /** The rows that say which offsets of a partition are in the archive. They are derived from entries of its log. */
 import { assert } from '../../../base/assert.ts'
-import type { ArchiveRow } from '../../../domain/archive.ts'
+import type { ArchiveRow } from '../../../protocol/domain/archive.ts'
 
 interface Entry {
   /** The entry's own offset. */

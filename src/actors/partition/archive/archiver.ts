@@ -6,11 +6,11 @@
  *  each replica                                  commit -> a file is due -> look for its objects -> deletion
  * ```
  */
-import type { ArchiveFailure, ArchiveRequests, RunArchiveJob } from '../../../archive/requests.ts'
+import type { ArchiveFailure, ArchiveRequests, RunArchiveJob } from '../../../storage/tiering/requests.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { type ArchiveRow, partitionFolder } from '../../../domain/archive.ts'
-import { isDue, type LocalRetention } from '../../../log/segments/retention.ts'
-import { archivedBatch } from '../../../record/control-record.ts'
+import { type ArchiveRow, partitionFolder } from '../../../protocol/domain/archive.ts'
+import { isDue, type LocalRetention } from '../../../storage/log/segments/retention.ts'
+import { archivedBatch } from '../../../protocol/record/control-record.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ArchiveConfig, ArchiveStatus } from '../messages.ts'
 import { backlogOf, bytesOf, expiredRows, nextStart, planUpload, reasonOf, unarchivedBytes } from './backlog.ts'

@@ -1,10 +1,10 @@
 /** Works out from a replica's log and rows what waits for an upload, and what has expired. */
-import type { ArchiveRequests, UploadedSegment } from '../../../archive/requests.ts'
+import type { ArchiveRequests, UploadedSegment } from '../../../storage/tiering/requests.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { expiryMsOf } from '../../../base/timing/dates.ts'
-import type { ArchiveRow } from '../../../domain/archive.ts'
-import { noneAborted } from '../../../log/aborted-range.ts'
-import type { Expired } from '../../../log/segments/retention.ts'
+import type { ArchiveRow } from '../../../protocol/domain/archive.ts'
+import { noneAborted } from '../../../storage/log/aborted-range.ts'
+import type { Expired } from '../../../storage/log/segments/retention.ts'
 import type { ArchiveParts } from './parts.ts'
 
 /**

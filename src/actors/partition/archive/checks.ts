@@ -2,10 +2,10 @@
  * Compares a replica's rows with the store, has lost objects stored again, and remembers the losses that remain. The
  * leader checks all rows, and a follower those of which it has files.
  */
-import type { ArchiveFailure, ArchiveRequests, CheckDepth, RunArchiveJob } from '../../../archive/requests.ts'
+import type { ArchiveFailure, ArchiveRequests, CheckDepth, RunArchiveJob } from '../../../storage/tiering/requests.ts'
 import { backOffMs } from '../../../base/back-off.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { archiveRepairLevel } from '../../../base/versions.ts'
+import { archiveRepairLevel } from '../../../protocol/domain/versions.ts'
 import {
   type ArchiveCheck,
   type ArchiveLoss,
@@ -14,7 +14,7 @@ import {
   endInName,
   partitionFolder,
   partsOfName
-} from '../../../domain/archive.ts'
+} from '../../../protocol/domain/archive.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { type ArchiveDone, JobSlot } from './job-slot.ts'
 import type { ArchiveParts } from './parts.ts'

@@ -2,13 +2,13 @@
  * The thawed chunks and the indexes that the partitions of one thread share. All threads' files lie in one folder.
  * Their numbers never repeat, so a read of an evicted file finds none, and a late download disturbs no partition.
  */
-import type { RunArchiveJob } from '../../../archive/requests.ts'
+import type { RunArchiveJob } from '../../../storage/tiering/requests.ts'
 import type { Offset } from '../../../base/ids.ts'
-import type { ArchiveChunk } from '../../../domain/archive.ts'
-import { AbortedRanges } from '../../../log/aborted-ranges.ts'
-import type { TimestampFound, TimestampPlan } from '../../../log/reading/timestamp-search.ts'
-import { Segment, segmentPath } from '../../../log/segments/segment.ts'
-import { VisibleSpans } from '../../../log/visible-spans.ts'
+import type { ArchiveChunk } from '../../../protocol/domain/archive.ts'
+import { AbortedRanges } from '../../../storage/log/aborted-ranges.ts'
+import type { TimestampFound, TimestampPlan } from '../../../storage/log/reading/timestamp-search.ts'
+import { Segment, segmentPath } from '../../../storage/log/segments/segment.ts'
+import { VisibleSpans } from '../../../storage/log/visible-spans.ts'
 import { type CachePorts, ColdCache, coldLimits } from './cold-cache.ts'
 
 export interface ColdFilesOptions extends CachePorts {

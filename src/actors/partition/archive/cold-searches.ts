@@ -8,11 +8,15 @@
  */
 import { BoundedMap } from '../../../base/collections/bounded.ts'
 import type { Offset } from '../../../base/ids.ts'
-import type { ArchiveChunk, ArchiveRow } from '../../../domain/archive.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { planTimestampSearch, type TimestampFound, type TimestampPlan } from '../../../log/reading/timestamp-search.ts'
-import { segmentPath } from '../../../log/segments/segment.ts'
-import { baseOffsetOf, isHidden, nextOffsetOf } from '../../../record/record-batch.ts'
+import type { ArchiveChunk, ArchiveRow } from '../../../protocol/domain/archive.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import {
+  planTimestampSearch,
+  type TimestampFound,
+  type TimestampPlan
+} from '../../../storage/log/reading/timestamp-search.ts'
+import { segmentPath } from '../../../storage/log/segments/segment.ts'
+import { baseOffsetOf, isHidden, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
 import { type CacheEntry, coldLimits } from './cold-cache.ts'
 import type { ColdFiles, ThawedChunk } from './cold-files.ts'
 import type { ArchiveParts } from './parts.ts'

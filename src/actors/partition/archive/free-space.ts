@@ -1,5 +1,5 @@
 /** Watches the free space of a tiered partition's disk. A full disk could not append the entry that frees it. */
-import type { Log } from '../../../log/log.ts'
+import type { Log } from '../../../storage/log/log.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ArchiveDone } from './job-slot.ts'
 

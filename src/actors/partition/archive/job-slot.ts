@@ -5,7 +5,7 @@ import type {
   ArchiveRequests,
   ArchiveResults,
   RunArchiveJob
-} from '../../../archive/requests.ts'
+} from '../../../storage/tiering/requests.ts'
 import type { Message } from '../../../base/effect.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 

@@ -1,5 +1,5 @@
 /** Lets local retention delete a file only just after this replica has found the file's objects in the store. */
-import type { RunArchiveJob } from '../../../archive/requests.ts'
+import type { RunArchiveJob } from '../../../storage/tiering/requests.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { checkLimits, type Checks } from './checks.ts'
 import { JobSlot, retryPace } from './job-slot.ts'

@@ -1,7 +1,7 @@
 /** What the code of tiered storage needs from its partition. */
 import type { PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { Dates } from '../../../base/timing/dates.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Deletions } from '../cleanup/deletions.ts'
 import type { PartitionConfig } from '../messages.ts'

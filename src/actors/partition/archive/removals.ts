@@ -1,6 +1,6 @@
-/** Lets a partition's leader remove the objects that its log has deleted. archive/removal.ts has the rules. */
+/** Lets a partition's leader remove the objects that its log has deleted. tiering/removal.ts has the rules. */
 import { GraceTimer } from '../../common/grace-timer.ts'
-import type { RemovalFacts, RunArchiveJob } from '../../../archive/requests.ts'
+import type { RemovalFacts, RunArchiveJob } from '../../../storage/tiering/requests.ts'
 import { noGrace } from '../../../config/agreed-retention.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { type ArchiveDone, JobSlot, retryPace } from './job-slot.ts'

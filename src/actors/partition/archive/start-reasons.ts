@@ -1,6 +1,6 @@
 /** How far a tiered log has deleted for each reason. Objects go only for these, never for the start alone. */
 import type { Offset } from '../../../base/ids.ts'
-import type { StartReason } from '../../../record/control-record.ts'
+import type { StartReason } from '../../../protocol/record/control-record.ts'
 import { LogStarts, type LogStartsSnapshot } from '../cleanup/log-starts.ts'
 
 export const removalReasons = ['age', 'size', 'request'] as const satisfies StartReason[]

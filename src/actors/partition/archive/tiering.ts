@@ -1,6 +1,6 @@
 /** Connects a partition to the code of tiered storage, which is loaded only when its topic needs it. */
 import type { Message } from '../../../base/effect.ts'
-import type { LocalRetention } from '../../../log/segments/retention.ts'
+import type { LocalRetention } from '../../../storage/log/segments/retention.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ArchiveThawed } from '../reading/fetches.ts'
 import type { ArchiveSearched } from '../reading/reads.ts'

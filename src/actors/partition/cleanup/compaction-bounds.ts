@@ -8,11 +8,11 @@
  * ```
  */
 import type { Offset } from '../../../base/ids.ts'
-import type { Cleaned } from '../../../log/compaction/cleaned-file.ts'
-import { youngestMs } from '../../../log/segments/retention.ts'
-import type { Segment } from '../../../log/segments/segment.ts'
-import { isCleanUpTo } from '../../../replica/editions.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import type { Cleaned } from '../../../storage/log/compaction/cleaned-file.ts'
+import { youngestMs } from '../../../storage/log/segments/retention.ts'
+import type { Segment } from '../../../storage/log/segments/segment.ts'
+import { isCleanUpTo } from '../../../replication/replica/editions.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { CompactionConfig } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 import type { ExpiryMs, WallMs } from '../../../base/timing/dates.ts'

@@ -3,7 +3,7 @@
  * This state is rebuilt from the log, so every replica and every later leader knows how far it may compact.
  */
 import { assert } from '../../../base/assert.ts'
-import type { CompactionEntry } from '../../../record/control-record.ts'
+import type { CompactionEntry } from '../../../protocol/record/control-record.ts'
 
 export interface LoggedEntry extends CompactionEntry {
   /** The offset of the entry's batch; -1 for {@link noEntry}. */

@@ -4,7 +4,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
-import type { HiddenRun } from '../../../record/control-record.ts'
+import type { HiddenRun } from '../../../protocol/record/control-record.ts'
 
 /** How many uncommitted log start offsets to track. Dropping the oldest is safe, because the next one supersedes it. */
 const uncommittedMax = 1000

@@ -4,8 +4,8 @@
  * active one. The controller sends any new settings before it replies.
  */
 import type { ActorId } from '../../../base/ids.ts'
-import { fullDisksLevel } from '../../../base/versions.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { fullDisksLevel } from '../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { MetadataRead, ReadMetadata } from '../../controller/messages.ts'
 

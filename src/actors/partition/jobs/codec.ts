@@ -2,7 +2,7 @@
  * Binary encodings for passing the frequent job messages between threads: those that put, reserve and finish jobs, or
  * carry their results. The other job messages are rare or only list ids, and use MessagePack.
  */
-import type { JobOptions } from '../../../domain/job-options.ts'
+import type { JobOptions } from '../../../protocol/domain/job-options.ts'
 import {
   bytes,
   codec,

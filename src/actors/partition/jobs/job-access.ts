@@ -3,7 +3,7 @@
  * leader checks the requests that name a job id (which is easy to guess) or a reservation token. A job that the client
  * may not access is reported as not existing.
  */
-import { Operation } from '../../../domain/acl.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
 import type { FinishJob, FromClient, JobCaller } from './messages.ts'
 
 /** Checks a client's rights on tubes, using the copy of the ACLs on the job leader's thread. */

@@ -1,5 +1,5 @@
 /** Limits on what the job leader keeps on the JavaScript heap. The jobs themselves are stored outside the heap. */
-import { jobBounds } from '../../../domain/job-bounds.ts'
+import { jobBounds } from '../../../protocol/domain/job-bounds.ts'
 import { unlimitedMemory } from '../../common/state-memory.ts'
 
 export interface JobLimits {

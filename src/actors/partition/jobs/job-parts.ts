@@ -1,7 +1,7 @@
 /** The state that the job queue shares with the components that serve its requests. */
 import type { QueueTime } from '../pending/queue-time.ts'
-import type { Rows } from '../../../pending/rows.ts'
-import type { PendingStore } from '../../../pending/store.ts'
+import type { Rows } from '../../../storage/pending/rows.ts'
+import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import type { Debounces } from './limits/debounces.ts'

@@ -13,10 +13,10 @@
  * Reservation deadlines are kept only in memory. docs/internals/pending.md explains the rules and their reasons.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Message } from '../../../base/effect.ts'
-import { featureRange } from '../../../base/versions.ts'
-import type { PendingStore } from '../../../pending/store.ts'
+import { featureRange } from '../../../protocol/domain/versions.ts'
+import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { Outbox, TimerId } from '../../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
@@ -52,7 +52,7 @@ import { Results } from './flows/results.ts'
 import { Statuses } from './flows/statuses.ts'
 import { type JobCounts, Tubes } from './queue/tubes.ts'
 import { Waiters, type WaitOver } from './flows/waiters.ts'
-import type { NoteLimit } from '../../../base/metrics/shared-limits.ts'
+import type { NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 /** The maximum number of expired reservations that are ended in one pass, so that other work is not held up. */
 const overduePerTurn = 8192

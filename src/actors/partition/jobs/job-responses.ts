@@ -3,8 +3,8 @@
  * jobs (claims) are tracked separately.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { ReadIndexQueue } from '../../../replica/read-index-queue.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { ReadIndexQueue } from '../../../replication/replica/read-index-queue.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import {

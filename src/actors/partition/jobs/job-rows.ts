@@ -1,8 +1,8 @@
 /** Helpers for the records stored in `__jobs`: they tell jobs from other records, and interpret optional fields. */
-import { hasControlOptions, hasOptions } from '../../../domain/job-options.ts'
-import { runTrace } from '../../../base/timing/run-trace.ts'
-import type { OptionalColumns } from '../../../pending/optional-columns.ts'
-import { type Rows, RowState } from '../../../pending/rows.ts'
+import { hasControlOptions, hasOptions } from '../../../protocol/domain/job-options.ts'
+import { runTrace } from '../../../protocol/domain/schedules/run-trace.ts'
+import type { OptionalColumns } from '../../../storage/pending/optional-columns.ts'
+import { type Rows, RowState } from '../../../storage/pending/rows.ts'
 import type { JobOutcome, NewJob } from './messages.ts'
 
 /** The due time of a job without a delay. Using 0 means that setting the clock back cannot delay the job. */

@@ -24,9 +24,9 @@ import {
   shapeOf
 } from '../../../base/encoding/guards.ts'
 import type { ActorId } from '../../../base/ids.ts'
-import { Operation } from '../../../domain/acl.ts'
-import { isTubeName, jobBounds } from '../../../domain/job-bounds.ts'
-import { problemOfJobs } from '../../../domain/job-options.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
+import { isTubeName, jobBounds } from '../../../protocol/domain/job-bounds.ts'
+import { problemOfJobs } from '../../../protocol/domain/job-options.ts'
 import type { Message, Outbox, Reply, Request } from '../../../runtime/actor.ts'
 
 // ---- the values that messages contain

@@ -4,16 +4,16 @@
  */
 import { expiryMsOf } from '../../../base/timing/dates.ts'
 import type { Message } from '../../../base/effect.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
-import type { PendingStatus } from '../../../domain/pending-status.ts'
+import type { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Pending, type PendingOptions } from '../pending/pending.ts'
 import type { PendingRetry } from '../pending/row-bodies.ts'
 import { type JobEvent, JobQueue, type JobQueueOptions, type QueueCounts } from './job-queue.ts'
 import type { JobRuns } from './queue/job-runs.ts'
 import { isJobMessage, reject, type JobMessage } from './messages.ts'
-import type { NoteLimit } from '../../../base/metrics/shared-limits.ts'
+import type { NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 export class PendingJobs extends Pending {
   readonly #queue: JobQueue

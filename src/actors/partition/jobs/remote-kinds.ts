@@ -1,6 +1,6 @@
 /** Tells the links between brokers how to validate each job message, and which response a request expects. */
 import { shapeOf } from '../../../base/encoding/guards.ts'
-import type { RemoteKind, RemoteKinds } from '../../../replica/link-messages.ts'
+import type { RemoteKind, RemoteKinds } from '../../../replication/replica/link-messages.ts'
 import { jobNotices, jobReplies, jobRequests } from './messages.ts'
 
 const kinds = new Map<string, RemoteKind>()

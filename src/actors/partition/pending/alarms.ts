@@ -14,8 +14,8 @@
  * of the earliest messages, and the next scan follows when those are due and their delivery keeps up.
  */
 import type { ActorId } from '../../../base/ids.ts'
-import { dueRankOf } from '../../../pending/conditions.ts'
-import { RowState, type Rows } from '../../../pending/rows.ts'
+import { dueRankOf } from '../../../storage/pending/conditions.ts'
+import { RowState, type Rows } from '../../../storage/pending/rows.ts'
 import { type Outbox, reportProgressAt } from '../../../runtime/actor.ts'
 import type { WheelAdd, WheelForget, WheelWatch } from '../../timing-wheel/messages.ts'
 

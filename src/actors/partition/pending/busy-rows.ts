@@ -5,8 +5,8 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { NumberMap } from '../../../base/collections/number-map.ts'
-import type { PendingStatus } from '../../../domain/pending-status.ts'
-import type { Rows } from '../../../pending/rows.ts'
+import type { PendingStatus } from '../../../protocol/domain/pending-status.ts'
+import type { Rows } from '../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 
 /** Called once when a message or job is unlocked. `outcome` is its final status, or undefined if it still exists. */

@@ -9,9 +9,9 @@
  * | the body is damaged, or the read fails | KAFKA_STORAGE_ERROR |
  */
 import type { Message } from '../../../base/effect.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { createdMsOf, messageBatch } from '../../../pending/body.ts'
-import type { PendingStore } from '../../../pending/store.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { createdMsOf, messageBatch } from '../../../storage/pending/body.ts'
+import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { PendingMessage } from '../messages.ts'
 import { statusOf } from './describe-row.ts'

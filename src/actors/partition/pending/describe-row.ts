@@ -1,11 +1,11 @@
 /** Describes a pending message to a client: its current state, or what became of it if it is no longer pending. */
-import { SignalAction } from '../../../domain/conditions.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { PendingStatus } from '../../../domain/pending-status.ts'
-import { bodyHeadBytes } from '../../../pending/body.ts'
-import { afterReleaseMsOf, carriedSignalOf, priorityOf, replacingStateOf } from '../../../pending/conditions.ts'
-import { type Rows, RowState } from '../../../pending/rows.ts'
-import type { PendingStore } from '../../../pending/store.ts'
+import { SignalAction } from '../../../protocol/domain/conditions.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
+import { bodyHeadBytes } from '../../../storage/pending/body.ts'
+import { afterReleaseMsOf, carriedSignalOf, priorityOf, replacingStateOf } from '../../../storage/pending/conditions.ts'
+import { type Rows, RowState } from '../../../storage/pending/rows.ts'
+import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { PendingMessage } from '../messages.ts'
 
 /** Returns the status that clients see for a pending message, or undefined for other stored items, such as jobs. */

@@ -12,7 +12,7 @@
  * floor.
  */
 import type { Message } from '../../../base/effect.ts'
-import type { PendingStore } from '../../../pending/store.ts'
+import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { TurnShare } from './turn-share.ts'

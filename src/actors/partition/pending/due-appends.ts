@@ -4,7 +4,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { Message } from '../../../base/effect.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 
 /** The longest wait for a delivery. Tests lower it. */

@@ -9,19 +9,19 @@
  * A `put` in a transaction takes effect when the transaction commits.
  */
 import { assert } from '../../../base/assert.ts'
-import { appendErrorCode, AppendProblem, type AppendRejection } from '../../../domain/append-problem.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { appendErrorCode, AppendProblem, type AppendRejection } from '../../../protocol/domain/append-problem.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { packBodies } from '../../../pending/body-packer.ts'
-import { schedulesLevel } from '../../../base/versions.ts'
-import { DelayedBatch, mayDelay } from '../../../pending/delayed-batch.ts'
-import { EntryWriter, joinedFlag, transactionFlag } from '../../../pending/entries.ts'
-import { HalfTerms } from '../../../pending/half-terms.ts'
-import type { PendingStore } from '../../../pending/store.ts'
-import { withPayload } from '../../../record/codecs/unpack.ts'
-import { Codec, CompressionError, UnpackedSizeError } from '../../../record/compression.ts'
-import { ControlType } from '../../../record/control-types.ts'
-import type { HiddenFrame } from '../../../record/hidden-batch.ts'
+import { packBodies } from '../../../storage/pending/body-packer.ts'
+import { schedulesLevel } from '../../../protocol/domain/versions.ts'
+import { DelayedBatch, mayDelay } from '../../../storage/pending/delayed-batch.ts'
+import { EntryWriter, joinedFlag, transactionFlag } from '../../../storage/pending/entries.ts'
+import { HalfTerms } from '../../../storage/pending/half-terms.ts'
+import type { PendingStore } from '../../../storage/pending/store.ts'
+import { withPayload } from '../../../protocol/record/codecs/unpack.ts'
+import { Codec, CompressionError, UnpackedSizeError } from '../../../protocol/record/compression.ts'
+import { ControlType } from '../../../protocol/record/control-types.ts'
+import type { HiddenFrame } from '../../../protocol/record/hidden-batch.ts'
 import {
   baseSequenceOf,
   codecOf,
@@ -29,13 +29,13 @@ import {
   lastOffsetDeltaOf,
   producerEpochOf,
   producerIdOf
-} from '../../../record/record-batch.ts'
-import { RecordError } from '../../../record/records.ts'
+} from '../../../protocol/record/record-batch.ts'
+import { RecordError } from '../../../protocol/record/records.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Signals } from './signals.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
-import { type Doubt, dueAfter } from '../../../pending/deadlines.ts'
+import { type Doubt, dueAfter } from '../../../storage/pending/deadlines.ts'
 
 const unpackedBytesMax = 32 * 1024 * 1024
 /**

@@ -3,7 +3,7 @@
  * deleted only once all its messages were removed or copied elsewhere, and those changes are fsynced. Otherwise a power
  * loss could bring a message back without its body.
  */
-import type { PendingStore } from '../../../pending/store.ts'
+import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { PendingLog } from './ports.ts'
 import type { PendingReads } from './reads.ts'
 

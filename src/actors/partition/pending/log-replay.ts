@@ -12,13 +12,13 @@ import { assert } from '../../../base/assert.ts'
 import type { Message } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { isUint8Array } from '../../../base/host/realms.ts'
-import { rowsInPartsLevel } from '../../../base/versions.ts'
-import type { RowsPart, SavedRows } from '../../../log/recovery/state-snapshots.ts'
-import type { ReadPlan } from '../../../log/reading/read-plan.ts'
-import { FreshEntries } from '../../../pending/fresh-entries.ts'
-import { RowsReader, RowsWriter } from '../../../pending/rows-file.ts'
-import { type RowMover, shrinkLimits } from '../../../pending/rows.ts'
-import { type MovedTransactions, PendingStore } from '../../../pending/store.ts'
+import { rowsInPartsLevel } from '../../../protocol/domain/versions.ts'
+import type { RowsPart, SavedRows } from '../../../storage/log/recovery/state-snapshots.ts'
+import type { ReadPlan } from '../../../storage/log/reading/read-plan.ts'
+import { FreshEntries } from '../../../storage/pending/fresh-entries.ts'
+import { RowsReader, RowsWriter } from '../../../storage/pending/rows-file.ts'
+import { type RowMover, shrinkLimits } from '../../../storage/pending/rows.ts'
+import { type MovedTransactions, PendingStore } from '../../../storage/pending/store.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -26,8 +26,8 @@ import {
   isControl,
   nextOffsetOf,
   validateStoredBatch
-} from '../../../record/record-batch.ts'
-import { looksLikeControl } from '../../../record/hidden-batch.ts'
+} from '../../../protocol/record/record-batch.ts'
+import { looksLikeControl } from '../../../protocol/record/hidden-batch.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { PendingReads } from './reads.ts'

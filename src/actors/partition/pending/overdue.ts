@@ -2,7 +2,7 @@
  * Finds a due message that is not being delivered. It scans the store instead of the queue of deliveries, so it also
  * notices a message that the timing wheel never reported, or whose body cannot be read.
  */
-import { RowState, type Rows } from '../../../pending/rows.ts'
+import { RowState, type Rows } from '../../../storage/pending/rows.ts'
 
 /** Each call of `measure` scans a part of the store, large enough that a full scan takes at most this many calls. */
 const callsPerSearch = 30

@@ -2,8 +2,8 @@
  * The parts of a partition's replica and log that pending messages use. The model checker in
  * `test/actors/partition/pending/model` substitutes both.
  */
-import type { Log } from '../../../log/log.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import type { Log } from '../../../storage/log/log.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 
 interface LogFile {
   readonly base: number

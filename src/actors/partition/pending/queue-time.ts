@@ -1,8 +1,8 @@
 /** The time of the current request or event about pending messages or jobs, in milliseconds. */
 import type { DueMs, WallMs } from '../../../base/timing/dates.ts'
-import { type Doubt, type Due, dueAfter } from '../../../pending/deadlines.ts'
-import type { OptionalColumns } from '../../../pending/optional-columns.ts'
-import type { Rows } from '../../../pending/rows.ts'
+import { type Doubt, type Due, dueAfter } from '../../../storage/pending/deadlines.ts'
+import type { OptionalColumns } from '../../../storage/pending/optional-columns.ts'
+import type { Rows } from '../../../storage/pending/rows.ts'
 
 /** The lead is rounded up by the first, and may shrink by the second unnoticed, because each change resets timers. */
 const [leadMarginMs, leadJitterMs] = [20, 1000]

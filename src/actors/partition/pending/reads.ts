@@ -1,6 +1,6 @@
 /** Gives the store of pending messages read access to a log's files, through the thread's segment reader. */
-import type { ReadPlan } from '../../../log/reading/read-plan.ts'
-import type { Piece, SegmentReader } from '../../../log/reading/segment-reader.ts'
+import type { ReadPlan } from '../../../storage/log/reading/read-plan.ts'
+import type { Piece, SegmentReader } from '../../../storage/log/reading/segment-reader.ts'
 
 export interface PendingReads {
   /**

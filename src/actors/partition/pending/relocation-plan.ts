@@ -8,7 +8,7 @@
  * ```
  * At least one byte is freed for each byte that is copied, so relocation alone never makes the log grow.
  */
-import { type Rows, RowState } from '../../../pending/rows.ts'
+import { type Rows, RowState } from '../../../storage/pending/rows.ts'
 import type { PendingLog } from './ports.ts'
 import type { DiskSpace } from './disk-space.ts'
 

@@ -9,8 +9,8 @@
  *  replay --grows at the brink--> scout reads ahead --memory is free, or a quarter of the rows has ended--> replay
  * ```
  */
-import type { PendingStore } from '../../../pending/store.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import type { PendingStore } from '../../../storage/pending/store.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { MemoryBudget } from '../../../runtime/memory-budget.ts'
 

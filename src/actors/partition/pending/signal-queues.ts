@@ -3,9 +3,9 @@
  * the idempotency key of their target. A signal is indexed once it is appended, before it reaches the store.
  */
 import { assert } from '../../../base/assert.ts'
-import { SignalAction } from '../../../domain/conditions.ts'
-import type { Signal } from '../../../pending/conditions.ts'
-import { RowState } from '../../../pending/rows.ts'
+import { SignalAction } from '../../../protocol/domain/conditions.ts'
+import type { Signal } from '../../../storage/pending/conditions.ts'
+import { RowState } from '../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 
 export class SignalQueue {

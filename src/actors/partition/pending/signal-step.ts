@@ -6,13 +6,13 @@
  *  owner A    replace B    replace C    release      ->   end A, end B, end the release, change C
  * ```
  */
-import { SignalAction } from '../../../domain/conditions.ts'
-import { PendingStatus } from '../../../domain/pending-status.ts'
-import { afterReleaseMsOf, replacingStateOf } from '../../../pending/conditions.ts'
-import { Changed, type EntryWriter } from '../../../pending/entries.ts'
-import { type Rows, RowState } from '../../../pending/rows.ts'
+import { SignalAction } from '../../../protocol/domain/conditions.ts'
+import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
+import { afterReleaseMsOf, replacingStateOf } from '../../../storage/pending/conditions.ts'
+import { Changed, type EntryWriter } from '../../../storage/pending/entries.ts'
+import { type Rows, RowState } from '../../../storage/pending/rows.ts'
 import type { BusyRows } from './busy-rows.ts'
-import type { Due } from '../../../pending/deadlines.ts'
+import type { Due } from '../../../storage/pending/deadlines.ts'
 
 export interface StepParts {
   readonly rows: Rows

@@ -12,12 +12,12 @@
  * later signals. Consumers therefore get the same result as from a sequential reading of the committed log.
  */
 import { assert } from '../../../base/assert.ts'
-import type { SignalAction } from '../../../domain/conditions.ts'
-import { type Signal, signalOf } from '../../../pending/conditions.ts'
-import { EntryWriter } from '../../../pending/entries.ts'
-import { isDelayed } from '../../../pending/listing.ts'
-import { RowState } from '../../../pending/rows.ts'
-import type { PendingStore } from '../../../pending/store.ts'
+import type { SignalAction } from '../../../protocol/domain/conditions.ts'
+import { type Signal, signalOf } from '../../../storage/pending/conditions.ts'
+import { EntryWriter } from '../../../storage/pending/entries.ts'
+import { isDelayed } from '../../../storage/pending/listing.ts'
+import { RowState } from '../../../storage/pending/rows.ts'
+import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
 import type { PendingReplica } from './ports.ts'

@@ -9,9 +9,9 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { visibleOffsetsLevel } from '../../../base/versions.ts'
-import { logStartBatch } from '../../../record/control-record.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import { visibleOffsetsLevel } from '../../../protocol/domain/versions.ts'
+import { logStartBatch } from '../../../protocol/record/control-record.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { agreedFromStart } from '../cleanup/log-starts.ts'
 import type { PartitionState } from '../partition-state.ts'

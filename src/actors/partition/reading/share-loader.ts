@@ -2,7 +2,7 @@
  * Loads the code of share groups for a partition's first share request, or for the states that have moved here with it.
  * It holds the requests meanwhile.
  */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
 import { shareLimits } from '../share/limits.ts'
 import type { ShareFailed, ShareRequest, ShareUnwatch } from '../share/messages.ts'

@@ -4,8 +4,8 @@
  */
 import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import { hash128 } from '../../../base/encoding/murmur3.ts'
-import { withUnpacked } from '../../../record/codecs/unpack.ts'
-import { CompressionError, decompress, UnpackedSizeError } from '../../../record/compression.ts'
+import { withUnpacked } from '../../../protocol/record/codecs/unpack.ts'
+import { CompressionError, decompress, UnpackedSizeError } from '../../../protocol/record/compression.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -17,11 +17,11 @@ import {
   recordBytesMin,
   recordCountOf,
   validateStoredBatch
-} from '../../../record/record-batch.ts'
-import { next, varint } from '../../../record/record-parts.ts'
+} from '../../../protocol/record/record-batch.ts'
+import { next, varint } from '../../../protocol/record/record-parts.ts'
 import type { BufferPool } from './buffer-pool.ts'
 import { noKey } from './key-chains.ts'
-import { narrowHash, wideHash } from '../../../base/encoding/share-key-hashes.ts'
+import { narrowHash, wideHash } from '../../../protocol/domain/share-key-hashes.ts'
 import { lowerBound } from './rows.ts'
 
 /** A larger batch is not opened. */

@@ -1,11 +1,11 @@
 /** Chooses the records that a member gets from an open share state, and scans the log only as far as that needs. */
-import { wideKeysLevel } from '../../../base/versions.ts'
+import { wideKeysLevel } from '../../../protocol/domain/versions.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { ArchiveWait } from './archive-wait.ts'
 import { ChunkReader } from './chunk-reader.ts'
 import type { Chunk } from './chunk.ts'
 import { noKey } from './key-chains.ts'
-import { isWideHash } from '../../../base/encoding/share-key-hashes.ts'
+import { isWideHash } from '../../../protocol/domain/share-key-hashes.ts'
 import { shareLimits } from './limits.ts'
 import { type GroupFacts, Locks } from './locks.ts'
 import type { ShareAcquire } from './messages.ts'

@@ -1,5 +1,5 @@
 /** The bounds and times of share groups at a partition's leader. They are read at each use, so tests can lower them. */
-import { consumerWaitDaysMax, shareBackOffMsMax } from '../../../domain/dead-letters.ts'
+import { consumerWaitDaysMax, shareBackOffMsMax } from '../../../protocol/domain/dead-letters.ts'
 import { shareReplyMsMax } from './messages.ts'
 
 const mib = 2 ** 20

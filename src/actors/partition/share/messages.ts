@@ -10,7 +10,7 @@
  * acknowledgements before it acquires. A replica that does not lead replies NOT_LEADER_OR_FOLLOWER.
  */
 import type { ActorId } from '../../../base/ids.ts'
-import type { SkipRefusal, SkipStep } from '../../../domain/share-skip.ts'
+import type { SkipRefusal, SkipStep } from '../../../protocol/domain/share-skip.ts'
 import type { Message, Reply, Request } from '../../../runtime/actor.ts'
 
 /** The leader replies to every request but {@link ShareWatch} within this time. franz-go gives up after 5 s. */

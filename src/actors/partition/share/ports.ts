@@ -1,10 +1,10 @@
 /** What share groups need from their partition and its thread. */
 import type { ActorId, TopicId } from '../../../base/ids.ts'
 import type { DueMs, UnconfirmedJump } from '../../../base/timing/dates.ts'
-import type { AcknowledgeType } from '../../../record/acknowledge-type.ts'
-import type { Log, ReadPlan } from '../../../log/log.ts'
-import type { ReadDone } from '../../../log/reading/segment-reading.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import type { AcknowledgeType } from '../../../protocol/record/acknowledge-type.ts'
+import type { Log, ReadPlan } from '../../../storage/log/log.ts'
+import type { ReadDone } from '../../../storage/log/reading/segment-reading.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { ShareMemory } from './memory.ts'
 
 export interface ShareReplica

@@ -8,8 +8,8 @@ import {
   objectOf,
   optional
 } from '../../../base/encoding/guards.ts'
-import type { RemoteKinds } from '../../../replica/link-messages.ts'
-import { isErrorCode, remoteKind } from '../../../replica/remote-kind.ts'
+import type { RemoteKinds } from '../../../replication/replica/link-messages.ts'
+import { isErrorCode, remoteKind } from '../../../replication/replica/remote-kind.ts'
 import type { BlockedKey, DescribeShareKeys, ShareKeysDescribed } from './messages.ts'
 
 export const remoteKeysMax = 100

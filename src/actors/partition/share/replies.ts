@@ -1,7 +1,7 @@
 /** Sends the replies of a share state, and holds those that must not leave before a save is committed. */
 import { assert } from '../../../base/assert.ts'
-import { AcknowledgeType } from '../../../record/acknowledge-type.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { AcknowledgeType } from '../../../protocol/record/acknowledge-type.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import type { BufferPool } from './buffer-pool.ts'
 import type { Locks } from './locks.ts'

@@ -12,7 +12,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { decode, encode } from '../../../base/encoding/msgpack.ts'
-import { parkedKeysLevel, postponementsLevel } from '../../../base/versions.ts'
+import { parkedKeysLevel, postponementsLevel } from '../../../protocol/domain/versions.ts'
 import type { ParkedRange } from './parking/parked-keys.ts'
 import {
   finished,

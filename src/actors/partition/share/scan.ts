@@ -1,5 +1,5 @@
 /** Fills a window from the log, and finishes the records that the log no longer has. */
-import { parkedKeysLevel } from '../../../base/versions.ts'
+import { parkedKeysLevel } from '../../../protocol/domain/versions.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ChunkReader } from './chunk-reader.ts'
 import type { Chunk } from './chunk.ts'

@@ -3,7 +3,7 @@
  * thinned: it keeps its header and offsets, but holds only the wanted records, uncompressed.
  */
 import { crc32c } from '../../../base/encoding/crc32c.ts'
-import { batchHeaderBytes, batchPrefixBytes, setInt32 } from '../../../record/record-batch.ts'
+import { batchHeaderBytes, batchPrefixBytes, setInt32 } from '../../../protocol/record/record-batch.ts'
 import type { BufferPool } from './buffer-pool.ts'
 import type { Batch, Chunk } from './chunk.ts'
 import type { Window } from './window.ts'

@@ -3,7 +3,7 @@
  * and closes when it is idle or fenced. See docs/internals/share-groups.md.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Message, Outbox, TimerId } from '../../../runtime/actor.ts'
 import type { ChunkRead } from './chunk-reader.ts'
 import {

@@ -9,8 +9,8 @@
  * Every event only queues its input. {@link ShareState.advance} then does whatever has become possible.
  */
 import { assert } from '../../../base/assert.ts'
-import { parkedKeysLevel } from '../../../base/versions.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { parkedKeysLevel } from '../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { shareLimits } from './limits.ts'

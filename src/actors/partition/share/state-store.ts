@@ -9,11 +9,11 @@
 import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'
 import type { Offset, Term } from '../../../base/ids.ts'
-import { parkedKeysLevel } from '../../../base/versions.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { defaultGroupSettings } from '../../../domain/group-settings.ts'
-import type { AskLeader } from '../../../replica/link-messages.ts'
-import { ReadIndexQueue } from '../../../replica/read-index-queue.ts'
+import { parkedKeysLevel } from '../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { defaultGroupSettings } from '../../../protocol/domain/group-settings.ts'
+import type { AskLeader } from '../../../replication/replica/link-messages.ts'
+import { ReadIndexQueue } from '../../../replication/replica/read-index-queue.ts'
 import type { Outbox, RequestBody, Undeliverable } from '../../../runtime/actor.ts'
 import type {
   ShareSave,

@@ -1,5 +1,5 @@
 /** Holds the fetches that wait for the records of one share state, and wakes one at a time, oldest first. */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Dispatcher } from './dispatcher.ts'
 import { shareLimits } from './limits.ts'

@@ -12,8 +12,8 @@
  * a truncation that removes one of them removes the snapshot too.
  */
 import type { EffectSink } from '../../../base/effect.ts'
-import type { SegmentAborted } from '../../../log/segments/aborted-files.ts'
-import type { Log } from '../../../log/log.ts'
+import type { SegmentAborted } from '../../../storage/log/segments/aborted-files.ts'
+import type { Log } from '../../../storage/log/log.ts'
 import type { Transactions } from './transactions.ts'
 
 /**

@@ -13,11 +13,11 @@
  * ever since it asked, and the log has no commit or abort record of this or a later transaction.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../../base/ids.ts'
-import { producerEpochOf, producerIdOf } from '../../../record/record-batch.ts'
-import type { AskLeader } from '../../../replica/link-messages.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import { producerEpochOf, producerIdOf } from '../../../protocol/record/record-batch.ts'
+import type { AskLeader } from '../../../replication/replica/link-messages.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import type { JoinTransaction, TransactionJoined } from '../../coordinator/transactions/messages.ts'
 import type { JoinCapacity } from './join-capacity.ts'

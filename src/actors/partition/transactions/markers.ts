@@ -5,10 +5,10 @@
  * and are accepted whenever the log is writable.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../../base/ids.ts'
-import { type Marker, markerBatch, markerBytes } from '../../../record/transaction-marker.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import { type Marker, markerBatch, markerBytes } from '../../../protocol/record/transaction-marker.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import { hangingPace, Outcomes } from '../../common/participants/outcomes.ts'
 import type {

@@ -16,8 +16,8 @@
 import { assert } from '../../../base/assert.ts'
 import { NumberMap } from '../../../base/collections/number-map.ts'
 import type { Offset } from '../../../base/ids.ts'
-import type { AbortedRange } from '../../../log/aborted-range.ts'
-import { AbortedRanges } from '../../../log/aborted-ranges.ts'
+import type { AbortedRange } from '../../../storage/log/aborted-range.ts'
+import { AbortedRanges } from '../../../storage/log/aborted-ranges.ts'
 
 interface Transaction {
   readonly producerId: number

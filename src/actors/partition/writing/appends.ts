@@ -10,11 +10,11 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
-import { AppendProblem, type AppendRejection, appendRejection } from '../../../domain/append-problem.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { AppendProblem, type AppendRejection, appendRejection } from '../../../protocol/domain/append-problem.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId, Offset } from '../../../base/ids.ts'
 import { isUint8Array } from '../../../base/host/realms.ts'
-import { Codec } from '../../../record/compression.ts'
+import { Codec } from '../../../protocol/record/compression.ts'
 import {
   BatchFault,
   baseSequenceOf,
@@ -25,9 +25,9 @@ import {
   producerIdOf,
   setLogAppendTime,
   validateBatch
-} from '../../../record/record-batch.ts'
-import type { PlacedReplica } from '../../../replica/placed-replica.ts'
-import type { Replica } from '../../../replica/replica.ts'
+} from '../../../protocol/record/record-batch.ts'
+import type { PlacedReplica } from '../../../replication/replica/placed-replica.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import type { Taken } from '../pending/intake.ts'
 import type { Pending } from '../pending/pending.ts'

@@ -1,5 +1,5 @@
 /** Finds the state that a client's batch would add to a partition, and asks whether the replicas have memory for it. */
-import { isTransactional, producerIdOf, recordCountOf } from '../../../record/record-batch.ts'
+import { isTransactional, producerIdOf, recordCountOf } from '../../../protocol/record/record-batch.ts'
 import type { MemoryRefusal, ReplicaMemory } from '../../common/state-memory.ts'
 import type { PartitionState } from '../partition-state.ts'
 

@@ -14,10 +14,10 @@
  * ```
  * In a compacted topic every record is checked, because a record without a key could never be compacted.
  */
-import { AppendProblem, type AppendRejection, appendRejection } from '../../../domain/append-problem.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { withPayload, withUnpacked } from '../../../record/codecs/unpack.ts'
-import { Codec, CompressionError, UnpackedSizeError } from '../../../record/compression.ts'
+import { AppendProblem, type AppendRejection, appendRejection } from '../../../protocol/domain/append-problem.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { withPayload, withUnpacked } from '../../../protocol/record/codecs/unpack.ts'
+import { Codec, CompressionError, UnpackedSizeError } from '../../../protocol/record/compression.ts'
 import {
   BatchFault,
   baseSequenceOf,
@@ -32,9 +32,9 @@ import {
   recordBytesMin,
   recordCountOf,
   setMaxTimestamp
-} from '../../../record/record-batch.ts'
-import { RecordScan } from '../../../record/record-scan.ts'
-import { withRecords } from '../../../record/with-records.ts'
+} from '../../../protocol/record/record-batch.ts'
+import { RecordScan } from '../../../protocol/record/record-scan.ts'
+import { withRecords } from '../../../protocol/record/with-records.ts'
 import type { PartitionConfig } from '../messages.ts'
 
 /**

@@ -8,8 +8,8 @@
  * was correct when the request arrived. A request for an end offset that must not be stale waits here as well.
  */
 import type { Outbox } from '../../../runtime/actor.ts'
-import { ReadIndexQueue } from '../../../replica/read-index-queue.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import { ReadIndexQueue } from '../../../replication/replica/read-index-queue.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Append, EpochEnd, Fetch, ListOffset } from '../messages.ts'
 
 /** A rejected append without its records, whose bytes are valid only while the request is being received. */

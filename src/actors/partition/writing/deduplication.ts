@@ -26,12 +26,12 @@
  * - The batch cannot be parsed, or is too large when decompressed. It is stored unchanged, and its messages are not
  *   remembered.
  */
-import { letterFenceHeader } from '../../../domain/share-skip.ts'
-import { Header } from '../../../pending/header.ts'
+import { letterFenceHeader } from '../../../protocol/domain/share-skip.ts'
+import { Header } from '../../../storage/pending/header.ts'
 import { hash128 } from '../../../base/encoding/murmur3.ts'
-import { withPayload } from '../../../record/codecs/unpack.ts'
-import { CompressionError } from '../../../record/compression.ts'
-import { repeatedBatch } from '../../../record/hidden-batch.ts'
+import { withPayload } from '../../../protocol/record/codecs/unpack.ts'
+import { CompressionError } from '../../../protocol/record/compression.ts'
+import { repeatedBatch } from '../../../protocol/record/hidden-batch.ts'
 import {
   baseTimestampOf,
   hasProducer,
@@ -40,9 +40,9 @@ import {
   lastOffsetDeltaOf,
   maxTimestampOf,
   recordCountOf
-} from '../../../record/record-batch.ts'
-import { frameKept, next, RecordParts, varint } from '../../../record/record-parts.ts'
-import { RecordError } from '../../../record/records.ts'
+} from '../../../protocol/record/record-batch.ts'
+import { frameKept, next, RecordParts, varint } from '../../../protocol/record/record-parts.ts'
+import { RecordError } from '../../../protocol/record/records.ts'
 import { MessageTable } from './message-table.ts'
 import type { ExpiryMs } from '../../../base/timing/dates.ts'
 

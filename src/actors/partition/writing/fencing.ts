@@ -2,10 +2,10 @@
  * Serves {@link FenceSlots}: writes a log entry that makes the partition reject ordered producers whose
  * key-to-partition map is outdated. Until that entry is committed, the request fails with a retriable error.
  */
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { RowState } from '../../../pending/rows.ts'
-import { slotFenceBatch } from '../../../record/control-record.ts'
-import type { Replica } from '../../../replica/replica.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { RowState } from '../../../storage/pending/rows.ts'
+import { slotFenceBatch } from '../../../protocol/record/control-record.ts'
+import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Pending } from '../pending/pending.ts'
 import type { ClientOffsets } from '../reading/client-offsets.ts'

@@ -6,7 +6,7 @@
 import { assert } from '../../../base/assert.ts'
 import { grownLength, resized } from '../../../base/collections/columns.ts'
 import { NumberMap } from '../../../base/collections/number-map.ts'
-import { OffsetTable } from '../../../pending/offset-table.ts'
+import { OffsetTable } from '../../../storage/pending/offset-table.ts'
 
 export interface Packing<Producer> {
   /** Returns undefined if the producer is to stay an object. The bytes need to be valid only until the next call. */

@@ -6,17 +6,17 @@
  * batch's own CRC would not do, because KafkaJS gives each retry new timestamps.
  */
 import { crc32c } from '../../../base/encoding/crc32c.ts'
-import { withPayload } from '../../../record/codecs/unpack.ts'
-import { CompressionError } from '../../../record/compression.ts'
+import { withPayload } from '../../../protocol/record/codecs/unpack.ts'
+import { CompressionError } from '../../../protocol/record/compression.ts'
 import {
   baseSequenceOf,
   leaderEpochOf,
   producerEpochOf,
   producerIdOf,
   recordCountOf
-} from '../../../record/record-batch.ts'
-import { RecordParts } from '../../../record/record-parts.ts'
-import { RecordError } from '../../../record/records.ts'
+} from '../../../protocol/record/record-batch.ts'
+import { RecordParts } from '../../../protocol/record/record-parts.ts'
+import { RecordError } from '../../../protocol/record/records.ts'
 
 const producersMax = 1000
 const unpackedBytesMax = 16 * 2 ** 20

@@ -3,9 +3,9 @@
  * outdated. The minimum version (generation) is stored in a log entry, the *fence*, so later leaders enforce it too.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { isRoutedBefore } from '../../../domain/slot-generation.ts'
+import { isRoutedBefore } from '../../../protocol/domain/slot-generation.ts'
 
 /** The minimum routing table version. `generation` is the newest value, logged at `offset` and maybe uncommitted. */
 export type SlotFenceSnapshot = readonly [committed: number, generation: number, offset: number]

@@ -6,10 +6,10 @@
  * lose a batch with acks=0, and reorder those of a producer without idempotence, so it is left for a lasting overload.
  */
 import { assert } from '../../../base/assert.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { takesExcessWork, unpacksBeyond } from '../../../record/codecs/unpack.ts'
-import { Codec, excessWork } from '../../../record/compression.ts'
-import { batchHeaderBytes, codecOf } from '../../../record/record-batch.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { takesExcessWork, unpacksBeyond } from '../../../protocol/record/codecs/unpack.ts'
+import { Codec, excessWork } from '../../../protocol/record/compression.ts'
+import { batchHeaderBytes, codecOf } from '../../../protocol/record/record-batch.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { MemoryBudget } from '../../../runtime/memory-budget.ts'
 import type { Append } from '../messages.ts'

@@ -6,7 +6,7 @@
  */
 import { assignedTopics } from '../../../client/consumer/assignment.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { consumerGroupDescribe } from '../../../protocol/apis/consumer-group-describe.ts'
 import { describeGroups } from '../../../protocol/apis/describe-groups.ts'
 import { shareGroupDescribe } from '../../../protocol/apis/share-group-describe.ts'

@@ -6,7 +6,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { printable } from '../../../base/text/printable.ts'
-import { aclText } from '../../../domain/acl.ts'
+import { aclText } from '../../../protocol/domain/acl.ts'
 import { entityText } from '../../../security/quota.ts'
 import { movedTopicSettings } from './moved-settings.ts'
 import type { Obstacle } from './obstacles.ts'

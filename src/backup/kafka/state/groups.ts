@@ -1,10 +1,10 @@
 /** Reads the groups of all types with their offsets. */
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { groupsTopic } from '../../../domain/internal-topics.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { groupsTopic } from '../../../protocol/domain/internal-topics.ts'
 import { describeShareGroupOffsets } from '../../../protocol/apis/describe-share-group-offsets.ts'
 import { listGroups } from '../../../protocol/apis/list-groups.ts'
 import { offsetFetch } from '../../../protocol/apis/offset-fetch.ts'
-import { BackupError } from '../../../store/backup-error.ts'
+import { BackupError } from '../../../storage/objects/backup-error.ts'
 import { checkCode, type KafkaPort } from '../kafka-port.ts'
 import type { KafkaTopic } from '../topics.ts'
 import { assignmentsOf } from './assignments.ts'

@@ -4,7 +4,7 @@
  * a transaction which begins or ends meanwhile is never taken for a hanging one.
  */
 import { byTopic } from '../../../client/cluster/by-topic.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { describeProducers } from '../../../protocol/apis/describe-producers.ts'
 import { checkCode, type KafkaPort } from '../kafka-port.ts'
 import { listTopics } from '../topics.ts'

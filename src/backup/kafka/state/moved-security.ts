@@ -1,5 +1,5 @@
 /** Translates Kafka's ACLs and quotas. Where RingMQ would read an ACL differently, the result allows less, not more. */
-import { type Acl, aclText, anyPrincipal, Permission, ResourceType, wildcard } from '../../../domain/acl.ts'
+import { type Acl, aclText, anyPrincipal, Permission, ResourceType, wildcard } from '../../../protocol/domain/acl.ts'
 import { aclProblem } from '../../../security/acl-filter.ts'
 import { adminPrincipal, adminUser, userNameProblem } from '../../../security/caller.ts'
 import { canonicalAddress } from '../../../security/ip-address.ts'

@@ -9,7 +9,7 @@ import {
   groupSettingProblem,
   groupSettingsConflict,
   type GroupSettingValues
-} from '../../../domain/group-settings.ts'
+} from '../../../protocol/domain/group-settings.ts'
 import type { Settings } from './settings.ts'
 import type { KafkaState } from './state.ts'
 

@@ -1,8 +1,8 @@
 /** Decides what Kafka's state becomes in RingMQ, and lists all that changes or stays behind. */
 import type { TopicId } from '../../../base/ids.ts'
 import { printable } from '../../../base/text/printable.ts'
-import type { GroupSettingValues } from '../../../domain/group-settings.ts'
-import { internalTopic } from '../../../domain/internal-topics.ts'
+import type { GroupSettingValues } from '../../../protocol/domain/group-settings.ts'
+import { internalTopic } from '../../../protocol/domain/internal-topics.ts'
 import type { KafkaGroup } from './groups.ts'
 import { type MovedSecurity, movedSecurity } from './moved-security.ts'
 import {

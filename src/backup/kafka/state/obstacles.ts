@@ -1,5 +1,5 @@
 /** What stops an import. A run collects all obstacles before it reports any, so that one attempt shows all the work. */
-import { BackupError, type BackupProblem, SeveralCauses } from '../../../store/backup-error.ts'
+import { BackupError, type BackupProblem, SeveralCauses } from '../../../storage/objects/backup-error.ts'
 import { someNames } from './requests.ts'
 
 export interface Obstacle {

@@ -1,8 +1,8 @@
 /** What the readers of Kafka's state share: the size of their requests, and the wording of their refusals. */
 import { printable } from '../../../base/text/printable.ts'
-import { ErrorCode, errorName } from '../../../domain/error-code.ts'
+import { ErrorCode, errorName } from '../../../protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../protocol/api.ts'
-import { BackupError } from '../../../store/backup-error.ts'
+import { BackupError } from '../../../storage/objects/backup-error.ts'
 import { checkCode, type KafkaPort } from '../kafka-port.ts'
 
 const namesPerRequest = 200

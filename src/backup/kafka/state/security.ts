@@ -1,6 +1,13 @@
 /** Reads ACLs, quotas and the names of SCRAM users. Kafka returns each of these lists whole or not at all. */
-import { type Acl, type AclFilter, Operation, PatternType, Permission, ResourceType } from '../../../domain/acl.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import {
+  type Acl,
+  type AclFilter,
+  Operation,
+  PatternType,
+  Permission,
+  ResourceType
+} from '../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../protocol/api.ts'
 import { describeAcls } from '../../../protocol/apis/describe-acls.ts'
 import { describeClientQuotas } from '../../../protocol/apis/describe-client-quotas.ts'

@@ -1,5 +1,5 @@
 /** Reads the effective settings of topics, brokers and groups. */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
 import { listConfigResources } from '../../../protocol/apis/list-config-resources.ts'
 import type { KafkaPort } from '../kafka-port.ts'

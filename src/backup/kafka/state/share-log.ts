@@ -5,13 +5,19 @@
  */
 import type { Offset } from '../../../base/ids.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { groupPartition } from '../../../domain/group-partition.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { groupPartition } from '../../../protocol/domain/group-partition.ts'
 import { Reader } from '../../../protocol/reader.ts'
-import { decompress } from '../../../record/compression.ts'
-import { batchHeaderBytes, codecOf, isControl, nextOffsetOf, recordCountOf } from '../../../record/record-batch.ts'
-import { readRecords } from '../../../record/records.ts'
-import { batchesOf } from '../../../store/batches.ts'
+import { decompress } from '../../../protocol/record/compression.ts'
+import {
+  batchHeaderBytes,
+  codecOf,
+  isControl,
+  nextOffsetOf,
+  recordCountOf
+} from '../../../protocol/record/record-batch.ts'
+import { readRecords } from '../../../protocol/record/records.ts'
+import { batchesOf } from '../../../storage/objects/batches.ts'
 import { copyTuning } from '../../copy/tuning.ts'
 import { KafkaLog } from '../kafka-log.ts'
 import type { KafkaPort } from '../kafka-port.ts'

@@ -3,8 +3,8 @@
  * error, but denies a request that names one, whether that exists or not.
  */
 import { topicNameProblem } from '../../../config/topic-config.ts'
-import { type Acl, PatternType, ResourceType, wildcard } from '../../../domain/acl.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { type Acl, PatternType, ResourceType, wildcard } from '../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { describeCluster } from '../../../protocol/apis/describe-cluster.ts'
 import { describeLogDirs } from '../../../protocol/apis/describe-log-dirs.ts'
 import { describeTransactions } from '../../../protocol/apis/describe-transactions.ts'

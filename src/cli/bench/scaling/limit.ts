@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import type { HostPort } from '../../../base/address.ts'
 import { systemClock } from '../../../base/clock.ts'
-import { IdleCores } from '../../../linux/idle-cores.ts'
+import { IdleCores } from '../../../runtime/linux/idle-cores.ts'
 import { busyShares } from '../broker-facts.ts'
 
 export type Limit = 'broker' | 'cores' | 'client' | 'disk' | 'uneven' | 'load' | 'unknown'

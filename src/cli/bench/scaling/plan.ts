@@ -8,7 +8,7 @@ import { reject } from '../../terminal/times.ts'
 import { type BenchFlags, benchOptions, wholeNumber } from '../options.ts'
 import { batchOf } from '../sample-batch.ts'
 import type { RoundOptions } from '../round.ts'
-import { blockBytesOf } from '../../../disk/systems.ts'
+import { blockBytesOf } from '../../../storage/disk/systems.ts'
 
 export interface ScalingFlags extends BenchFlags {
   readonly threads?: string

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { formatAddress, type HostPort } from '../../../base/address.ts'
 import { brokerRuntimeProblem } from '../../../base/node-version.ts'
-import { usableCores } from '../../../linux/cpu-quotas.ts'
+import { usableCores } from '../../../runtime/linux/cpu-quotas.ts'
 import { brokerFlag } from '../../command-line.ts'
 import { CliError, describeFailure } from '../../failure.ts'
 import { printJson, printLine, printNote } from '../../terminal/output.ts'

@@ -7,7 +7,7 @@
  */
 import { systemClock } from '../../../base/clock.ts'
 import { realDelay } from '../../../base/host/real-timers.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ResponseToRead } from '../../../protocol/api.ts'
 import { apiVersions, ownSoftware } from '../../../protocol/apis/api-versions.ts'
 import { joinGroup } from '../../../protocol/apis/join-group.ts'

@@ -4,8 +4,8 @@
  */
 import { systemClock } from '../../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../../base/prng.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { groupSessionMs } from '../../../domain/group-settings.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { groupSessionMs } from '../../../protocol/domain/group-settings.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/apis/consumer-group-heartbeat.ts'
 import { leaveGroup } from '../../../protocol/apis/leave-group.ts'
 import { groupSettings } from '../../admin/group-settings.ts'

@@ -2,7 +2,7 @@
  * Divides the partitions of each topic into ranges among its subscribers. It matches the `range` assignor of other
  * Kafka clients, so a group can mix clients. Only the small topics of retrying consumers are placed differently.
  */
-import { rangeShifts } from '../../../domain/dead-letters.ts'
+import { rangeShifts } from '../../../protocol/domain/dead-letters.ts'
 import type { AssignedTopic } from '../assignment.ts'
 
 export interface Subscriber {

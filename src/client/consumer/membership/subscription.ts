@@ -6,7 +6,13 @@
  * The setting `ringmq.retry.of` identifies those topics. Without the right to read it, the consumer leaves out names
  * that end in `.dlq`, and those for which a topic with the same stem and the suffix `.retry` exists.
  */
-import { claimSetting, derivedName, nameCharsMax, parseClaim, retrySuffix } from '../../../domain/dead-letters.ts'
+import {
+  claimSetting,
+  derivedName,
+  nameCharsMax,
+  parseClaim,
+  retrySuffix
+} from '../../../protocol/domain/dead-letters.ts'
 import type { TopicInfo } from '../../cluster/cluster.ts'
 import type { TopicRouter } from '../../cluster/topic-router.ts'
 import { retrying } from '../../deadlines.ts'

@@ -4,8 +4,8 @@
  */
 import { backOffMs } from '../../../base/back-off.ts'
 import { systemClock } from '../../../base/clock.ts'
-import { Operation } from '../../../domain/acl.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { metadata } from '../../../protocol/apis/metadata.ts'
 import type { Cluster, TopicInfo } from '../../cluster/cluster.ts'
 import { retrying } from '../../deadlines.ts'

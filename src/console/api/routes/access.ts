@@ -1,5 +1,5 @@
 /** The routes for users, ACLs and quotas. */
-import { aclText, Operation, ResourceType } from '../../../domain/acl.ts'
+import { aclText, Operation, ResourceType } from '../../../protocol/domain/acl.ts'
 import { decodeAcl } from '../../../client/admin/acls.ts'
 import { SecurityAdmin } from '../../../client/admin/security-admin.ts'
 import { check } from '../../../client/errors/broker-error.ts'

@@ -1,7 +1,7 @@
 /** The routes for the cluster, its brokers, and the placement of replicas. */
-import { admissionLevel } from '../../../base/versions.ts'
-import { type MoveWait, waitText } from '../../../domain/placement/move-waits.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { admissionLevel } from '../../../protocol/domain/versions.ts'
+import { type MoveWait, waitText } from '../../../protocol/domain/placement/move-waits.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { type BrokerStatus, ClusterAdmin, type ClusterStatus, keyOf } from '../../../client/admin/cluster-admin.ts'
 import { type PartitionView, PlacementReader } from '../../../client/admin/placement-view.ts'
 import { hiddenText, rebalance, Rebalancer } from '../../../client/admin/rebalancer.ts'

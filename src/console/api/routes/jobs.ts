@@ -1,9 +1,9 @@
 /** The routes for tubes and jobs. */
 import { systemClock } from '../../../base/clock.ts'
-import { keyRateProblem } from '../../../base/timing/key-rate.ts'
-import { jobsTopic } from '../../../domain/internal-topics.ts'
-import { debouncedKickText } from '../../../domain/debounced-kicks.ts'
-import { endlessPauseMs, jobBounds } from '../../../domain/job-bounds.ts'
+import { keyRateProblem } from '../../../protocol/domain/key-rate.ts'
+import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
+import { debouncedKickText } from '../../../protocol/domain/debounced-kicks.ts'
+import { endlessPauseMs, jobBounds } from '../../../protocol/domain/job-bounds.ts'
 import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'

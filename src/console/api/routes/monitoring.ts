@@ -1,5 +1,5 @@
 /** The routes for history, alerts, silences and webhooks. */
-import { seriesKinds } from '../../../base/metrics/series.ts'
+import { seriesKinds } from '../../../protocol/domain/series.ts'
 import { MonitorAdmin } from '../../../client/admin/monitor-admin.ts'
 import { route } from '../route.ts'
 import { createSilence, deleteSilence, getHistory, listAlerts, testWebhooks } from '../schemas/monitoring.ts'

@@ -1,9 +1,9 @@
 /** The routes for the schedules of topics and tubes. */
 import { systemClock } from '../../../base/clock.ts'
-import { jobsTopic } from '../../../domain/internal-topics.ts'
+import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
 import { exactDuration } from '../../../base/text/units.ts'
-import { Timetable } from '../../../base/timing/timetable.ts'
-import { timingProblem } from '../../../base/timing/timing.ts'
+import { Timetable } from '../../../protocol/domain/schedules/timetable.ts'
+import { timingProblem } from '../../../protocol/domain/schedules/timing.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { timingOf } from '../../../client/schedule-timing.ts'

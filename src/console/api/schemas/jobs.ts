@@ -1,6 +1,6 @@
 /** The endpoints for tubes and jobs. */
 import * as v from 'valibot'
-import { jobBounds } from '../../../domain/job-bounds.ts'
+import { jobBounds } from '../../../protocol/domain/job-bounds.ts'
 import {
   boundedBytes,
   bytes,

@@ -1,7 +1,7 @@
 /** The endpoints for history, alerts, silences and webhooks. */
 import * as v from 'valibot'
-import { ruleNames, silenceLimits } from '../../../domain/alert.ts'
-import { historyRanges, seriesNames } from '../../../base/metrics/series.ts'
+import { ruleNames, silenceLimits } from '../../../protocol/domain/alert.ts'
+import { historyRanges, seriesNames } from '../../../protocol/domain/series.ts'
 import { doc, duration, flag, incomplete, int32, known, text } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 

@@ -1,7 +1,7 @@
 /** A condition on a field, such as `items[*].price>20`, for plain JSON and for decoded messages. */
 import { shown } from '../../../client/errors/error.ts'
-import { numberIn, type Verdict } from '../../../schemas/typed-key.ts'
-import { Branch, Incomplete, shownOf, Typed } from '../../../schemas/values/decoded.ts'
+import { numberIn, type Verdict } from '../../schemas/typed-key.ts'
+import { Branch, Incomplete, shownOf, Typed } from '../../schemas/values/decoded.ts'
 import {
   momentOrderOf,
   naturalOrder,
@@ -10,7 +10,7 @@ import {
   type TextOrder,
   textOrderOf,
   type ValueType
-} from '../../../schemas/values/value-types.ts'
+} from '../../schemas/values/value-types.ts'
 import { jsonIn, jsonLimits } from '../bytes.ts'
 import { invalid } from '../problem.ts'
 import { envelopeTrace, withConnectTypes } from './connect-envelope.ts'

@@ -1,7 +1,7 @@
 /** Connect's JsonConverter writes decimals in base64 and times as numbers, and names their types beside the payload. */
-import { numberIn } from '../../../schemas/typed-key.ts'
-import { Typed } from '../../../schemas/values/decoded.ts'
-import { numberType, parseBase64, secondNanos, timeType } from '../../../schemas/values/value-types.ts'
+import { numberIn } from '../../schemas/typed-key.ts'
+import { Typed } from '../../schemas/values/decoded.ts'
+import { numberType, parseBase64, secondNanos, timeType } from '../../schemas/values/value-types.ts'
 
 /** Every envelope has this text. */
 export const envelopeTrace = '"schema"'

@@ -1,10 +1,10 @@
 /** The filters of a search. They are data, never code or regular expressions, so their cost is linear. */
 import { bufferOf } from '../../../base/buffers.ts'
 import type { ReceivedMessage } from '../../../client/reader/fetched-messages.ts'
-import { repaired } from '../../../schemas/repaired-json.ts'
-import type { Decoding } from '../../../schemas/schema.ts'
-import { TypedKey, type Verdict } from '../../../schemas/typed-key.ts'
-import type { Part } from '../../../schemas/wire.ts'
+import { repaired } from '../../schemas/repaired-json.ts'
+import type { Decoding } from '../../schemas/schema.ts'
+import { TypedKey, type Verdict } from '../../schemas/typed-key.ts'
+import type { Part } from '../../schemas/wire.ts'
 import { canParse, jsonIn } from '../bytes.ts'
 import { Condition } from './condition.ts'
 

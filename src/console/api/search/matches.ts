@@ -7,10 +7,10 @@ import {
   messagesIn,
   type ReceivedMessage
 } from '../../../client/reader/fetched-messages.ts'
-import { batchBytesOf, maxTimestampOf, nextOffsetOf } from '../../../record/record-batch.ts'
-import type { Decoding } from '../../../schemas/schema.ts'
-import type { Verdict } from '../../../schemas/typed-key.ts'
-import { frameOf, mayHaveFrames, type Part } from '../../../schemas/wire.ts'
+import { batchBytesOf, maxTimestampOf, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
+import type { Decoding } from '../../schemas/schema.ts'
+import type { Verdict } from '../../schemas/typed-key.ts'
+import { frameOf, mayHaveFrames, type Part } from '../../schemas/wire.ts'
 import { unpackedBytesMax } from '../../memory-pool.ts'
 import { shortBytesMax } from '../bytes.ts'
 import type { Contents } from '../contents.ts'

@@ -1,7 +1,7 @@
 /** Searches the partitions of a topic within time and size limits, and merges their matches by timestamp. */
 import { systemClock } from '../../../base/clock.ts'
 import { timeoutSignal } from '../../../base/host/real-timers.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { fetchPartition } from '../../../client/cluster/wire.ts'

@@ -1,6 +1,6 @@
 /** The streaming HTTP responses: live tails of a topic, and exports of its messages. */
 import { systemClock } from '../../../base/clock.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import type { FetchedBatches } from '../../../client/reader/fetched-messages.ts'
 import { sleep } from '../../../client/timers.ts'

@@ -12,7 +12,13 @@ import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { fetchBatches } from '../../../client/cluster/wire.ts'
 import { batchesIn, messagesIn } from '../../../client/reader/fetched-messages.ts'
 import { intactBatches } from '../../../client/reader/intact-batches.ts'
-import { baseOffsetOf, batchBytesOf, isControl, nextOffsetOf, recordCountOf } from '../../../record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  isControl,
+  nextOffsetOf,
+  recordCountOf
+} from '../../../protocol/record/record-batch.ts'
 import { chunksOf } from '../paging.ts'
 import type { MessageCount } from '../schemas/common.ts'
 import { localStart, offsetsAt } from './partitions.ts'

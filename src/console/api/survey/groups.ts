@@ -1,7 +1,7 @@
 /** Finds consumer groups and their committed offsets, without creating the topic that stores them. */
-import { hasRetryingMark } from '../../../domain/dead-letters.ts'
-import { errorName } from '../../../domain/error-code.ts'
-import { groupsTopic } from '../../../domain/internal-topics.ts'
+import { hasRetryingMark } from '../../../protocol/domain/dead-letters.ts'
+import { errorName } from '../../../protocol/domain/error-code.ts'
+import { groupsTopic } from '../../../protocol/domain/internal-topics.ts'
 import type { GroupOffset } from '../../../client/admin/group-admin.ts'
 import { type Position, positionOf } from '../../../client/admin/group-lag.ts'
 import { shareOffsetsIn } from '../../../client/admin/share-offsets.ts'

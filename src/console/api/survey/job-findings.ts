@@ -1,5 +1,5 @@
 /** Explains in words what went wrong with a job or a tube. */
-import { endlessPauseMs } from '../../../domain/job-bounds.ts'
+import { endlessPauseMs } from '../../../protocol/domain/job-bounds.ts'
 import { spanAsText } from '../../../base/text/span.ts'
 import type { SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
 import { holdAsText } from '../../../client/jobs/tube-limits.ts'

@@ -1,5 +1,5 @@
 /** Helpers with which the HTTP routes find, change and cancel a job, and explain any failure to do so. */
-import { jobsTopic } from '../../../domain/internal-topics.ts'
+import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
 import type { JobToFinish, SeenJob } from '../../../client/jobs/job-client.ts'
 import { whyUnchanged } from '../../../client/jobs/unchanged-job.ts'
 import type { RouteContext } from '../../route-context.ts'

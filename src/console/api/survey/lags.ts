@@ -2,7 +2,7 @@
 import { systemClock } from '../../../base/clock.ts'
 import { ageOfNext, type PartitionLag, type Position, unfinishedOf } from '../../../client/admin/group-lag.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
-import { derivedName, retrySuffix } from '../../../domain/dead-letters.ts'
+import { derivedName, retrySuffix } from '../../../protocol/domain/dead-letters.ts'
 import { chunksOf } from '../paging.ts'
 import type { MessageCount } from '../schemas/common.ts'
 import { countMessages, sumOfCounts } from './counts.ts'

@@ -1,5 +1,5 @@
 /** Reads the offsets and sizes of many partitions with few requests. */
-import { ErrorCode, errorName } from '../../../domain/error-code.ts'
+import { ErrorCode, errorName } from '../../../protocol/domain/error-code.ts'
 import { byTopic } from '../../../client/cluster/by-topic.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { type Isolation, isolationLevels } from '../../../client/cluster/isolation.ts'

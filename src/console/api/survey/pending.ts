@@ -1,5 +1,5 @@
 /** Finds the partitions that hold delayed messages, messages that await their producer's commit, or schedules. */
-import { ErrorCode, errorName } from '../../../domain/error-code.ts'
+import { ErrorCode, errorName } from '../../../protocol/domain/error-code.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { idOf, idsOf } from '../../../client/cluster/topic-ids.ts'
 import type { PartitionTotals } from '../../../client/delayed/delayed-list.ts'

@@ -1,6 +1,6 @@
 /** Asks the brokers about the caller's rights, for cases where "not allowed" would look like "does not exist". */
-import { Operation, ResourceType, tubeResource } from '../../../domain/acl.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { Operation, ResourceType, tubeResource } from '../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { brokerError } from '../../../client/errors/broker-error.ts'
 import { explainAccess } from '../../../protocol/apis/explain-access.ts'
 import type { RouteContext } from '../../route-context.ts'

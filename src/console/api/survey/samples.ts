@@ -1,5 +1,5 @@
 /** Reads the latest values, such as message rates and lag estimates, from the brokers' metrics history. */
-import type { SeriesName } from '../../../base/metrics/series.ts'
+import type { SeriesName } from '../../../protocol/domain/series.ts'
 import { MonitorAdmin } from '../../../client/admin/monitor-admin.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import type { Survey } from './survey.ts'

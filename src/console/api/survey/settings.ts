@@ -2,7 +2,7 @@
 import { groupSettings } from '../../../client/admin/group-settings.ts'
 import type { Cluster, TopicInfo } from '../../../client/cluster/cluster.ts'
 import { checkTopic } from '../../../client/errors/broker-error.ts'
-import { groupSettingDefault, groupSettingDefinitions } from '../../../domain/group-settings.ts'
+import { groupSettingDefault, groupSettingDefinitions } from '../../../protocol/domain/group-settings.ts'
 import { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
 import { chunksOf } from '../paging.ts'
 import type { Setting } from '../schemas/common.ts'

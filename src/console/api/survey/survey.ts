@@ -3,7 +3,7 @@
  * to see it. So a broker that fails or is slow is skipped, and the response lists what is missing (`gaps`).
  */
 import { systemClock } from '../../../base/clock.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { BrokerInfo, TopicInfo } from '../../../client/cluster/cluster.ts'
 import { beforeDeadline } from '../../../client/deadlines.ts'
 import { BrokerError, isDenial } from '../../../client/errors/broker-error.ts'

@@ -1,5 +1,5 @@
 /** Lists transactions, without creating the topic that stores them. */
-import { transactionsTopic } from '../../../domain/internal-topics.ts'
+import { transactionsTopic } from '../../../protocol/domain/internal-topics.ts'
 import { infoOf, type TransactionInfo } from '../../../client/admin/transaction-admin.ts'
 import { check } from '../../../client/errors/broker-error.ts'
 import { describeTransactions } from '../../../protocol/apis/describe-transactions.ts'

@@ -5,7 +5,7 @@
 import { formatAddress } from '../../../base/address.ts'
 import { callbackPath, pathPrefixOf, signInPath } from '../../../base/public-url.ts'
 import { SharedPool } from '../../../base/shared-pool.ts'
-import { consoleLevel } from '../../../base/versions.ts'
+import { consoleLevel } from '../../../protocol/domain/versions.ts'
 import { adminPrincipal, anonymousCaller, originOf } from '../../../security/caller.ts'
 import { bodyBytesMax, type Delegation, type LocalSocket } from '../../../security/delegation.ts'
 import type { MetadataCache } from '../../gateway/metadata-cache.ts'

@@ -3,7 +3,7 @@
  * it and none stores it. The signature covers the user's credentials, so a new password voids it. The cookies of
  * sign-ins in progress are signed in the same way.
  */
-import { hash, hmac, isSameKey } from '../../../sasl/scram-keys.ts'
+import { hash, hmac, isSameKey } from '../../../security/sasl/scram-keys.ts'
 import { type Caller, callerOf, type LoginMechanism, type Origin } from '../../../security/caller.ts'
 
 /** How long a user has to complete the sign-in at the identity provider. */

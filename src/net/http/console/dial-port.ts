@@ -2,7 +2,7 @@
 import type net from 'node:net'
 import type { HostPort } from '../../../base/address.ts'
 import { realTimers } from '../../../base/host/real-timers.ts'
-import { isSameKey } from '../../../sasl/scram-keys.ts'
+import { isSameKey } from '../../../security/sasl/scram-keys.ts'
 import type { Caller } from '../../../security/caller.ts'
 import { dialFrame, type DialRequest, type DialResponse, type LocalSocket } from '../../../security/delegation.ts'
 import type { NodeSocket, PreparedHandle } from '../../client-socket.ts'

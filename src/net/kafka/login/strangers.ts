@@ -1,5 +1,5 @@
 /** Tracks a thread's connections that have not logged in yet, and limits their number and their time to log in. */
-import { type MetricRow, metrics } from '../../../base/metrics/metrics.ts'
+import { type MetricRow, metrics } from '../../../runtime/metrics/metrics.ts'
 import type { Connection } from '../../connection.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import { ByAddress } from '../../by-address.ts'

@@ -16,14 +16,15 @@
  */
 import type { ListenerConfig } from '../../../config/listeners.ts'
 import type { ActorId } from '../../../base/ids.ts'
-import { type MetricRow, metrics } from '../../../base/metrics/metrics.ts'
+import { type MetricRow, metrics } from '../../../runtime/metrics/metrics.ts'
 import type { ClientSockets } from '../../client-socket.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import { handleOf, type RawHandle } from '../../socket-internals.ts'
 import type { Session } from '../session.ts'
 import { Affinity, type Itinerary, itineraryFrom } from './affinity.ts'
 import { type MovedSession, saveSession } from './moved-session.ts'
-import type { OtherThreads, ThreadLoad } from './thread-load.ts'
+import type { ThreadLoad } from '../../../runtime/threads/thread-load.ts'
+import { destinationOf, type OtherThreads } from './destination.ts'
 
 /** How long the source thread waits for the target thread to agree to a move. It keeps serving the client meanwhile. */
 const reserveMsMax = 1000
@@ -106,7 +107,7 @@ export class ConnectionMoves {
   /** Moves the session to another thread if the load allows. `wanted` is the result of {@link Affinity.choose}. */
   consider (session: Session, wanted: number): void {
     if (this.#isStopped || this.#departures.size === departuresMax || this.#departures.has(session)) return
-    const to = this.#options.load.destinationOf(session.affinity!, wanted, this.#options, this.#parts.gateway.now)
+    const to = destinationOf(this.#options.load, session.affinity!, wanted, this.#options, this.#parts.gateway.now)
     if (to !== undefined) this.#depart(session, to)
   }
 

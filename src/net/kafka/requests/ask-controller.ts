@@ -2,7 +2,7 @@
  * Sends requests that change the cluster to the local controller, which forwards them to the active controller. Clients
  * may therefore send them to any broker.
  */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'

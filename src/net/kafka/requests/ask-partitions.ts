@@ -1,6 +1,6 @@
 /** A helper for request handlers that ask each partition and combine the replies. It is not for hot paths. */
 import { noActor } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../gateway/metadata-cache.ts'

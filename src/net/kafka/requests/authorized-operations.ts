@@ -2,7 +2,7 @@
  * Bit masks that tell a client which operations it may perform, so that it can hide the others from its user. Handlers
  * set all bits. With security on, the authorization layer then clears those that the ACLs do not allow.
  */
-import { Operation } from '../../../domain/acl.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
 
 const { Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs } = Operation
 const bits = (...operations: readonly number[]): number =>

@@ -4,7 +4,7 @@
  * responds as well as it can. If a client keeps asking, it leaves itself out of the list of brokers, and later closes
  * the connection. A client that finds no other broker comes back, and is served again.
  */
-import { brokerIdOf } from '../../../domain/thread-node.ts'
+import { brokerIdOf } from '../../../protocol/domain/thread-node.ts'
 import type { ResponseOf } from '../../../protocol/api.ts'
 import type { metadata } from '../../../protocol/apis/metadata.ts'
 import type { RequestContext } from '../request-context.ts'

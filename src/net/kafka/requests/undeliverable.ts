@@ -1,5 +1,5 @@
 /** Maps an undeliverable request to an error code, always one on which clients refresh their metadata and retry. */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 
 /** Whether a request has ended because its partition has moved to another thread, which is no error for a long poll. */

@@ -1,5 +1,5 @@
 /** Narrows a response's authorized-operations bit mask from all operations to those that the ACLs allow. */
-import { Operation } from '../../../domain/acl.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
 import { operationsNotRequested } from '../requests/authorized-operations.ts'
 import type { Exchange } from '../session.ts'

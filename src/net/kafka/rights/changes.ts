@@ -1,6 +1,6 @@
 /** Records administrative changes and their outcomes in the audit log. Changes that ACLs deny never get this far. */
-import { resourceText } from '../../../domain/acl.ts'
-import { ErrorCode, errorName } from '../../../domain/error-code.ts'
+import { resourceText } from '../../../protocol/domain/acl.ts'
+import { ErrorCode, errorName } from '../../../protocol/domain/error-code.ts'
 import type { ApiName } from '../../../protocol/apis.ts'
 import type { RequestContext } from '../request-context.ts'
 import { mergedBy } from '../requests/distinct.ts'

@@ -3,7 +3,7 @@
  * topic holds a consumer group's failed messages. See net/gateway/claims.ts.
  */
 import { claimOwnerKey, readTopicSetting } from '../../../config/topic-config.ts'
-import { Operation } from '../../../domain/acl.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
 import {
   type Claim,
   claimSetting,
@@ -11,8 +11,8 @@ import {
   isDerivedName,
   parseClaim,
   retrySuffix
-} from '../../../domain/dead-letters.ts'
-import { claimOwnersLevel } from '../../../base/versions.ts'
+} from '../../../protocol/domain/dead-letters.ts'
+import { claimOwnersLevel } from '../../../protocol/domain/versions.ts'
 import type { ClaimOwner } from '../../gateway/claims.ts'
 import { ownerOf } from '../../gateway/owner-rights.ts'
 import type { RequestContext } from '../request-context.ts'

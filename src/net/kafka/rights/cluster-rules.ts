@@ -1,6 +1,6 @@
 /** The access rules for the APIs that describe and change brokers, replica placement, users, ACLs and quotas. */
-import { clusterResource, Operation } from '../../../domain/acl.ts'
-import { noCut } from '../../../domain/cut-steps.ts'
+import { clusterResource, Operation } from '../../../protocol/domain/acl.ts'
+import { noCut } from '../../../protocol/domain/cut-steps.ts'
 import { withClusterOperations } from './authorized-operations.ts'
 import { audited, type Change, changeOf } from './changes.ts'
 import { cluster, depending, needs, topic } from './needs.ts'

@@ -1,6 +1,6 @@
 /** The rules for the APIs that describe and change settings. */
-import { Operation } from '../../../domain/acl.ts'
-import { groupSettingProblem } from '../../../domain/group-settings.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
+import { groupSettingProblem } from '../../../protocol/domain/group-settings.ts'
 import { topicSettings } from '../../../config/topic-config.ts'
 import { isRate } from '../../../config/replication-rates.ts'
 import { rootLogger } from '../requests/admin/broker-loggers.ts'

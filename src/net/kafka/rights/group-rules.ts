@@ -1,5 +1,5 @@
 /** The rules for the APIs of consumer groups and their offsets. */
-import { Operation } from '../../../domain/acl.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
 import { distinctGroups } from '../requests/groups/groups.ts'
 import { checkSubscription } from '../requests/groups/members.ts'

@@ -4,7 +4,7 @@
  */
 import { type JobRequestKind, jobRequests } from '../../../actors/partition/jobs/messages.ts'
 import { assert } from '../../../base/assert.ts'
-import { Operation, tubeResource } from '../../../domain/acl.ts'
+import { Operation, tubeResource } from '../../../protocol/domain/acl.ts'
 import { cancellations } from '../../../protocol/jobs.ts'
 import type { JobApi, JobRoute } from '../requests/jobs/job-leader.ts'
 import { jobRoutes } from '../requests/jobs/jobs.ts'

@@ -1,6 +1,6 @@
 /** The authorization rules for the APIs of metric history and alerts. */
-import { clusterResource, Operation, tubeResource } from '../../../domain/acl.ts'
-import { isSeriesName, scopeOf, type SeriesName, type SeriesScope } from '../../../base/metrics/series.ts'
+import { clusterResource, Operation, tubeResource } from '../../../protocol/domain/acl.ts'
+import { isSeriesName, scopeOf, type SeriesName, type SeriesScope } from '../../../protocol/domain/series.ts'
 import { audited, changeOf } from './changes.ts'
 import { cluster, group, named, type Need, needs, type Resource, shows, topic } from './needs.ts'
 import { chain, listing, type Request, type Rules, whole } from './rule.ts'

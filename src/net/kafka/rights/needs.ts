@@ -6,8 +6,8 @@
  * ```
  * Such a check is called a need. Needs are built once, when the rules load. A successful check allocates nothing.
  */
-import { clusterResource, nameIn, Operation, ResourceType } from '../../../domain/acl.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { clusterResource, nameIn, Operation, ResourceType } from '../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { Rights } from '../../gateway/rights.ts'
 import type { RequestContext } from '../request-context.ts'

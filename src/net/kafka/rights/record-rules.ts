@@ -1,6 +1,6 @@
 /** The rules for the APIs that write and read the records of partitions. */
-import { Operation } from '../../../domain/acl.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { ReleaseStep } from '../../../protocol/apis/ordered-release.ts'
 import type { RequestContext } from '../request-context.ts'
 import { audited, type Change, changeOf, nameOrId, routine, topicRows } from './changes.ts'

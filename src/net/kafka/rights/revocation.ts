@@ -2,7 +2,7 @@
  * Rechecks open connections after the ACLs have changed. It ends the fetch sessions and long polls whose client has
  * lost a right that they need, and leaves the others alone.
  */
-import { Operation, ResourceType } from '../../../domain/acl.ts'
+import { Operation, ResourceType } from '../../../protocol/domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange, Session } from '../session.ts'
 import { type Denial, group, type NamedTopic, type Need, needs, rightsOf, topic, transaction } from './needs.ts'

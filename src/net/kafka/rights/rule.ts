@@ -7,7 +7,7 @@
  * ```
  * If everything is allowed, `whole` and `each` pass the request on unchanged and allocate nothing.
  */
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { ApiName, Apis } from '../../../protocol/apis.ts'
 import type { RequestContext } from '../request-context.ts'

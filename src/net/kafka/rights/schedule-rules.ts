@@ -3,8 +3,8 @@
  * checks the tube if the request names none, as well as any other tubes that a scheduled flow uses. It also ensures
  * that a client with only the Write permission deletes only its own schedules.
  */
-import { Operation, tubeResource } from '../../../domain/acl.ts'
-import { ErrorCode, errorName } from '../../../domain/error-code.ts'
+import { Operation, tubeResource } from '../../../protocol/domain/acl.ts'
+import { ErrorCode, errorName } from '../../../protocol/domain/error-code.ts'
 import { changeOf } from './changes.ts'
 import { depending, holds, named, type Need, needs, topic, unless } from './needs.ts'
 import { chain, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'

@@ -1,5 +1,5 @@
 /** The rules for the share group APIs that partition leaders serve. */
-import { Operation } from '../../../domain/acl.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
 import { ShareSessionEpoch } from '../../../protocol/group-fields.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { ShareRequest } from '../requests/share/share-request.ts'

@@ -1,5 +1,5 @@
 /** The rules for the APIs that describe and change the offsets of share groups. */
-import { Operation } from '../../../domain/acl.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
 import { distinctBy } from '../requests/distinct.ts'
 import { audited, changeOf } from './changes.ts'
 import { group, needs, shows, topic } from './needs.ts'

@@ -1,7 +1,7 @@
 /** The rules for the APIs that describe, create and delete topics. */
-import { Operation } from '../../../domain/acl.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
-import { isInternal, jobsTopic } from '../../../domain/internal-topics.ts'
+import { Operation } from '../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { isInternal, jobsTopic } from '../../../protocol/domain/internal-topics.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { RequestContext } from '../request-context.ts'
 import { listedTopics, namesToCreate } from '../requests/admin/metadata.ts'

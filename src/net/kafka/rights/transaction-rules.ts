@@ -1,6 +1,6 @@
 /** The rules for the APIs of idempotent and transactional producers. */
-import { Operation, ResourceType } from '../../../domain/acl.ts'
-import { ErrorCode } from '../../../domain/error-code.ts'
+import { Operation, ResourceType } from '../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { audited, changeOf, routine } from './changes.ts'
 import {
   both,

@@ -18,8 +18,13 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../../../src/actors/controller/active/topic-decisions.ts'
-import { compactionLevel, dedupLevel, offsetsRetentionLevel, securityLevel } from '../../../../src/base/versions.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import {
+  compactionLevel,
+  dedupLevel,
+  offsetsRetentionLevel,
+  securityLevel
+} from '../../../../src/protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, member, members, node, registered, registration, topicId } from '../records.ts'
 

@@ -6,12 +6,12 @@ import { decideAlterConfigs } from '../../../../src/actors/controller/active/top
 import type { ConfigChange } from '../../../../src/actors/controller/messages.ts'
 import { MetadataState } from '../../../../src/actors/controller/metadata/state.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
-import { agreedRetentionLevel, tieredLevel } from '../../../../src/base/versions.ts'
+import { agreedRetentionLevel, tieredLevel } from '../../../../src/protocol/domain/versions.ts'
 import { partitionConfig } from '../../../../src/actors/partition/partition-config.ts'
 import { withInherited } from '../../../../src/config/cluster-defaults.ts'
 import { brokerConfig } from '../../../../src/config/config.ts'
 import { generationKey } from '../../../../src/config/tiering.ts'
-import { groupsTopic, internalConfig } from '../../../../src/domain/internal-topics.ts'
+import { groupsTopic, internalConfig } from '../../../../src/protocol/domain/internal-topics.ts'
 import { registered } from '../records.ts'
 
 type Values = Record<string, string | null>

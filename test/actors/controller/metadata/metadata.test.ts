@@ -6,7 +6,7 @@ import type { MetadataState } from '../../../../src/actors/controller/metadata/s
 import type { Offset, TopicId } from '../../../../src/base/ids.ts'
 import { encode } from '../../../../src/base/encoding/msgpack.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
-import { LogEntries } from '../../../../src/replica/log-entries.ts'
+import { LogEntries } from '../../../../src/replication/replica/log-entries.ts'
 import { batchOf, created, digest, founders, randomRecord, registered, topicId } from '../records.ts'
 
 // A busy machine is no failure.

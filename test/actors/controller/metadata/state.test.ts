@@ -7,8 +7,8 @@ import { Metadata } from '../../../../src/actors/controller/metadata/metadata.ts
 import { MetadataState } from '../../../../src/actors/controller/metadata/state.ts'
 import { encode } from '../../../../src/base/encoding/msgpack.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
-import { buildBatch } from '../../../../src/record/records.ts'
-import { LogEntries } from '../../../../src/replica/log-entries.ts'
+import { buildBatch } from '../../../../src/protocol/record/records.ts'
+import { LogEntries } from '../../../../src/replication/replica/log-entries.ts'
 import {
   batchOf,
   created,

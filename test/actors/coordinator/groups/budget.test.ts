@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { GroupConfig } from '../../../../src/actors/coordinator/groups/group-config.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { atAndBelow } from '../limits.ts'
 import { joinFields } from './group-kit.ts'
 import { LogKit } from './log-kit.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { GroupTable } from '../../../../src/actors/coordinator/groups/group-table.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { objectBytes } from '../../../../src/actors/coordinator/groups/member.ts'
 import { encode } from '../../../../src/base/encoding/msgpack.ts'

@@ -15,7 +15,7 @@ import type {
   JoinGroup,
   NameTopics
 } from '../../../../src/actors/coordinator/groups/messages.ts'
-import type { AskLeader } from '../../../../src/replica/link-messages.ts'
+import type { AskLeader } from '../../../../src/replication/replica/link-messages.ts'
 import type { JoinTransaction, TransactionJoined } from '../../../../src/actors/coordinator/transactions/messages.ts'
 import type { Message, Outbox, RequestBody, Reply } from '../../../../src/runtime/actor.ts'
 

@@ -3,7 +3,7 @@
  */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { PartitionIndex, TopicId } from '../../../../src/base/ids.ts'
 import { encode } from '../../../../src/base/encoding/msgpack.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
@@ -12,8 +12,8 @@ import type { GroupEntry } from '../../../../src/actors/coordinator/groups/group
 import { GroupTable } from '../../../../src/actors/coordinator/groups/group-table.ts'
 import { isGroupMessage } from '../../../../src/actors/coordinator/groups/messages.ts'
 import { CoordinatorShard } from '../../../../src/actors/coordinator/coordinator-shard.ts'
-import { LogEntries } from '../../../../src/replica/log-entries.ts'
-import { Cluster, clientId, type ClusterOptions, controllerId, type Node } from '../../../replica/kit.ts'
+import { LogEntries } from '../../../../src/replication/replica/log-entries.ts'
+import { Cluster, clientId, type ClusterOptions, controllerId, type Node } from '../../../replication/replica/kit.ts'
 import { ActorKit, KitOutbox } from '../../../runtime/kit.ts'
 import { joinFields, text } from './group-kit.ts'
 

@@ -5,7 +5,7 @@ import type { GroupEntry } from '../../../../src/actors/coordinator/groups/group
 import { GroupTable } from '../../../../src/actors/coordinator/groups/group-table.ts'
 import type { GroupMessage } from '../../../../src/actors/coordinator/groups/messages.ts'
 import type { Reply } from '../../../../src/runtime/actor.ts'
-import { TestLog } from '../../../replica/test-log.ts'
+import { TestLog } from '../../../replication/replica/test-log.ts'
 import { type CoordinatorOptions, GroupKit, place } from './group-kit.ts'
 
 export class LogKit extends GroupKit {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { bytes, GroupKit, joinFields, text } from './group-kit.ts'
 
 /** Two members in one stable generation; `a` leads. */

@@ -1,6 +1,6 @@
 /** Groups in a log: no reply reveals uncommitted state, and the next coordinator continues from the committed state. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { noCatalog } from '../../../../src/actors/coordinator/groups/assigned/topic-index.ts'
 import type { Joined } from '../../../../src/actors/coordinator/groups/messages.ts'

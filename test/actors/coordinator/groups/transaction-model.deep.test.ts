@@ -6,7 +6,7 @@
 import t from 'tap'
 import fc from '../../../support/properties.ts'
 import type { GroupReply } from '../../../../src/actors/coordinator/groups/messages.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { LogKit } from './log-kit.ts'
 import { OffsetsModel } from './offsets-model.ts'

@@ -3,11 +3,11 @@
  * coordinators.
  */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import type { Joined } from '../../../../src/actors/coordinator/groups/messages.ts'
 import type { OutcomeKnown } from '../../../../src/actors/coordinator/transactions/messages.ts'
-import { transactionsTopic } from '../../../../src/domain/internal-topics.ts'
+import { transactionsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
 import { GroupKit, place } from './group-kit.ts'
 import { LogKit } from './log-kit.ts'
 

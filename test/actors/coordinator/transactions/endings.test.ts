@@ -1,7 +1,7 @@
 /** Markers are sent until every participant has confirmed them. A participant that does not reply delays no other. */
 import t from 'tap'
 import { seededRandom } from '../../../../src/base/prng.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { Reply } from '../../../../src/runtime/actor.ts'
 import { testSeeds } from '../../../support/seeds.ts'
 import { parts, TransactionKit, written } from './transaction-kit.ts'

@@ -1,6 +1,6 @@
 /** Tests a coordinator's limits, the expiry of ids, and its replies to operators and participants. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 
 const {

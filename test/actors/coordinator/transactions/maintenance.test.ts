@@ -1,6 +1,6 @@
 /** When the coordinator logs that transactions have ended, and when it removes transactional ids. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { atAndBelow } from '../limits.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 

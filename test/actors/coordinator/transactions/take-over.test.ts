@@ -3,7 +3,7 @@
  * client asks again, and the outcome is one.
  */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { Identity } from '../../../../src/actors/coordinator/transactions/transaction-entry.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 

@@ -1,6 +1,6 @@
 /** Tests producers' requests: in order, repeated, late, and while others of the same id are in flight. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { Identity } from '../../../../src/actors/coordinator/transactions/transaction-entry.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 

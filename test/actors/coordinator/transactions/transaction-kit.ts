@@ -23,9 +23,9 @@ import type {
   TransactionEntry
 } from '../../../../src/actors/coordinator/transactions/transaction-entry.ts'
 import { TransactionTable } from '../../../../src/actors/coordinator/transactions/transaction-table.ts'
-import type { AskLeader } from '../../../../src/replica/link-messages.ts'
+import type { AskLeader } from '../../../../src/replication/replica/link-messages.ts'
 import type { Message, Outbox, Reply } from '../../../../src/runtime/actor.ts'
-import { TestLog } from '../../../replica/test-log.ts'
+import { TestLog } from '../../../replication/replica/test-log.ts'
 
 const requester = 7 as ActorId
 const controller = 8 as ActorId

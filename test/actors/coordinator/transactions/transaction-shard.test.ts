@@ -3,7 +3,7 @@
  * predecessor decided.
  */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { Message } from '../../../../src/base/effect.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../../../src/base/ids.ts'
 import { encode } from '../../../../src/base/encoding/msgpack.ts'
@@ -12,10 +12,10 @@ import { TransactionCoordinator } from '../../../../src/actors/coordinator/trans
 import type { TransactionEntry } from '../../../../src/actors/coordinator/transactions/transaction-entry.ts'
 import { TransactionTable } from '../../../../src/actors/coordinator/transactions/transaction-table.ts'
 import { CoordinatorShard } from '../../../../src/actors/coordinator/coordinator-shard.ts'
-import type { AskLeader } from '../../../../src/replica/link-messages.ts'
-import { LogEntries } from '../../../../src/replica/log-entries.ts'
+import type { AskLeader } from '../../../../src/replication/replica/link-messages.ts'
+import { LogEntries } from '../../../../src/replication/replica/log-entries.ts'
 import type { Outbox, Request } from '../../../../src/runtime/actor.ts'
-import { Cluster, clientId, controllerId, type Node } from '../../../replica/kit.ts'
+import { Cluster, clientId, controllerId, type Node } from '../../../replication/replica/kit.ts'
 import { parts } from './transaction-kit.ts'
 
 // A busy machine is no failure.

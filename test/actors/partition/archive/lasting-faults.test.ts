@@ -1,10 +1,10 @@
 /** Conditions that last, under which an archive must neither grow without a bound nor blame a healthy disk. */
 import t from 'tap'
 import { rowLimits } from '../../../../src/actors/partition/archive/backlog.ts'
-import { archiveLimits } from '../../../../src/archive/job-ports.ts'
-import { BackupError } from '../../../../src/store/backup-error.ts'
+import { archiveLimits } from '../../../../src/storage/tiering/job-ports.ts'
+import { BackupError } from '../../../../src/storage/objects/backup-error.ts'
 import { MemoryStore } from '../../../backup/memory-store.ts'
-import { buildBatch } from '../../../../src/record/records.ts'
+import { buildBatch } from '../../../../src/protocol/record/records.ts'
 import { override } from '../../../support/override.ts'
 import { folder, openSite } from './archiver-kit.ts'
 

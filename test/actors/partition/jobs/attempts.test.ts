@@ -1,6 +1,6 @@
 /** The cost to a job of each way in which a reservation ends: an attempt, a crash, or nothing. */
 import t from 'tap'
-import { jobCrashesLevel, postponementsLevel } from '../../../../src/base/versions.ts'
+import { jobCrashesLevel, postponementsLevel } from '../../../../src/protocol/domain/versions.ts'
 import { type Jobs, setUp, textsOf } from './kit.ts'
 
 async function countsOf (jobs: Jobs, id: number): Promise<[state: string, attempts: number, crashes: number]> {

@@ -1,6 +1,6 @@
 /** The leader serves thousands of jobs at once. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { jobOf, onReply, open, setUp } from './kit.ts'
 
 t.test('many idempotency keys are put again while they are in flight', async t => {

@@ -3,9 +3,9 @@ import t from 'tap'
 import { JobEntries, putBytesMax } from '../../../../src/actors/partition/jobs/queue/job-entries.ts'
 import { Tubes } from '../../../../src/actors/partition/jobs/queue/tubes.ts'
 import { BusyRows } from '../../../../src/actors/partition/pending/busy-rows.ts'
-import { Rows, RowState } from '../../../../src/pending/rows.ts'
+import { Rows, RowState } from '../../../../src/storage/pending/rows.ts'
 import { open } from './kit.ts'
-import { fixedDeadline } from '../../../../src/pending/deadlines.ts'
+import { fixedDeadline } from '../../../../src/storage/pending/deadlines.ts'
 
 const columns = {
   due: fixedDeadline(1000),

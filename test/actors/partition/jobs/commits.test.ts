@@ -1,6 +1,6 @@
 /** No response and no timer of the queue comes before the commit that it depends on. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { setUp } from './kit.ts'
 import { waitRequest, wordsOf } from './results-kit.ts'
 

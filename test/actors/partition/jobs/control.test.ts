@@ -2,9 +2,9 @@
 import t from 'tap'
 import type { TubeRights } from '../../../../src/actors/partition/jobs/job-access.ts'
 import type { NewJob, RetryToken } from '../../../../src/actors/partition/jobs/messages.ts'
-import { Operation } from '../../../../src/domain/acl.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { endlessPauseMs } from '../../../../src/domain/job-bounds.ts'
+import { Operation } from '../../../../src/protocol/domain/acl.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { endlessPauseMs } from '../../../../src/protocol/domain/job-bounds.ts'
 import { type Jobs, limitsRequest, open } from './kit.ts'
 import {
   bury,

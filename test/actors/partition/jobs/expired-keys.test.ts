@@ -3,7 +3,7 @@ import t from 'tap'
 import { deliveryWaitMs } from '../../../../src/base/timing/dates.ts'
 import { type Jobs, setUp } from './kit.ts'
 import { bury, complete, countsOf, flowRequest, hourMs, leaves, statuses, type Tree } from './results-kit.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 
 const keyed = (name: string): Tree => ({ name, ownId: 'key' })
 const dayMs = 24 * hourMs

@@ -1,7 +1,7 @@
 /** A put or a kick cannot be repeated, so a leader finishes them before it hands over. */
 import t from 'tap'
 import { putBytesMax } from '../../../../src/actors/partition/jobs/queue/job-entries.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { Outbox } from '../../../../src/runtime/actor.ts'
 import { type Jobs, setUp } from './kit.ts'
 

@@ -1,6 +1,6 @@
 /** Jobs with idempotency keys: a tube has one job per key, whatever happens concurrently. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { onReply, setUp } from './kit.ts'
 
 const own = { ownId: 'order 17' }

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { jobControlLevel } from '../../../../src/base/versions.ts'
+import { jobControlLevel } from '../../../../src/protocol/domain/versions.ts'
 import { type Jobs, open, setUp } from './kit.ts'
 
 const ttrMs = 20_000

@@ -2,8 +2,8 @@
 import t, { type Test } from 'tap'
 import type { TubeRights } from '../../../../src/actors/partition/jobs/job-access.ts'
 import type { JobCaller } from '../../../../src/actors/partition/jobs/messages.ts'
-import { nameIn, Operation } from '../../../../src/domain/acl.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { nameIn, Operation } from '../../../../src/protocol/domain/acl.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { finishRequest, setUp, textsOf } from './kit.ts'
 import { waitRequest } from './results-kit.ts'
 

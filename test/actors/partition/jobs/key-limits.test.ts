@@ -1,8 +1,8 @@
 /** The rates and holds of fairness keys, through slow commits, failovers and requests of older clients. */
 import t from 'tap'
 import { commitSlackMs } from '../../../../src/actors/partition/jobs/limits/keys.ts'
-import { keyLimitsLevel } from '../../../../src/base/versions.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { keyLimitsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
 
 const intervalMs = 5000

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { Limiter } from '../../../../src/actors/partition/jobs/limits/limiter.ts'
 import { Tubes } from '../../../../src/actors/partition/jobs/queue/tubes.ts'
-import { Rows, RowState, shrinkLimits } from '../../../../src/pending/rows.ts'
+import { Rows, RowState, shrinkLimits } from '../../../../src/storage/pending/rows.ts'
 import fc from '../../../support/properties.ts'
 import { override } from '../../../support/override.ts'
 

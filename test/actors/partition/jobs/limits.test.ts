@@ -4,8 +4,8 @@ import { JobHistories } from '../../../../src/actors/partition/jobs/queue/job-hi
 import { type JobLimits, jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
 import type { TubeCounts } from '../../../../src/actors/partition/jobs/messages.ts'
 import { putBytesMax } from '../../../../src/actors/partition/jobs/queue/job-entries.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { endlessPauseMs } from '../../../../src/domain/job-bounds.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { endlessPauseMs } from '../../../../src/protocol/domain/job-bounds.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open, setUp } from './kit.ts'
 
 const limited = async (limits: Partial<JobLimits>): Promise<Jobs> =>

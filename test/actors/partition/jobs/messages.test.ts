@@ -2,7 +2,7 @@
 import t from 'tap'
 import { isRepeatable, jobRequests } from '../../../../src/actors/partition/jobs/messages.ts'
 import { remoteJobKinds } from '../../../../src/actors/partition/jobs/remote-kinds.ts'
-import { jobBounds } from '../../../../src/domain/job-bounds.ts'
+import { jobBounds } from '../../../../src/protocol/domain/job-bounds.ts'
 import { finishRequest, jobOf } from './kit.ts'
 
 const text = (bytes: number): string => 'x'.repeat(bytes)

@@ -5,7 +5,7 @@
 import t from 'tap'
 import { jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
 import { type RandomSource, seededRandom } from '../../../../src/base/prng.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { testSeeds } from '../../../support/seeds.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, setUp } from './kit.ts'
 import { countsOf, waitRequest } from './results-kit.ts'

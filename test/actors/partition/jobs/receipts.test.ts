@@ -2,7 +2,7 @@
 import t from 'tap'
 import { jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
 import { Receipts, type ReceiptsOptions } from '../../../../src/actors/partition/jobs/queue/receipts.ts'
-import { Rows, RowState } from '../../../../src/pending/rows.ts'
+import { Rows, RowState } from '../../../../src/storage/pending/rows.ts'
 
 t.test('receipts expire together at a whole second, and a turn removes at most 8,192', async t => {
   const rows = new Rows(true)

@@ -1,6 +1,6 @@
 /** After a burst, the store moves the remaining rows to its front, and every index of the leader must follow. */
 import t from 'tap'
-import { shrinkLimits } from '../../../../src/pending/rows.ts'
+import { shrinkLimits } from '../../../../src/storage/pending/rows.ts'
 import { jobOf, limitsRequest, open } from './kit.ts'
 import { bury, childrenOf, complete, flowRequest, hourMs, leaves, statuses, take } from './results-kit.ts'
 

@@ -1,6 +1,6 @@
 /** Requests in unusual circumstances: in the turn of another change, with a wrong clock, or on a nearly full disk. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { finishRequest, jobOf, open } from './kit.ts'
 import { hourMs, statuses, waitRequest } from './results-kit.ts'

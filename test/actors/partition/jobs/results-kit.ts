@@ -1,6 +1,6 @@
 /** Results, waits and flows on top of the jobs' kit. */
 import type { JobStatus } from '../../../../src/actors/partition/jobs/messages.ts'
-import { directory } from '../../../replica/kit.ts'
+import { directory } from '../../../replication/replica/kit.ts'
 import type { Jobs } from './kit.ts'
 
 export interface Tree {

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { override } from '../../../support/override.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { type Jobs, open, setUp } from './kit.ts'
 import { complete, countsOf, flipResult, hourMs, putTree, statuses, waitRequest } from './results-kit.ts'
 

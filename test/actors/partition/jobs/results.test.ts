@@ -5,10 +5,10 @@ import { type JobLimits, jobLimitsOf } from '../../../../src/actors/partition/jo
 import type { JobSettings } from '../../../../src/actors/partition/jobs/job-queue.ts'
 import { idleWaitMsMax } from '../../../../src/actors/partition/jobs/messages.ts'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { schedulesLevel } from '../../../../src/base/versions.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { schedulesLevel } from '../../../../src/protocol/domain/versions.ts'
 import { expiredText } from '../../../../src/jobs/storage/storage.ts'
-import { deletionWaitMs } from '../../../clock/kit.ts'
+import { deletionWaitMs } from '../../../broker/clock/kit.ts'
 import { type Jobs, setUp } from './kit.ts'
 import {
   bury,

@@ -2,8 +2,8 @@
 import t from 'tap'
 import { ttrMsMax } from '../../../../src/actors/partition/jobs/messages.ts'
 import { timingOf } from '../../../../src/client/schedule-timing.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { jobBounds } from '../../../../src/domain/job-bounds.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { jobBounds } from '../../../../src/protocol/domain/job-bounds.ts'
 import { jobOf, type Jobs, open } from './kit.ts'
 import { bury, complete, take } from './results-kit.ts'
 

@@ -1,8 +1,8 @@
 /** The limits of a tube: concurrency, rates and attempts, also under a new leader. */
 import t from 'tap'
 import { jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { schedulesLevel } from '../../../../src/base/versions.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { schedulesLevel } from '../../../../src/protocol/domain/versions.ts'
 import { type Jobs, limitsRequest, setUp, textsOf } from './kit.ts'
 import { complete, flowRequest, leaves } from './results-kit.ts'
 

@@ -1,11 +1,11 @@
 /** What operators and clients read about jobs and tubes, field by field. A call of the kit takes 10 ms. */
 import t from 'tap'
 import { unlimitedMemory } from '../../../../src/actors/common/state-memory.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { JobBodies } from '../../../../src/actors/partition/jobs/queue/job-bodies.ts'
 import { takenBackErrors } from '../../../../src/actors/partition/jobs/queue/job-changes.ts'
 import { JobResponses } from '../../../../src/actors/partition/jobs/job-responses.ts'
-import { tubeBytesLevel } from '../../../../src/base/versions.ts'
+import { tubeBytesLevel } from '../../../../src/protocol/domain/versions.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
 import { bury, complete, hourMs, leaves, putTree, take, waitRequest } from './results-kit.ts'
 

@@ -3,7 +3,7 @@ import t from 'tap'
 import { Alarms, portionMin } from '../../../../src/actors/partition/pending/alarms.ts'
 import { TimingWheelActor } from '../../../../src/actors/timing-wheel/timing-wheel.ts'
 import type { ActorId } from '../../../../src/base/ids.ts'
-import { Rows, RowState } from '../../../../src/pending/rows.ts'
+import { Rows, RowState } from '../../../../src/storage/pending/rows.ts'
 import type { Outbox } from '../../../../src/runtime/actor.ts'
 import fc from '../../../support/properties.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { PendingStatus } from '../../../../src/domain/pending-status.ts'
-import { directory } from '../../../replica/kit.ts'
+import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
+import { directory } from '../../../replication/replica/kit.ts'
 import type { PartitionCluster, Replying } from '../replicated-kit.ts'
 import { ask, done, later, put, setUp } from './kit.ts'
 

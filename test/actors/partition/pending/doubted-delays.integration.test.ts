@@ -1,7 +1,7 @@
 /** Delays that begin while the date is in doubt end on time, whichever way the doubt ends. */
 import t from 'tap'
 import { correctionLimits, DoubtedDelays } from '../../../../src/actors/partition/pending/doubted-delays.ts'
-import { PendingStatus } from '../../../../src/domain/pending-status.ts'
+import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
 import { override } from '../../../support/override.ts'
 import { Jobs, setUp as setUpJobs } from '../jobs/kit.ts'
 import { bury, complete, statuses, take } from '../jobs/results-kit.ts'

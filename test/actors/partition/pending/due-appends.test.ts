@@ -2,8 +2,8 @@
 import t, { type Test } from 'tap'
 import { deliveryLimits } from '../../../../src/actors/partition/pending/deliveries.ts'
 import { dueAppendLimits } from '../../../../src/actors/partition/pending/due-appends.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { buildBatch } from '../../../../src/record/records.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { buildBatch } from '../../../../src/protocol/record/records.ts'
 import { override } from '../../../support/override.ts'
 import { append, ask, done, later, put, record, setUp, values } from './kit.ts'
 

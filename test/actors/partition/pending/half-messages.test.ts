@@ -1,7 +1,7 @@
 /** Half messages while leaders change, disks are full, and decisions come late, twice, or against each other. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { PendingStatus } from '../../../../src/domain/pending-status.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
 import { half } from '../../../broker/halves.ts'
 import type { PartitionCluster, Replying } from '../replicated-kit.ts'
 import { append, ask, done, put, setUp, values } from './kit.ts'

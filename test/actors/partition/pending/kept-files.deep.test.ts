@@ -1,8 +1,8 @@
 /** The files of a partition follow what is pending in it, and not what has passed through. */
 import t from 'tap'
-import { PendingStatus } from '../../../../src/domain/pending-status.ts'
-import type { FlushMode } from '../../../../src/log/log.ts'
-import { directory } from '../../../replica/kit.ts'
+import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
+import type { FlushMode } from '../../../../src/storage/log/log.ts'
+import { directory } from '../../../replication/replica/kit.ts'
 import { setUp as setUpJobs } from '../jobs/kit.ts'
 import type { PartitionCluster } from '../replicated-kit.ts'
 import { append, ask, done, later, put, setUp, values } from './kit.ts'

@@ -1,7 +1,7 @@
 /** Delayed messages of a partition with replicas on three brokers. */
 import type { PendingCommand } from '../../../../src/actors/partition/messages.ts'
-import { buildBatch, type RecordInput } from '../../../../src/record/records.ts'
-import { isControl } from '../../../../src/record/record-batch.ts'
+import { buildBatch, type RecordInput } from '../../../../src/protocol/record/records.ts'
+import { isControl } from '../../../../src/protocol/record/record-batch.ts'
 import { recordsIn } from '../../../broker/requests.ts'
 import { PartitionCluster, type PartitionClusterOptions, type Replying } from '../replicated-kit.ts'
 

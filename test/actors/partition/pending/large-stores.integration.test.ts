@@ -1,10 +1,10 @@
 /** The sequences of events of a rows file that is written in parts, or that moves to another thread. */
 import t, { type Test } from 'tap'
 import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
-import { rowsInPartsLevel } from '../../../../src/base/versions.ts'
-import { readChecked } from '../../../../src/disk/checked-file.ts'
-import { RowsReader, RowsWriter } from '../../../../src/pending/rows-file.ts'
-import { directory } from '../../../replica/kit.ts'
+import { rowsInPartsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { readChecked } from '../../../../src/storage/disk/checked-file.ts'
+import { RowsReader, RowsWriter } from '../../../../src/storage/pending/rows-file.ts'
+import { directory } from '../../../replication/replica/kit.ts'
 import { override } from '../../../support/override.ts'
 import { ask, done, later, put, setUp } from './kit.ts'
 

@@ -1,8 +1,8 @@
 /** Delayed messages across leader changes: the knowledge of a new leader, and the responses of a deposed one. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { PendingStatus } from '../../../../src/domain/pending-status.ts'
-import { groupId } from '../../../replica/kit.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
+import { groupId } from '../../../replication/replica/kit.ts'
 import { wheelId } from '../replicated-kit.ts'
 import { ask, done, later, put, setUp, values } from './kit.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { shrinkLimits } from '../../../../src/pending/rows.ts'
+import { shrinkLimits } from '../../../../src/storage/pending/rows.ts'
 import type { Term } from '../../../../src/base/ids.ts'
 import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
 import { PendingMessages } from '../../../../src/actors/partition/pending/pending-messages.ts'

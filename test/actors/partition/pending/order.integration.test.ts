@@ -1,6 +1,6 @@
 /** Due messages are delivered by time, and those of the same time in the order in which they were stored. */
 import t from 'tap'
-import type { RecordInput } from '../../../../src/record/records.ts'
+import type { RecordInput } from '../../../../src/protocol/record/records.ts'
 import { type PartitionCluster, type Replying, wheelId } from '../replicated-kit.ts'
 import { done, put, setUp, values } from './kit.ts'
 

@@ -1,10 +1,10 @@
 /** Waiting messages that are stored compressed. */
 import { createHash } from 'node:crypto'
 import t from 'tap'
-import { schedulesLevel } from '../../../../src/base/versions.ts'
-import { unpack } from '../../../../src/pending/packs.ts'
-import { Codec, compress } from '../../../../src/record/compression.ts'
-import { encodeRecords, frameBatch, type RecordInput } from '../../../../src/record/records.ts'
+import { schedulesLevel } from '../../../../src/protocol/domain/versions.ts'
+import { unpack } from '../../../../src/storage/pending/packs.ts'
+import { Codec, compress } from '../../../../src/protocol/record/compression.ts'
+import { encodeRecords, frameBatch, type RecordInput } from '../../../../src/protocol/record/records.ts'
 import { ask, done, later, put, setUp, values } from './kit.ts'
 
 const order = (number: number, items = 12): string =>

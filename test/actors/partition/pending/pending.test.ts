@@ -1,9 +1,9 @@
 /** Delayed messages of a partition with replicas on three brokers. */
 import t from 'tap'
-import { PendingStatus } from '../../../../src/domain/pending-status.ts'
+import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
 import type { PendingCommand } from '../../../../src/actors/partition/messages.ts'
-import { buildBatch, type RecordInput } from '../../../../src/record/records.ts'
-import { hiddenTypeOf } from '../../../../src/record/hidden-batch.ts'
+import { buildBatch, type RecordInput } from '../../../../src/protocol/record/records.ts'
+import { hiddenTypeOf } from '../../../../src/protocol/record/hidden-batch.ts'
 import { PartitionCluster, type Replying } from '../replicated-kit.ts'
 
 const later = (value: string, delayMs: number): RecordInput => ({

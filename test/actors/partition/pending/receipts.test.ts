@@ -3,8 +3,8 @@ import t from 'tap'
 import { BusyRows } from '../../../../src/actors/partition/pending/busy-rows.ts'
 import type { ScheduleParts } from '../../../../src/actors/partition/pending/schedules/parts.ts'
 import { Receipts } from '../../../../src/actors/partition/pending/schedules/receipts.ts'
-import { EntryWriter } from '../../../../src/pending/entries.ts'
-import { PendingStore } from '../../../../src/pending/store.ts'
+import { EntryWriter } from '../../../../src/storage/pending/entries.ts'
+import { PendingStore } from '../../../../src/storage/pending/store.ts'
 import { addRow } from './site-kit.ts'
 
 const callOf = (sequence: number, ageMs = 0) => ({ sender: 'anna', sequence, ageMs, timeoutMs: 1000 })

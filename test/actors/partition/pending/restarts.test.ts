@@ -1,8 +1,8 @@
 /** Delayed messages across a broker restart, with intact, missing and damaged files. */
 import t from 'tap'
 import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
-import { writeChecked } from '../../../../src/disk/checked-file.ts'
-import { directory } from '../../../replica/kit.ts'
+import { writeChecked } from '../../../../src/storage/disk/checked-file.ts'
+import { directory } from '../../../replication/replica/kit.ts'
 import { override } from '../../../support/override.ts'
 import { ask, done, later, put, setUp, values } from './kit.ts'
 

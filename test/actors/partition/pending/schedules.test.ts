@@ -1,10 +1,10 @@
 /** Schedules in a partition with three replicas: changes of leader, wrong clocks, and files that must go. */
 import t from 'tap'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { type JobScheduleTiming, timingOf } from '../../../../src/client/schedule-timing.ts'
-import { batchHeaderBytes, isControl, recordCountOf } from '../../../../src/record/record-batch.ts'
-import { readRecords } from '../../../../src/record/records.ts'
+import { batchHeaderBytes, isControl, recordCountOf } from '../../../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../../../src/protocol/record/records.ts'
 import { setUp as setUpJobs } from '../jobs/kit.ts'
 import type { Replying } from '../replicated-kit.ts'
 import { done, put, setUp } from './kit.ts'

@@ -1,7 +1,7 @@
 /** Parts for tests that choose every event of one replica. */
 import type { Term } from '../../../../src/base/ids.ts'
 import { PendingMessages } from '../../../../src/actors/partition/pending/pending-messages.ts'
-import { RowState, type Rows } from '../../../../src/pending/rows.ts'
+import { RowState, type Rows } from '../../../../src/storage/pending/rows.ts'
 import type { SiteLogOptions } from './model/site-log.ts'
 import { Site } from './model/site.ts'
 

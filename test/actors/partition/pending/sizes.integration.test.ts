@@ -1,8 +1,8 @@
 /** Large messages and large requests: each batch must fit into one replication request, and no turn may take long. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { Codec, compress } from '../../../../src/record/compression.ts'
-import { encodeRecords, frameBatch, type RecordInput } from '../../../../src/record/records.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { Codec, compress } from '../../../../src/protocol/record/compression.ts'
+import { encodeRecords, frameBatch, type RecordInput } from '../../../../src/protocol/record/records.ts'
 import { done, later, setUp } from './kit.ts'
 
 /** A small batch that unpacks to a large one. */

@@ -1,7 +1,7 @@
 /** Delayed messages that are put inside a transaction. */
 import t from 'tap'
-import { PendingStatus } from '../../../../src/domain/pending-status.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { setUp as setUpTransactions } from '../transactions-kit.ts'
 import { append, ask, done, later, values } from './kit.ts'
 

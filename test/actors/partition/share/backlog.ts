@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { partitionPoint } from '../../../../src/base/collections/partition-point.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
-import { unpooledLease } from '../../../../src/log/reading/read-buffers.ts'
-import { nextOffsetOf } from '../../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../../src/record/records.ts'
+import { unpooledLease } from '../../../../src/storage/log/reading/read-buffers.ts'
+import { nextOffsetOf } from '../../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../../src/protocol/record/records.ts'
 import { Leader, offsetsOf, range } from './kit.ts'
 
 /** Records and limits have an eighth of their real size, which is about 1 KiB for a record. */

@@ -1,7 +1,7 @@
 /** Which records the members of a share group get from one leader. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { buildBatch, frameBatch } from '../../../../src/record/records.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { buildBatch, frameBatch } from '../../../../src/protocol/record/records.ts'
 import { Leader, lowerLimits } from './kit.ts'
 
 const ok = { errorCode: ErrorCode.NONE }

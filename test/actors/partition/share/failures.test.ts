@@ -1,7 +1,7 @@
 /** What a share group gets when leaders, coordinators and logs change under it. */
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { Leader, lowerLimits } from './kit.ts'
 
 t.test('a save takes 4 s: an acknowledgement and its repetition time out, and records are given back', async t => {

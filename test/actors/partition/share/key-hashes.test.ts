@@ -1,7 +1,7 @@
 /** Two keys whose narrow hashes are equal, across parking, changes of leader, moves and feature levels. */
 import t, { type Test } from 'tap'
 import { decodeState } from '../../../../src/actors/partition/share/saved-state.ts'
-import { buildBatch } from '../../../../src/record/records.ts'
+import { buildBatch } from '../../../../src/protocol/record/records.ts'
 import { Leader, lowerLimits, range } from './kit.ts'
 
 const [failing, other] = ['customer-15097', 'customer-23831']

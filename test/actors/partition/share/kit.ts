@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { Test } from 'tap'
 import type { ShareSave, ShareStateRequest } from '../../../../src/actors/coordinator/groups/share/messages.ts'
-import { hashesOf } from '../../../../src/base/encoding/share-key-hashes.ts'
+import { hashesOf } from '../../../../src/protocol/domain/share-key-hashes.ts'
 import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
 import { ShareMemory } from '../../../../src/actors/partition/share/memory.ts'
 import type { ShareRequest } from '../../../../src/actors/partition/share/messages.ts'
@@ -11,13 +11,19 @@ import { type ShareEvent, ShareGroups } from '../../../../src/actors/partition/s
 import type { Effect, Message } from '../../../../src/base/effect.ts'
 import type { ActorId } from '../../../../src/base/ids.ts'
 import { crc32c } from '../../../../src/base/encoding/crc32c.ts'
-import { AcknowledgeType } from '../../../../src/record/acknowledge-type.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { groupSettingsOf, type ShareSettings } from '../../../../src/domain/group-settings.ts'
-import { unpooledLease } from '../../../../src/log/reading/read-buffers.ts'
-import { stalePosition } from '../../../../src/log/reading/stale-plans.ts'
-import { baseOffsetOf, batchHeaderBytes, nextOffsetOf, setInt32, stamp } from '../../../../src/record/record-batch.ts'
-import { buildBatch, encodeRecords, frameBatch } from '../../../../src/record/records.ts'
+import { AcknowledgeType } from '../../../../src/protocol/record/acknowledge-type.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { groupSettingsOf, type ShareSettings } from '../../../../src/protocol/domain/group-settings.ts'
+import { unpooledLease } from '../../../../src/storage/log/reading/read-buffers.ts'
+import { stalePosition } from '../../../../src/storage/log/reading/stale-plans.ts'
+import {
+  baseOffsetOf,
+  batchHeaderBytes,
+  nextOffsetOf,
+  setInt32,
+  stamp
+} from '../../../../src/protocol/record/record-batch.ts'
+import { buildBatch, encodeRecords, frameBatch } from '../../../../src/protocol/record/records.ts'
 import { type Outbox, type Reply, undeliverable } from '../../../../src/runtime/actor.ts'
 import { override } from '../../../support/override.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { LockDurations } from '../../../../src/actors/partition/share/lock-durations.ts'
 import { decode } from '../../../../src/base/encoding/msgpack.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { Leader, lowerLimits } from './kit.ts'
 
 const lockMs = 10_000

@@ -5,7 +5,7 @@ import { Chunk } from '../../../../src/actors/partition/share/chunk.ts'
 import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
 import { ShareMemory } from '../../../../src/actors/partition/share/memory.ts'
 import { Pace } from '../../../../src/actors/partition/share/parking/pace.ts'
-import { buildBatch } from '../../../../src/record/records.ts'
+import { buildBatch } from '../../../../src/protocol/record/records.ts'
 import { Leader, lowerLimits } from './kit.ts'
 
 const mib = 2 ** 20

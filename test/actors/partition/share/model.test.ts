@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { seededRandom } from '../../../../src/base/prng.ts'
-import { batchHeaderBytes, recordCountOf, validateStoredBatch } from '../../../../src/record/record-batch.ts'
-import { readRecords } from '../../../../src/record/records.ts'
-import { splitBatches } from '../../../log/kit.ts'
+import { batchHeaderBytes, recordCountOf, validateStoredBatch } from '../../../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../../../src/protocol/record/records.ts'
+import { splitBatches } from '../../../storage/log/kit.ts'
 import { testSeeds } from '../../../support/seeds.ts'
 import { batchesOf, Leader, lowerLimits, offsetsOf } from './kit.ts'
 

@@ -2,9 +2,9 @@
 import t from 'tap'
 import { TakenLocks } from '../../../../src/actors/partition/share/operator/taken-locks.ts'
 import { Window } from '../../../../src/actors/partition/share/window.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { skipHoldMs } from '../../../../src/domain/share-skip.ts'
-import { AcknowledgeType } from '../../../../src/record/acknowledge-type.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { skipHoldMs } from '../../../../src/protocol/domain/share-skip.ts'
+import { AcknowledgeType } from '../../../../src/protocol/record/acknowledge-type.ts'
 import { Leader, lowerLimits, range } from './kit.ts'
 
 const done = { errorCode: ErrorCode.NONE, refusal: null }

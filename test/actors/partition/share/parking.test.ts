@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import t, { type Test } from 'tap'
 import { clippedState, decodeState } from '../../../../src/actors/partition/share/saved-state.ts'
-import { Codec } from '../../../../src/record/compression.ts'
-import { frameBatch } from '../../../../src/record/records.ts'
+import { Codec } from '../../../../src/protocol/record/compression.ts'
+import { frameBatch } from '../../../../src/protocol/record/records.ts'
 import { batchesOf, Leader, lowerLimits, range } from './kit.ts'
 
 const nothing = new Uint8Array(0)

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { remoteShareKinds } from '../../../../src/actors/partition/share/remote-kinds.ts'
 import type { ActorId } from '../../../../src/base/ids.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { batchOf, Leader, lowerLimits } from './kit.ts'
 
 const { NONE, REQUEST_TIMED_OUT, NOT_LEADER_OR_FOLLOWER, INVALID_RECORD_STATE, GROUP_ID_NOT_FOUND } = ErrorCode

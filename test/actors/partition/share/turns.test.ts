@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ShareSettings } from '../../../../src/domain/group-settings.ts'
+import type { ShareSettings } from '../../../../src/protocol/domain/group-settings.ts'
 import { Leader, lowerLimits, offsetsOf, range } from './kit.ts'
 
 const asSdk = { recordsMax: 1, retriesMax: 1, handlers: 40 }

@@ -1,6 +1,6 @@
 /** Members choose how long a record waits after they have released it or given it back. */
 import t, { type Test } from 'tap'
-import { postponementsLevel } from '../../../../src/base/versions.ts'
+import { postponementsLevel } from '../../../../src/protocol/domain/versions.ts'
 import { Leader } from './kit.ts'
 
 const hourMs = 3_600_000

@@ -3,7 +3,7 @@ import type { KafkaGroup } from '../../../../src/backup/kafka/state/groups.ts'
 import type { Setting, Settings } from '../../../../src/backup/kafka/state/settings.ts'
 import type { KafkaState } from '../../../../src/backup/kafka/state/state.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
-import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../../../src/domain/acl.ts'
+import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../../../src/protocol/domain/acl.ts'
 
 export const settings = (source: Setting['source'], values: Record<string, string | null>): Settings =>
   Object.fromEntries(Object.entries(values).map(([name, value]) => [name, { value, source }]))

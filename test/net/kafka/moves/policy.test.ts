@@ -2,7 +2,8 @@
 import t from 'tap'
 import type { ActorId } from '../../../../src/base/ids.ts'
 import { Affinity, itineraryFrom, scattered } from '../../../../src/net/kafka/moves/affinity.ts'
-import { type LoadSample, ThreadLoad } from '../../../../src/net/kafka/moves/thread-load.ts'
+import { destinationOf } from '../../../../src/net/kafka/moves/destination.ts'
+import { type LoadSample, ThreadLoad } from '../../../../src/runtime/threads/thread-load.ts'
 
 const open = (home = 0): Affinity => new Affinity(itineraryFrom(home), actor => actor, 0)
 
@@ -44,7 +45,7 @@ function run (seconds: number, sample: LoadSample, idleCores: number, guests = 3
   return Array.from({ length: seconds }, () => {
     load.measure(sample, guests)
     const returns =
-      Array.from({ length: guests }, () => load.destinationOf(open(1), wanted, others, 0) === 1).filter(Boolean).length
+      Array.from({ length: guests }, () => destinationOf(load, open(1), wanted, others, 0) === 1).filter(Boolean).length
     guests -= returns
     return load.isOverloaded ? `returns ${returns}` : 'takes'
   })
@@ -95,7 +96,7 @@ t.test('a guest whose packed partitions have spread returns to an active thread 
     const load = new ThreadLoad(() => 0)
     load.measure({ utilization: own, turnMs: 1 }, 1, activeThreads)
     const utilizationOf = (thread: number): number => thread === 0 ? own : 0.55
-    return load.destinationOf(open(1), wanted, { thread: 0, utilizationOf, isOverloaded: () => false }, 0)
+    return destinationOf(load, open(1), wanted, { thread: 0, utilizationOf, isOverloaded: () => false }, 0)
   }
   t.equal(destination(2, 1), 1)
   t.equal(destination(1, 1), undefined, 'the partitions are still packed')
@@ -107,10 +108,10 @@ t.test('a guest that was returned comes back only once both threads are calm whi
   const [guest, host, home] = [open(1), new ThreadLoad(() => 1), new ThreadLoad(() => 1)]
   const seenFrom = (thread: number, load: number) => ({ thread, utilizationOf: () => load, isOverloaded: () => false })
   for (let second = 0; second < 2; second++) host.measure({ utilization: 1, turnMs: 1 }, 4)
-  t.equal(host.destinationOf(guest, 0, seenFrom(0, 0), 0), 1)
+  t.equal(destinationOf(host, guest, 0, seenFrom(0, 0), 0), 1)
   const leavesAt = (wanted: number, load: number, first: number): number | undefined =>
     Array.from({ length: 10 }, (_, i) => first + i)
-      .find(second => home.destinationOf(guest, wanted, seenFrom(1, load), 1000 * second) === wanted)
+      .find(second => destinationOf(home, guest, wanted, seenFrom(1, load), 1000 * second) === wanted)
   t.equal(leavesAt(0, 0.3, 0), undefined)
   t.equal(leavesAt(0, 0.2, 30), 35)
   t.equal(leavesAt(2, 0.3, 40), 40, 'it follows its partition to a third thread at once')

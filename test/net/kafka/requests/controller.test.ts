@@ -1,7 +1,7 @@
 /** Requests that go to the controller: the forwarded messages, the responses, and the errors when no reply comes. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { topicSettings } from '../../../../src/config/topic-config.ts'
 import { alterConfigs } from '../../../../src/protocol/apis/alter-configs.ts'
 import { alterPartitionReassignments } from '../../../../src/protocol/apis/alter-partition-reassignments.ts'

@@ -1,7 +1,7 @@
 /** Which broker coordinates the groups, and how the other brokers respond. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { deleteGroups } from '../../../../src/protocol/apis/delete-groups.ts'
 import { describeGroups } from '../../../../src/protocol/apis/describe-groups.ts'
 import { findCoordinator } from '../../../../src/protocol/apis/find-coordinator.ts'

@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import type { MemberId } from '../../../../src/base/ids.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { findCoordinator } from '../../../../src/protocol/apis/find-coordinator.ts'
 import { metadata } from '../../../../src/protocol/apis/metadata.ts'
-import type { Outage } from '../../../../src/replica/link-messages.ts'
+import type { Outage } from '../../../../src/replication/replica/link-messages.ts'
 import { until } from '../../../support/until.ts'
 import { brokerImage, clusterImage, NetworkKit } from '../../network-kit.ts'
 

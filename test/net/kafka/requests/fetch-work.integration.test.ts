@@ -1,6 +1,6 @@
 /** The cost of a waiting fetch is linear in its partitions. */
 import t from 'tap'
-import { stalePosition } from '../../../../src/log/reading/stale-plans.ts'
+import { stalePosition } from '../../../../src/storage/log/reading/stale-plans.ts'
 import { until } from '../../../support/until.ts'
 import { type AnyMessage, fetched, NetworkKit, partitionId, topic } from '../../network-kit.ts'
 import { batchOf, fetchFrom, partitionsOf, recordsIn } from '../../../broker/requests.ts'

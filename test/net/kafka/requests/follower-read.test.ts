@@ -1,6 +1,6 @@
 /** Fetches that name a rack, and fetches that name their last fetched epoch. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { fetch } from '../../../../src/protocol/apis/fetch.ts'
 import type { ResponseToRead } from '../../../../src/protocol/api.ts'

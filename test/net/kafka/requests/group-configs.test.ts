@@ -1,6 +1,6 @@
 /** Group settings and share offsets never reach a log that an older broker may have to replay. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
 import type { Reply } from '../../../../src/runtime/actor.ts'
 import { NetworkKit } from '../../network-kit.ts'

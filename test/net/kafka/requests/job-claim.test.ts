@@ -1,9 +1,9 @@
 /** The messages to the job queue's leader when a waiting client disconnects. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
-import { internalConfig, jobsTopic } from '../../../../src/domain/internal-topics.ts'
+import { internalConfig, jobsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
 import { jobReserve } from '../../../../src/protocol/apis/jobs.ts'
 import { until } from '../../../support/until.ts'
 import { type AnyMessage, NetworkKit, partitionId, partitionImage } from '../../network-kit.ts'

@@ -1,7 +1,7 @@
 /** The handlers of the job APIs reject some requests before they ask the leader. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { jobControlLevel, schedulesLevel } from '../../../../src/base/versions.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { jobControlLevel, schedulesLevel } from '../../../../src/protocol/domain/versions.ts'
 import { handleJobChildren, handleJobWait } from '../../../../src/net/kafka/requests/jobs/job-statuses.ts'
 import {
   handleJobCancel,

@@ -1,7 +1,7 @@
 /** Hints with the real table of placements, which knows no actor -1. */
 import t from 'tap'
 import { noActor } from '../../../../src/actors/controller/messages.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { RequestOptions } from '../../../../src/net/kafka/request-context.ts'
 import { LeaderHints } from '../../../../src/net/kafka/requests/records/leader-hints.ts'
 import { ThreadAddresses } from '../../../../src/net/kafka/thread-addresses.ts'

@@ -1,6 +1,6 @@
 /** Requests for partitions that are led elsewhere are rejected, with a leader hint for clients that can parse one. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { deleteRecords } from '../../../../src/protocol/apis/delete-records.ts'
 import { fetch } from '../../../../src/protocol/apis/fetch.ts'

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { alterReplicaLogDirs } from '../../../../src/protocol/apis/alter-replica-log-dirs.ts'
 import { describeLogDirs } from '../../../../src/protocol/apis/describe-log-dirs.ts'
 import { type AnyMessage, NetworkKit, partitionId, partitionImage, topic } from '../../network-kit.ts'

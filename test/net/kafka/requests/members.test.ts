@@ -1,6 +1,6 @@
 import t from 'tap'
-import { groupProtocolsLevel } from '../../../../src/base/versions.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { groupProtocolsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
 import { brokerImage, clusterImage, NetworkKit } from '../../network-kit.ts'
 

@@ -1,7 +1,7 @@
 /** ListOffsets: what each version has and does not have. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { listOffsets } from '../../../../src/protocol/apis/list-offsets.ts'
 import { type AnyMessage, NetworkKit, topic } from '../../network-kit.ts'
 

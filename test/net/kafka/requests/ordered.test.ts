@@ -1,7 +1,7 @@
 /** Requests for the partition of a message group that get none are counted. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { metrics } from '../../../../src/base/metrics/metrics.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { metrics } from '../../../../src/runtime/metrics/metrics.ts'
 import { orderedSlots } from '../../../../src/protocol/apis/ordered-slots.ts'
 import { NetworkKit, topic } from '../../network-kit.ts'
 

@@ -1,8 +1,8 @@
 /** Transactional Produce: the transaction passed to the partition, and the errors that older producers get. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { transactionsTopic } from '../../../../src/domain/internal-topics.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { transactionsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
 import { produce } from '../../../../src/protocol/apis/produce.ts'
 import { batchOf } from '../../../broker/requests.ts'
 import { type AnyMessage, brokerImage, clusterImage, NetworkKit, ownNode, topic, topicId } from '../../network-kit.ts'

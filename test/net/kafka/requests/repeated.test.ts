@@ -1,7 +1,7 @@
 /** A request that repeats an item gets one result for it, so its cost is bounded by the items that exist. */
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { describeConfigs } from '../../../../src/protocol/apis/describe-configs.ts'
 import { describeGroups } from '../../../../src/protocol/apis/describe-groups.ts'
 import { describeTopicPartitions } from '../../../../src/protocol/apis/describe-topic-partitions.ts'

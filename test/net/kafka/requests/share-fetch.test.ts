@@ -1,8 +1,8 @@
 /** ShareFetch and ShareAcknowledge, between a client's socket and the partitions. */
 import t from 'tap'
-import { metrics } from '../../../../src/base/metrics/metrics.ts'
-import { groupProtocolsLevel } from '../../../../src/base/versions.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { metrics } from '../../../../src/runtime/metrics/metrics.ts'
+import { groupProtocolsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { ThreadAddresses } from '../../../../src/net/kafka/thread-addresses.ts'
 import { shareAcknowledge } from '../../../../src/protocol/apis/share-acknowledge.ts'
 import { AcknowledgeType } from '../../../../src/protocol/group-fields.ts'

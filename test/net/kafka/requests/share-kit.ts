@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import { emptyShareReplies, type ShareRequest } from '../../../../src/actors/partition/share/messages.ts'
 import type { ActorId } from '../../../../src/base/ids.ts'
-import { groupProtocolsLevel } from '../../../../src/base/versions.ts'
+import { groupProtocolsLevel } from '../../../../src/protocol/domain/versions.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../../src/protocol/api.ts'
 import { shareFetch } from '../../../../src/protocol/apis/share-fetch.ts'
 import type { RawClient } from '../../../support/raw-client.ts'

@@ -1,15 +1,15 @@
 /** The responses of the transaction APIs in every version. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
-import { groupPartition } from '../../../../src/domain/group-partition.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { groupPartition } from '../../../../src/protocol/domain/group-partition.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import {
   groupsTopic,
   internalConfig,
   type InternalTopic,
   transactionsTopic
-} from '../../../../src/domain/internal-topics.ts'
+} from '../../../../src/protocol/domain/internal-topics.ts'
 import { addOffsetsToTxn } from '../../../../src/protocol/apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../../src/protocol/apis/add-partitions-to-txn.ts'
 import { describeTransactions } from '../../../../src/protocol/apis/describe-transactions.ts'

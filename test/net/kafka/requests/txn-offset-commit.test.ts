@@ -4,9 +4,9 @@
  */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
-import { groupsTopic, internalConfig, transactionsTopic } from '../../../../src/domain/internal-topics.ts'
+import { groupsTopic, internalConfig, transactionsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
 import { offsetFetch } from '../../../../src/protocol/apis/offset-fetch.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { txnOffsetCommit } from '../../../../src/protocol/apis/txn-offset-commit.ts'

@@ -1,6 +1,6 @@
 /** Which partitions a fetch asks while its client has a backlog in more of them than a response holds. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { postponing } from '../../../../src/net/kafka/fetch-session.ts'
 import { type FetchFrom, openFetchSession } from '../../../broker/requests.ts'
 import { override } from '../../../support/override.ts'

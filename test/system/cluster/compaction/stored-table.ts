@@ -1,6 +1,6 @@
 /** Builds a table from the files of one replica, without its broker, so that a replica that never leads is seen too. */
-import { ControlType } from '../../../../src/record/control-types.ts'
-import { controlTypeOf } from '../../../../src/record/hidden-batch.ts'
+import { ControlType } from '../../../../src/protocol/record/control-types.ts'
+import { controlTypeOf } from '../../../../src/protocol/record/hidden-batch.ts'
 import {
   baseOffsetOf,
   batchHeaderBytes,
@@ -9,8 +9,8 @@ import {
   nextOffsetOf,
   producerIdOf,
   recordCountOf
-} from '../../../../src/record/record-batch.ts'
-import { readRecords } from '../../../../src/record/records.ts'
+} from '../../../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../../../src/protocol/record/records.ts'
 import { storedBatches } from '../replica-logs.ts'
 
 export interface StoredTable {

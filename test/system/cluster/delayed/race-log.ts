@@ -1,9 +1,9 @@
 /** Extracts the order of events from the files of a partition's replica. */
-import { PendingStatus } from '../../../../src/domain/pending-status.ts'
-import { EntryCursor, isEntry, isJoined } from '../../../../src/pending/entries.ts'
-import { Codec, decompress } from '../../../../src/record/compression.ts'
-import { ControlType } from '../../../../src/record/control-types.ts'
-import { hiddenTypeOf, hiddenValueAt } from '../../../../src/record/hidden-batch.ts'
+import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
+import { EntryCursor, isEntry, isJoined } from '../../../../src/storage/pending/entries.ts'
+import { Codec, decompress } from '../../../../src/protocol/record/compression.ts'
+import { ControlType } from '../../../../src/protocol/record/control-types.ts'
+import { hiddenTypeOf, hiddenValueAt } from '../../../../src/protocol/record/hidden-batch.ts'
 import {
   baseOffsetOf,
   batchHeaderBytes,
@@ -14,9 +14,9 @@ import {
   nextOffsetOf,
   producerIdOf,
   recordCountOf
-} from '../../../../src/record/record-batch.ts'
-import { readRecords } from '../../../../src/record/records.ts'
-import { isMarker, markerOf } from '../../../../src/record/transaction-marker.ts'
+} from '../../../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../../../src/protocol/record/records.ts'
+import { isMarker, markerOf } from '../../../../src/protocol/record/transaction-marker.ts'
 import type { LogEvent } from './race-reading.ts'
 
 /** @param acknowledged  the numbers of the partition's messages, by the offsets that their senders were told */

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { nextOffsetOf } from '../../../../src/record/record-batch.ts'
+import { nextOffsetOf } from '../../../../src/protocol/record/record-batch.ts'
 import { storedBatches } from '../replica-logs.ts'
 import { Calls } from './calls.ts'
 import { Killer } from './killer.ts'

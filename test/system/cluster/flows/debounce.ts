@@ -3,7 +3,7 @@
  * each id runs, and no put runs after a newer one. There is one kill for each 500 puts, and each is judged on its own.
  */
 import { setTimeout as pause } from 'node:timers/promises'
-import { jobsTopic } from '../../../../src/domain/internal-topics.ts'
+import { jobsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
 import { BrokerStorage, JobQueue, Task } from '../../../../src/jobs/index.ts'
 import { until } from '../../../support/until.ts'
 import type { Stage } from '../delayed/stage.ts'

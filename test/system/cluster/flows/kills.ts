@@ -3,7 +3,7 @@
  * no result is lost. Workers bury and release some jobs, and some flows are cancelled.
  */
 import { setTimeout as pause } from 'node:timers/promises'
-import { jobsTopic } from '../../../../src/domain/internal-topics.ts'
+import { jobsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
 import { RingMQError } from '../../../../src/client/errors/error.ts'
 import { BrokerStorage } from '../../../../src/jobs/broker/broker-storage.ts'
 import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../../../../src/jobs/storage/storage-features.ts'

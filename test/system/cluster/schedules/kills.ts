@@ -5,7 +5,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseAddress } from '../../../../src/base/address.ts'
-import { jobsTopic } from '../../../../src/domain/internal-topics.ts'
+import { jobsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
 import { Cluster } from '../../../../src/client/cluster/cluster.ts'
 import { JobClient } from '../../../../src/client/jobs/job-client.ts'
 import { timingOf } from '../../../../src/client/schedule-timing.ts'

@@ -1,6 +1,6 @@
 /** The guides to other tools and to operations also work for a reader who follows them a second time. */
 import t from 'tap'
-import { confluentPath, startApicurio } from '../../../schemas/apicurio.ts'
+import { confluentPath, startApicurio } from '../../../console/schemas/apicurio.ts'
 import { followTwice } from './follow.ts'
 import { followRegistryGuides } from './registry-guides.ts'
 

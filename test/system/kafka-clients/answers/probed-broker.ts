@@ -1,6 +1,6 @@
 /** One of the two brokers that are asked: its connection, and what questions build on. */
 import { setTimeout as pause } from 'node:timers/promises'
-import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import type { ApiName } from '../../../../src/protocol/apis.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'

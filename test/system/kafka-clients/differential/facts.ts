@@ -1,5 +1,5 @@
 /** What a system tells clients about a topic, in words that do not depend on gaps between messages. */
-import { ErrorCode, errorName } from '../../../../src/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../../../src/protocol/domain/error-code.ts'
 import { isUnsent, listRecords, Reading } from './reading.ts'
 import type { Isolation } from './requests.ts'
 import { farBeyond, type Topic } from './topic.ts'

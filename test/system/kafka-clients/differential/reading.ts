@@ -10,8 +10,8 @@ import {
   nextOffsetOf,
   producerIdOf,
   recordCountOf
-} from '../../../../src/record/record-batch.ts'
-import { readRecords } from '../../../../src/record/records.ts'
+} from '../../../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../../../src/protocol/record/records.ts'
 import type { FetchedPartition } from '../../../broker/requests.ts'
 import type { FetchOptions, Isolation } from './requests.ts'
 import type { Topic } from './topic.ts'

@@ -1,6 +1,6 @@
 /** The requests about one topic of one partition in one system. They are retried as a client would retry them. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ErrorCode, errorName, isRetriable } from '../../../../src/domain/error-code.ts'
+import { ErrorCode, errorName, isRetriable } from '../../../../src/protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../../src/protocol/api.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
 import type { FetchedPartition } from '../../../broker/requests.ts'

@@ -1,8 +1,8 @@
 /** One topic in one system: it takes steps, and notes in its ledger where their messages and markers went. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ErrorCode, errorName } from '../../../../src/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../../../src/protocol/domain/error-code.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
-import { buildBatch } from '../../../../src/record/records.ts'
+import { buildBatch } from '../../../../src/protocol/record/records.ts'
 import { readWithKcat } from './consumers.ts'
 import type { Fact } from './facts.ts'
 import { type Entry, Ledger } from './ledger.ts'

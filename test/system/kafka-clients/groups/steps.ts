@@ -1,8 +1,8 @@
 /** The steps that the trials of consumer groups and share groups have in common. */
 import assert from 'node:assert/strict'
 import type { RingMQ } from '../../../../src/client/index.ts'
-import { groupsTopic } from '../../../../src/domain/internal-topics.ts'
-import { groupPartition } from '../../../../src/domain/group-partition.ts'
+import { groupsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
+import { groupPartition } from '../../../../src/protocol/domain/group-partition.ts'
 import { type Rig, waitMsMax } from '../../stream-processors/rig.ts'
 import { feed } from '../../stream-processors/traffic.ts'
 import type { HistoryFile } from './history-file.ts'

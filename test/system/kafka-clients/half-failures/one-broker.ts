@@ -1,7 +1,7 @@
 /** One broker of three half fails for good. All work must resume, leaders must come to rest, and an alert must fire. */
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { groupsTopic, jobsTopic, transactionsTopic } from '../../../../src/domain/internal-topics.ts'
+import { groupsTopic, jobsTopic, transactionsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
 import { type FaultName, faults } from './faults.ts'
 import { type Stage, stepMsMax } from './stage.ts'
 

@@ -5,7 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { jobsTopic } from '../../../../src/domain/internal-topics.ts'
+import { jobsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
 import { Cluster } from '../../../support/cluster.ts'
 import { openNetwork } from '../../../support/network.ts'
 import { freePort } from '../../../support/ports.ts'

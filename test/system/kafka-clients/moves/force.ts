@@ -10,7 +10,7 @@ import '../../../support/from-sources.ts'
 import { Connection } from '../../../../src/net/connection.ts'
 import { Affinity } from '../../../../src/net/kafka/moves/affinity.ts'
 import { ConnectionMoves, type Parcel } from '../../../../src/net/kafka/moves/connection-moves.ts'
-import { ThreadLoad } from '../../../../src/net/kafka/moves/thread-load.ts'
+import { ThreadLoad } from '../../../../src/runtime/threads/thread-load.ts'
 import { Session } from '../../../../src/net/kafka/session.ts'
 
 export interface Report {

@@ -1,9 +1,9 @@
 /** The two topics of a chain: one is written to without a pause, both are read as readers of committed messages do. */
-import { errorName } from '../../../../src/domain/error-code.ts'
+import { errorName } from '../../../../src/protocol/domain/error-code.ts'
 import { fetch } from '../../../../src/protocol/apis/fetch.ts'
 import { listOffsets } from '../../../../src/protocol/apis/list-offsets.ts'
 import { produce } from '../../../../src/protocol/apis/produce.ts'
-import { batchBytesOf, isControl, nextOffsetOf } from '../../../../src/record/record-batch.ts'
+import { batchBytesOf, isControl, nextOffsetOf } from '../../../../src/protocol/record/record-batch.ts'
 import { batchOf, recordsIn } from '../../../broker/requests.ts'
 import { type ClusterClient, sleep } from '../../../support/cluster-client.ts'
 

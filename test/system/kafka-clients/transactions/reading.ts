@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { buildBatch } from '../../../../src/record/records.ts'
-import { markerBatch } from '../../../../src/record/transaction-marker.ts'
+import { buildBatch } from '../../../../src/protocol/record/records.ts'
+import { markerBatch } from '../../../../src/protocol/record/transaction-marker.ts'
 import { until } from '../../../support/until.ts'
 import { newTopic, sample } from '../checks.ts'
 import type { Client } from '../client.ts'

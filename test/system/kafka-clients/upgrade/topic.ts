@@ -1,7 +1,7 @@
 /** A topic of the upgrade trial: what was written to it, and where each partition must therefore end. */
 import type { Producer, RingMQ, Transaction } from '../../../../src/index.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
-import { batchBytesOf, isControl, isTransactional, nextOffsetOf } from '../../../../src/record/record-batch.ts'
+import { batchBytesOf, isControl, isTransactional, nextOffsetOf } from '../../../../src/protocol/record/record-batch.ts'
 import type { Cluster } from '../../../support/cluster.ts'
 import { type ClusterClient, sleep } from '../../../support/cluster-client.ts'
 import { type Bounds, boundsOf, fetchAt, firstPartition, isAccepted, type Place } from '../../../compat/kit/offsets.ts'

@@ -8,7 +8,7 @@
  */
 import type { Test } from 'tap'
 import { projectRoot } from '../../../support/folders.ts'
-import { featureRange, visibleOffsetsLevel } from '../../../../src/base/versions.ts'
+import { featureRange, visibleOffsetsLevel } from '../../../../src/protocol/domain/versions.ts'
 import { ClusterClient, sleep } from '../../../support/cluster-client.ts'
 import { importPackage } from '../../../compat/kit/installation.ts'
 import { commit, fetchAt, levelsOf } from '../../../compat/kit/offsets.ts'

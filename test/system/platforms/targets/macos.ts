@@ -12,7 +12,7 @@ export const target: Target = {
     const project = await Project.install()
     const folder = 'Application Support '.padEnd(120, 'x')
     mkdirSync(project.path(folder))
-    const node = ['node', '-r', join(import.meta.dirname, '../../../disk/other-systems.cjs')]
+    const node = ['node', '-r', join(import.meta.dirname, '../../../storage/disk/other-systems.cjs')]
     const env = { IMITATE: 'darwin', TMPDIR: project.path(folder) }
     await testWorkload(t, project, node, { broker: { dataDir: join(folder, 'embedded'), threads: 2 } }, env)
     await testStorage(t, project, { ringmq: [...node, cli], env, folder })

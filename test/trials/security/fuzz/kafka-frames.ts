@@ -6,7 +6,7 @@ import { readRequest, readRequestHeader } from '../../../../src/protocol/frame.t
 import { ProtocolError } from '../../../../src/protocol/protocol-error.ts'
 import { Reader } from '../../../../src/protocol/reader.ts'
 import type { AnyField, Fields } from '../../../../src/protocol/schema.ts'
-import { buildBatch } from '../../../../src/record/records.ts'
+import { buildBatch } from '../../../../src/protocol/record/records.ts'
 import { requestFrame } from '../../../support/raw-client.ts'
 import type { Message } from '../../../protocol/values.ts'
 import type { Dice } from './dice.ts'

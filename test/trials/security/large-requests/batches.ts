@@ -1,6 +1,6 @@
 /** Small compressed batches that take much work to decompress or to read. */
-import { Codec, compress } from '../../../../src/record/compression.ts'
-import { encodeRecords, frameBatch } from '../../../../src/record/records.ts'
+import { Codec, compress } from '../../../../src/protocol/record/compression.ts'
+import { encodeRecords, frameBatch } from '../../../../src/protocol/record/records.ts'
 
 /** A little less than the most that a partition decompresses. */
 export const unpackedBytes = 16_000_000

@@ -3,7 +3,7 @@
  * assignment changes nothing, so a new coordinator leaves a balanced group alone.
  */
 import type { TopicId } from '../../../../base/ids.ts'
-import { rangeShifts } from '../../../../domain/dead-letters.ts'
+import { rangeShifts } from '../../../../protocol/domain/dead-letters.ts'
 import type { RosterMember } from './entries.ts'
 import type { NamedPartitions } from './partitions.ts'
 import { addTo, itemCost, type Work } from './work.ts'

@@ -2,7 +2,7 @@
  * Describes a consumer group or share group as DescribeGroups does a classic one. Tools that know only that API would
  * otherwise conclude that nothing reads the group's topics.
  */
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { DescribedGroup } from '../messages.ts'
 import type { GroupMembers } from './messages.ts'
 import { merged, type NamedPartitions } from './partitions.ts'

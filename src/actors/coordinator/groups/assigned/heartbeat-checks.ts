@@ -1,6 +1,6 @@
 /** Validates a heartbeat, and merges its fields into the member that it describes. */
 import { isDeepStrictEqual } from 'node:util'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { consumerAssignors } from './assignors.ts'
 import { MemberEpoch, type RosterMember } from './entries.ts'
 import type { MemberHeartbeat, Rejection } from './messages.ts'

@@ -7,7 +7,7 @@
  * ```
  */
 import type { TopicId } from '../../../../base/ids.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { OffsetCommit } from '../messages.ts'
 import { type Grant, MemberEpoch, type RosterMember } from './entries.ts'
 import type { MemberHeartbeat } from './messages.ts'

@@ -1,7 +1,7 @@
 /** Serves JoinGroup, SyncGroup and Heartbeat in consumer groups. No member leads, and none waits for another. */
 import type { RandomSource } from '../../../../base/prng.ts'
-import { mixedGroupsLevel } from '../../../../base/versions.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { mixedGroupsLevel } from '../../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { AssignedGroup } from '../assigned/assigned-group.ts'
 import type { AssignedGroups } from '../assigned/assigned-groups.ts'

@@ -3,8 +3,12 @@
  * committed, so no member can join between the check that the group is empty and the change.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { changedDeliveryRule, groupSettingProblem, groupSettingsConflict } from '../../../../domain/group-settings.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import {
+  changedDeliveryRule,
+  groupSettingProblem,
+  groupSettingsConflict
+} from '../../../../protocol/domain/group-settings.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { Usage } from '../budget.ts'
 import { offsetBytes } from '../committed-offsets.ts'

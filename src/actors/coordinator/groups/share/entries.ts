@@ -1,6 +1,6 @@
 /** The log entries for share states and group settings. Like all group entries, they must stay readable forever. */
 import type { TopicId } from '../../../../base/ids.ts'
-import type { GroupSettingValues } from '../../../../domain/group-settings.ts'
+import type { GroupSettingValues } from '../../../../protocol/domain/group-settings.ts'
 import type { ResetShareOffsets, ShareSave } from './messages.ts'
 
 /** Replaces all settings of a group, which need not exist. */

@@ -4,7 +4,7 @@
  * After `undeliverable` the outcome is unknown, and the leader may repeat its request.
  */
 import type { TopicId } from '../../../../base/ids.ts'
-import type { GroupSettingValues, ShareSettings } from '../../../../domain/group-settings.ts'
+import type { GroupSettingValues, ShareSettings } from '../../../../protocol/domain/group-settings.ts'
 import type { Reply, Request } from '../../../../runtime/actor.ts'
 
 export interface ShareStateKey {

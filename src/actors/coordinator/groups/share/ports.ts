@@ -1,7 +1,7 @@
 /** The parts of the coordinator that the requests about share states and settings use. */
 import type { TopicId } from '../../../../base/ids.ts'
-import type { BusyKeys } from '../../../../replica/busy-keys.ts'
-import type { Decisions } from '../../../../replica/state-machine.ts'
+import type { BusyKeys } from '../../../../replication/replica/busy-keys.ts'
+import type { Decisions } from '../../../../replication/replica/state-machine.ts'
 import type { Budget } from '../budget.ts'
 import type { GroupEntry } from '../group-entry.ts'
 import type { GroupTable } from '../group-table.ts'

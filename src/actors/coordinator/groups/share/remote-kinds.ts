@@ -9,9 +9,9 @@ import {
   oneOf,
   optional
 } from '../../../../base/encoding/guards.ts'
-import type { GroupSettingValues, ShareSettings } from '../../../../domain/group-settings.ts'
-import type { RemoteKinds } from '../../../../replica/link-messages.ts'
-import { isErrorCode, isTopicId, remoteKind } from '../../../../replica/remote-kind.ts'
+import type { GroupSettingValues, ShareSettings } from '../../../../protocol/domain/group-settings.ts'
+import type { RemoteKinds } from '../../../../replication/replica/link-messages.ts'
+import { isErrorCode, isTopicId, remoteKind } from '../../../../replication/replica/remote-kind.ts'
 import type * as Messages from './messages.ts'
 
 /** Longer lists are rejected, because no broker ever sends this many elements. */

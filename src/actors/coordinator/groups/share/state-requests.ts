@@ -4,7 +4,7 @@
  * commit.
  */
 import { assert } from '../../../../base/assert.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Outbox, Reply } from '../../../../runtime/actor.ts'
 import { noBytes } from '../member.ts'
 import { reject } from '../replies.ts'

@@ -8,7 +8,7 @@ import {
   type GroupSettings,
   groupSettingsOf,
   type GroupSettingValues
-} from '../../../../domain/group-settings.ts'
+} from '../../../../protocol/domain/group-settings.ts'
 import type { Usage } from '../budget.ts'
 import { objectBytes, textBytes } from '../member.ts'
 

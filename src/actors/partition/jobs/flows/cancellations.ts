@@ -4,7 +4,7 @@
  * work. It also cancels debounced jobs that a newer job has replaced.
  */
 import { assert } from '../../../../base/assert.ts'
-import { RowState } from '../../../../pending/rows.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { JobChanges } from '../queue/job-changes.ts'
 import type { JobParts } from '../job-parts.ts'

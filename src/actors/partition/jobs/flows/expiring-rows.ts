@@ -1,7 +1,7 @@
 /** Orders the finished jobs that may be removed, both by expiry time and, for eviction, by the time they ended. */
 import { assert } from '../../../../base/assert.ts'
 import { IndexHeap, Places } from '../../../../base/collections/index-heap.ts'
-import type { Rows } from '../../../../pending/rows.ts'
+import type { Rows } from '../../../../storage/pending/rows.ts'
 
 export class ExpiringRows {
   readonly #duePlaces = new Places()

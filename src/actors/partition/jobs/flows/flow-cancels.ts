@@ -3,9 +3,9 @@
  * it has no uncommitted change, and then all are cancelled together. See docs/internals/pending.md.
  */
 import { assert } from '../../../../base/assert.ts'
-import { Operation, tubeResource } from '../../../../domain/acl.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { RowState } from '../../../../pending/rows.ts'
+import { Operation, tubeResource } from '../../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { DueRows } from '../queue/due-rows.ts'
 import type { JobChanges } from '../queue/job-changes.ts'

@@ -14,7 +14,7 @@
 import { assert } from '../../../../base/assert.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
 import { PagedNumbers } from '../../../../base/collections/paged-numbers.ts'
-import { type Rows, RowState } from '../../../../pending/rows.ts'
+import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
 import { isJob, StoredOutcome, StoredPolicy } from '../job-rows.ts'
 import { RowTrees } from './row-trees.ts'
 

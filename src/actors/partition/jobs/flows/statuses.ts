@@ -1,7 +1,7 @@
 /** Serves the statuses of jobs and of their children. Only results that are not cached are read from disk. */
-import { Operation } from '../../../../domain/acl.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { RowState } from '../../../../pending/rows.ts'
+import { Operation } from '../../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { jobBytes } from '../queue/job-bodies.ts'
 import type { JobParts } from '../job-parts.ts'

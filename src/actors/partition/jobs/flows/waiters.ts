@@ -5,7 +5,7 @@
  */
 import { assert } from '../../../../base/assert.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Message } from '../../../../base/effect.ts'
 import type { Outbox, TimerId } from '../../../../runtime/actor.ts'
 import { isOwnerOf } from '../job-access.ts'
@@ -20,7 +20,7 @@ import {
   type WaitJobs
 } from '../messages.ts'
 import { type Statuses, StatusPage, unknownJob } from './statuses.ts'
-import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
+import type { NoteLimit } from '../../../../runtime/metrics/shared-limits.ts'
 
 const waitMsMax = 60_000
 

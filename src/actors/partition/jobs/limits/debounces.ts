@@ -4,7 +4,7 @@
  * older one is reserved, or has an uncommitted log entry that may reserve it.
  */
 import { assert } from '../../../../base/assert.ts'
-import { type Rows, RowState } from '../../../../pending/rows.ts'
+import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
 import type { BusyRows } from '../../pending/busy-rows.ts'
 import { scopedKey } from '../queue/job-numbers.ts'
 

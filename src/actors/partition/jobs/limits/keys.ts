@@ -15,7 +15,14 @@ import { resized } from '../../../../base/collections/columns.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import type { IndexHeap } from '../../../../base/collections/index-heap.ts'
 import { Numbered } from '../../../../base/collections/numbered.ts'
-import { charged, converted, isSameRate, type KeyRate, opensAt, refunded } from '../../../../base/timing/key-rate.ts'
+import {
+  charged,
+  converted,
+  isSameRate,
+  type KeyRate,
+  opensAt,
+  refunded
+} from '../../../../protocol/domain/key-rate.ts'
 import type { KeyCounts } from '../messages.ts'
 import { UnknownKeys } from './unknown-keys.ts'
 

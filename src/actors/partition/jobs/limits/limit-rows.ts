@@ -4,12 +4,12 @@
  * empty. Limits take effect when they are committed.
  */
 import { assert } from '../../../../base/assert.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { jobBounds } from '../../../../domain/job-bounds.ts'
-import { keyRateProblem } from '../../../../base/timing/key-rate.ts'
-import { jobControlLevel, keyLimitsLevelProblem, schedulesLevelProblem } from '../../../../base/versions.ts'
-import type { OptionalColumns } from '../../../../pending/optional-columns.ts'
-import { RowState } from '../../../../pending/rows.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { jobBounds } from '../../../../protocol/domain/job-bounds.ts'
+import { keyRateProblem } from '../../../../protocol/domain/key-rate.ts'
+import { jobControlLevel, keyLimitsLevelProblem, schedulesLevelProblem } from '../../../../protocol/domain/versions.ts'
+import type { OptionalColumns } from '../../../../storage/pending/optional-columns.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { Claims } from '../queue/claims.ts'
 import type { JobParts } from '../job-parts.ts'
@@ -18,7 +18,7 @@ import type { SetLimits, TubeLimits } from '../messages.ts'
 import type { NewJobs } from '../queue/new-jobs.ts'
 import type { Receipts } from '../queue/receipts.ts'
 import type { Tube } from '../queue/tubes.ts'
-import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
+import type { NoteLimit } from '../../../../runtime/metrics/shared-limits.ts'
 
 /** Tube limits are stored alongside jobs and pauses, so they need their own range of ids. That range starts here. */
 const firstId = 2 ** 52 + 2 ** 50

@@ -4,7 +4,7 @@
  * jobs therefore soon catches up with it, and can be forgotten. At equal speeds, every key that had one job would stay
  * until its whole burst is back, and such keys could take all places.
  */
-import { type KeyRate, opensAt } from '../../../../base/timing/key-rate.ts'
+import { type KeyRate, opensAt } from '../../../../protocol/domain/key-rate.ts'
 
 /** The share of the time that does not refill the allowance. */
 const lostShare = 0.5

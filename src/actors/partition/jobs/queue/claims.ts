@@ -10,12 +10,12 @@
  * ```
  */
 import { assert } from '../../../../base/assert.ts'
-import { Operation } from '../../../../domain/acl.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { Operation } from '../../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Message } from '../../../../base/effect.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
-import { RowState } from '../../../../pending/rows.ts'
-import type { PendingStore } from '../../../../pending/store.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
+import type { PendingStore } from '../../../../storage/pending/store.ts'
 import type { Outbox, TimerId } from '../../../../runtime/actor.ts'
 import { LateCopies } from '../../pending/late-copies.ts'
 import { reportUnread } from '../../pending/row-bodies.ts'
@@ -29,7 +29,7 @@ import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
 import type { Claim, Tube } from './tubes.ts'
 import { OpenRequests } from '../open-requests.ts'
-import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
+import type { NoteLimit } from '../../../../runtime/metrics/shared-limits.ts'
 
 /** The maximum total size of the job bodies in one response. A job with a larger body is returned alone. */
 const claimBytesMax = 1 << 20

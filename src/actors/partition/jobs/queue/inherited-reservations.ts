@@ -8,7 +8,7 @@
  * - Records are durations on a monotonic clock, so the brokers' clocks may differ.
  * - If the job is reserved again, the log entry that reserves it clears the record.
  */
-import { jobControlLevel } from '../../../../base/versions.ts'
+import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { JobParts } from '../job-parts.ts'
 import type { Reservation } from './reservations.ts'

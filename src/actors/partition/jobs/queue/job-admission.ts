@@ -2,7 +2,7 @@
  * Decides which puts the queue accepts while a replica is short of memory. Workers must be able to put follow-up jobs,
  * or they could not finish the jobs that fill the broker. All tubes share one table, but each is judged by its size.
  */
-import { RowState } from '../../../../pending/rows.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import { type MemoryRefusal, type ReplicaMemory, stateLimits } from '../../../common/state-memory.ts'
 import type { JobTables } from '../job-parts.ts'
 import type { NewJob, PutJobs } from '../messages.ts'

@@ -3,8 +3,8 @@
  * All others are read from the log's files.
  */
 import type { Message } from '../../../../base/effect.ts'
-import { bodyHeadBytes } from '../../../../pending/body.ts'
-import type { PendingStore } from '../../../../pending/store.ts'
+import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
+import type { PendingStore } from '../../../../storage/pending/store.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { PendingReplica } from '../../pending/ports.ts'
 import type { PendingReads } from '../../pending/reads.ts'

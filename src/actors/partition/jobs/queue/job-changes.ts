@@ -19,10 +19,10 @@ import {
   jobCrashesLevel,
   postponementsLevel,
   schedulesLevel
-} from '../../../../base/versions.ts'
-import { crashesMax, type JobColumns } from '../../../../pending/entries.ts'
-import type { TextColumn } from '../../../../pending/optional-columns.ts'
-import { RowState } from '../../../../pending/rows.ts'
+} from '../../../../protocol/domain/versions.ts'
+import { crashesMax, type JobColumns } from '../../../../storage/pending/entries.ts'
+import type { TextColumn } from '../../../../storage/pending/optional-columns.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { JobParts } from '../job-parts.ts'
 import type { FinishJob } from '../messages.ts'
 import { atOnce } from '../job-rows.ts'
@@ -30,7 +30,7 @@ import type { Reservation } from './reservations.ts'
 import type { Ending, Results } from '../flows/results.ts'
 import type { Tube } from './tubes.ts'
 import type { Waiters } from '../flows/waiters.ts'
-import { type Due, fixedDeadline } from '../../../../pending/deadlines.ts'
+import { type Due, fixedDeadline } from '../../../../storage/pending/deadlines.ts'
 
 /** The texts stored as a job's last error when the broker, rather than the worker, ends its reservation. */
 export const takenBackErrors = {

@@ -2,11 +2,11 @@
  * Serves the requests that name a job by its id, or a reservation by its token. If an earlier change to the job is
  * still being committed, the request waits for that change and is then handled from the start.
  */
-import { cancelledReleasesLevel, keyLimitsLevelProblem } from '../../../../base/versions.ts'
-import { Operation } from '../../../../domain/acl.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { jobBounds } from '../../../../domain/job-bounds.ts'
-import { RowState } from '../../../../pending/rows.ts'
+import { cancelledReleasesLevel, keyLimitsLevelProblem } from '../../../../protocol/domain/versions.ts'
+import { Operation } from '../../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { jobBounds } from '../../../../protocol/domain/job-bounds.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { Claims } from './claims.ts'
 import { finishOperation } from '../job-access.ts'

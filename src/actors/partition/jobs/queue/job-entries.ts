@@ -3,15 +3,15 @@
  * type. A job is marked busy from when its entry is written until the store has applied that entry.
  */
 import type { Offset } from '../../../../base/ids.ts'
-import { PendingStatus } from '../../../../domain/pending-status.ts'
-import { bodyHeadBytes, finishBody } from '../../../../pending/body.ts'
-import { Changed, EntryWriter, type JobColumns } from '../../../../pending/entries.ts'
-import type { Rows } from '../../../../pending/rows.ts'
-import { ControlType } from '../../../../record/control-types.ts'
+import { PendingStatus } from '../../../../protocol/domain/pending-status.ts'
+import { bodyHeadBytes, finishBody } from '../../../../storage/pending/body.ts'
+import { Changed, EntryWriter, type JobColumns } from '../../../../storage/pending/entries.ts'
+import type { Rows } from '../../../../storage/pending/rows.ts'
+import { ControlType } from '../../../../protocol/record/control-types.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { BusyRows, RowFree } from '../../pending/busy-rows.ts'
 import type { PendingReplica } from '../../pending/ports.ts'
-import type { Due } from '../../../../pending/deadlines.ts'
+import type { Due } from '../../../../storage/pending/deadlines.ts'
 
 /** The maximum total size of the bodies in a batch of new jobs. A message between brokers is limited to 32 MiB. */
 export const putBytesMax = 24 << 20

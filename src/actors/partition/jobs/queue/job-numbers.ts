@@ -2,7 +2,7 @@
  * Decides which jobs of a put request are new, and assigns their ids. All ids are assigned before any job is written,
  * because a child job stores the id of its parent, which comes later in the request.
  */
-import type { Rows } from '../../../../pending/rows.ts'
+import type { Rows } from '../../../../storage/pending/rows.ts'
 import type { NewJob } from '../messages.ts'
 
 export interface JobNumbers {

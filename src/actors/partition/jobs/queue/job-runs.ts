@@ -2,14 +2,14 @@
  * Creates the jobs of schedules that are due. Each job is written in the same batch as the update of its schedule. A
  * schedule stores the job's tube and options, and either the job's body or an encoded tree of jobs.
  */
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../../base/ids.ts'
-import { isTubeName, jobBounds } from '../../../../domain/job-bounds.ts'
-import { problemOfJobs } from '../../../../domain/job-options.ts'
-import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../../../domain/scheduled-jobs.ts'
-import { runKey } from '../../../../base/timing/timing.ts'
-import type { EntryWriter } from '../../../../pending/entries.ts'
-import { RowState } from '../../../../pending/rows.ts'
+import { isTubeName, jobBounds } from '../../../../protocol/domain/job-bounds.ts'
+import { problemOfJobs } from '../../../../protocol/domain/job-options.ts'
+import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../../../protocol/domain/scheduled-jobs.ts'
+import { runKey } from '../../../../protocol/domain/schedules/timing.ts'
+import type { EntryWriter } from '../../../../storage/pending/entries.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { RunTemplate, SetSchedule, TemplateJob } from '../../messages.ts'
 import {

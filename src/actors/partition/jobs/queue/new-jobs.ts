@@ -6,10 +6,10 @@
  * confirm that it still leads, because the job may have ended under a newer leader.
  */
 import { assert } from '../../../../base/assert.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../../base/ids.ts'
-import type { Columns } from '../../../../pending/entries.ts'
-import { RowState } from '../../../../pending/rows.ts'
+import type { Columns } from '../../../../storage/pending/entries.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { putBytesMax } from './job-entries.ts'
 import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
@@ -21,8 +21,8 @@ import type { FlowCancels } from '../flows/flow-cancels.ts'
 import type { Results } from '../flows/results.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../../common/state-memory.ts'
 import { countByTube, JobAdmission, type JobsByTube } from './job-admission.ts'
-import type { NoteLimit } from '../../../../base/metrics/shared-limits.ts'
-import type { Due } from '../../../../pending/deadlines.ts'
+import type { NoteLimit } from '../../../../runtime/metrics/shared-limits.ts'
+import type { Due } from '../../../../storage/pending/deadlines.ts'
 import { beganInDoubt } from '../../pending/doubted-delays.ts'
 
 /** The approximate size of a job in the log, not counting its body, tube name and idempotency key. */

@@ -1,13 +1,13 @@
 /** Pauses tubes. A pause is stored and replicated like a job, and each request is answered once its change commits. */
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { RowState } from '../../../../pending/rows.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { JobParts } from '../job-parts.ts'
 import type { PauseTube } from '../messages.ts'
 import type { NewJobs } from './new-jobs.ts'
 import type { Receipts } from './receipts.ts'
 import type { Tube } from './tubes.ts'
-import { type Due, fixedDeadline } from '../../../../pending/deadlines.ts'
+import { type Due, fixedDeadline } from '../../../../storage/pending/deadlines.ts'
 
 /** The first id for a pause. Pauses share the store with jobs, so their ids start above every possible job id. */
 const firstId = 2 ** 52

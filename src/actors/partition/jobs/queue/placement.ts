@@ -3,7 +3,7 @@
  * stored record, usually a job, and to *place* it is to index it by its state. A record is placed whenever it changes,
  * and a new leader places all records.
  */
-import { RowState } from '../../../../pending/rows.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { Cancellations } from '../flows/cancellations.ts'
 import type { Claims } from './claims.ts'

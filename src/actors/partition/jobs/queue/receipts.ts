@@ -8,11 +8,11 @@
  * the retries that are old enough to have lost their receipts, and so does a successor that finds as many.
  */
 import { assert } from '../../../../base/assert.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { decode, encodeInPlace } from '../../../../base/encoding/msgpack.ts'
-import { jobControlLevel } from '../../../../base/versions.ts'
-import type { JobColumns } from '../../../../pending/entries.ts'
-import { RowState } from '../../../../pending/rows.ts'
+import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
+import type { JobColumns } from '../../../../storage/pending/entries.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { LateCopies } from '../../pending/late-copies.ts'
 import { DueRows } from './due-rows.ts'
@@ -20,7 +20,7 @@ import { jobBytes } from './job-bodies.ts'
 import type { JobParts } from '../job-parts.ts'
 import { callOf } from '../job-responses.ts'
 import { type JobRequest, reject, type Retried, type RetryToken } from '../messages.ts'
-import { fixedDeadline } from '../../../../pending/deadlines.ts'
+import { fixedDeadline } from '../../../../storage/pending/deadlines.ts'
 
 /** Receipts (responses stored for retries) get ids from here on, apart from the ids of tube pauses and limits. */
 const firstId = 2 ** 52 + 2 ** 49

@@ -5,7 +5,7 @@
 import { assert } from '../../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
-import { type Rows, RowState } from '../../../../pending/rows.ts'
+import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
 
 /**
  * Why a worker no longer holds a job: its connection was `lost`, it never received the job (`postponed`), or its broker

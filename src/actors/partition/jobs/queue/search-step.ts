@@ -3,8 +3,8 @@
  * start, so the scan cannot miss a job that moves. A job's position differs between replicas, so a cursor includes the
  * leader's term, and the search restarts if the term has changed.
  */
-import { searchBounds } from '../../../../domain/job-search.ts'
-import { type Rows, RowState } from '../../../../pending/rows.ts'
+import { searchBounds } from '../../../../protocol/domain/job-search.ts'
+import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
 
 /** The most records that one search step scans, whichever tube they belong to. That takes about a millisecond. */
 const rowsMax = 65_536

@@ -2,11 +2,11 @@
  * Writes the messages of a partition's due schedules, in a batch that commits atomically with the schedules' updates. A
  * schedule's payload is its message as one encoded record.
  */
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../../base/ids.ts'
-import { type EntryWriter, joinedFlag } from '../../../../pending/entries.ts'
-import { batchHeaderBytes, setLogAppendTime } from '../../../../record/record-batch.ts'
-import { buildBatch, encodeRecords, readRecords, type RecordInput } from '../../../../record/records.ts'
+import { type EntryWriter, joinedFlag } from '../../../../storage/pending/entries.ts'
+import { batchHeaderBytes, setLogAppendTime } from '../../../../protocol/record/record-batch.ts'
+import { buildBatch, encodeRecords, readRecords, type RecordInput } from '../../../../protocol/record/records.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { PartitionConfig, RunTemplate, SetSchedule } from '../../messages.ts'
 import type { PendingReplica, PendingState } from '../ports.ts'

@@ -7,8 +7,8 @@
  * - The owner's producers and other schedules may keep it over its quota forever. A run is therefore charged when it
  *   falls due, and waits only as long as the owner was throttled at that moment.
  */
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import type { Owner } from '../../../../domain/owner.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import type { Owner } from '../../../../protocol/domain/owner.ts'
 import type { RunTemplate } from '../../messages.ts'
 import type { OwnerRights, ScheduleParts } from './parts.ts'
 import { flowTubesOf, type Rejection } from './runs.ts'

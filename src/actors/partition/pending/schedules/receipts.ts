@@ -3,15 +3,15 @@
  * leaves a *receipt*, which is stored like a schedule without a timing rule. It is written in the same batch as the
  * change, so every later leader has it, even if the schedule is gone.
  */
-import { PendingStatus } from '../../../../domain/pending-status.ts'
-import { isAhead } from '../../../../base/timing/timetable.ts'
-import { RowState } from '../../../../pending/rows.ts'
+import { PendingStatus } from '../../../../protocol/domain/pending-status.ts'
+import { isAhead } from '../../../../protocol/domain/schedules/timetable.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { ScheduleRetry } from '../../messages.ts'
 import type { ScheduleParts } from './parts.ts'
 import { writeBody } from './runs.ts'
 import type { DueMs, WallMs } from '../../../../base/timing/dates.ts'
-import { fixedDeadline } from '../../../../pending/deadlines.ts'
+import { fixedDeadline } from '../../../../storage/pending/deadlines.ts'
 
 const receiptsMax = 10_000
 /** How long a call is remembered beyond its client's timeout, because a retry may still be on its way then. */

@@ -1,8 +1,8 @@
 /** A schedule creates either messages or jobs. These interfaces hide how the two differ in writes and ACL checks. */
-import type { Operation } from '../../../../domain/acl.ts'
+import type { Operation } from '../../../../protocol/domain/acl.ts'
 import type { Offset } from '../../../../base/ids.ts'
-import { bodyHeadBytes, finishBody } from '../../../../pending/body.ts'
-import type { EntryWriter } from '../../../../pending/entries.ts'
+import { bodyHeadBytes, finishBody } from '../../../../storage/pending/body.ts'
+import type { EntryWriter } from '../../../../storage/pending/entries.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { RunTemplate, ScheduleRequest, SetSchedule } from '../../messages.ts'
 

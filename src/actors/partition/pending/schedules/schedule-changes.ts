@@ -2,8 +2,8 @@
  * Writes clients' changes to schedules. The caller has checked the ACLs, and that no other change is in flight. Each
  * change is written atomically with a record by which a retry is recognized. The reply is sent once both are applied.
  */
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { PendingStatus } from '../../../../domain/pending-status.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { PendingStatus } from '../../../../protocol/domain/pending-status.ts'
 import {
   afterPause,
   afterRun,
@@ -11,11 +11,11 @@ import {
   dropUntil,
   lossOfChange,
   planTrigger
-} from '../../../../base/timing/progression.ts'
-import { Timetable } from '../../../../base/timing/timetable.ts'
-import { hasSameTicks, ruleOf, schedulesMax } from '../../../../base/timing/timing.ts'
-import type { JobColumns } from '../../../../pending/entries.ts'
-import { RowState } from '../../../../pending/rows.ts'
+} from '../../../../protocol/domain/schedules/progression.ts'
+import { Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
+import { hasSameTicks, ruleOf, schedulesMax } from '../../../../protocol/domain/schedules/timing.ts'
+import type { JobColumns } from '../../../../storage/pending/entries.ts'
+import { RowState } from '../../../../storage/pending/rows.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { ControlSchedule, DeleteSchedule, SchedulesFound, SetSchedule } from '../../messages.ts'
 import { ownerColumn } from './owners.ts'
@@ -24,7 +24,7 @@ import type { Receipts } from './receipts.ts'
 import { needsPacking, type Rejection, writeBody } from './runs.ts'
 import type { Schedule, ScheduleTable } from './schedule-table.ts'
 import type { WallMs } from '../../../../base/timing/dates.ts'
-import { type Due, fixedDeadline, machineColumns } from '../../../../pending/deadlines.ts'
+import { type Due, fixedDeadline, machineColumns } from '../../../../storage/pending/deadlines.ts'
 
 export type NamedRequest = SetSchedule | DeleteSchedule | ControlSchedule
 

@@ -9,15 +9,15 @@
  * ```
  */
 import { assert } from '../../../../base/assert.ts'
-import { nameIn, Operation } from '../../../../domain/acl.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { nameIn, Operation } from '../../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { normalCron } from '../../../../base/timing/cron.ts'
-import { afterSet } from '../../../../base/timing/progression.ts'
-import { Timetable } from '../../../../base/timing/timetable.ts'
-import { ambiguityText, scheduleNameProblem, timingProblem } from '../../../../base/timing/timing.ts'
-import { waitingRunsLevel } from '../../../../base/versions.ts'
-import { bodyHeadBytes } from '../../../../pending/body.ts'
-import { ReadIndexQueue } from '../../../../replica/read-index-queue.ts'
+import { afterSet } from '../../../../protocol/domain/schedules/progression.ts'
+import { Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
+import { ambiguityText, scheduleNameProblem, timingProblem } from '../../../../protocol/domain/schedules/timing.ts'
+import { waitingRunsLevel } from '../../../../protocol/domain/versions.ts'
+import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
+import { ReadIndexQueue } from '../../../../replication/replica/read-index-queue.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type {
   ControlSchedule,

@@ -7,18 +7,24 @@
  */
 import { assert } from '../../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
-import { clockProblem, type Loss, type Plan, type Progression, upcoming } from '../../../../base/timing/progression.ts'
-import { isAhead, type Position, skewMsMax, Timetable } from '../../../../base/timing/timetable.ts'
-import { timingOfRule } from '../../../../base/timing/timing.ts'
-import { jobControlLevel } from '../../../../base/versions.ts'
-import { bodyHeadBytes } from '../../../../pending/body.ts'
-import { Changed } from '../../../../pending/entries.ts'
-import type { NumberColumn, OptionalColumns } from '../../../../pending/optional-columns.ts'
-import { type Rows, RowState } from '../../../../pending/rows.ts'
+import {
+  clockProblem,
+  type Loss,
+  type Plan,
+  type Progression,
+  upcoming
+} from '../../../../protocol/domain/schedules/progression.ts'
+import { isAhead, type Position, skewMsMax, Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
+import { timingOfRule } from '../../../../protocol/domain/schedules/timing.ts'
+import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
+import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
+import { Changed } from '../../../../storage/pending/entries.ts'
+import type { NumberColumn, OptionalColumns } from '../../../../storage/pending/optional-columns.ts'
+import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
 import type { SeenSchedule } from '../../messages.ts'
 import { Owners, type Ownership, ownershipOf } from './owners.ts'
 import type { ScheduleParts } from './parts.ts'
-import { doubtColumns, fixedDeadline, machineColumns, noDoubt } from '../../../../pending/deadlines.ts'
+import { doubtColumns, fixedDeadline, machineColumns, noDoubt } from '../../../../storage/pending/deadlines.ts'
 import { beganInDoubt } from '../doubted-delays.ts'
 import { followsMachine } from '../queue-time.ts'
 

@@ -9,8 +9,8 @@
  */
 import { assert } from '../../../../base/assert.ts'
 import type { Message } from '../../../../base/effect.ts'
-import { afterRun, lossOfStep, type Plan, planStep } from '../../../../base/timing/progression.ts'
-import { bodyHeadBytes } from '../../../../pending/body.ts'
+import { afterRun, lossOfStep, type Plan, planStep } from '../../../../protocol/domain/schedules/progression.ts'
+import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { readBodies, reportUnread, type RowBodies } from '../row-bodies.ts'
 import { WriteWindow } from '../write-window.ts'

@@ -1,5 +1,5 @@
 /** Remembers why records have failed, as the SDK reports it. Nothing is saved, because each attempt reports anew. */
-import { shareErrorBytesMax } from '../../../../domain/share-skip.ts'
+import { shareErrorBytesMax } from '../../../../protocol/domain/share-skip.ts'
 import { shareLimits } from '../limits.ts'
 import type { ShareFailed } from '../messages.ts'
 import { finished } from '../record-state.ts'

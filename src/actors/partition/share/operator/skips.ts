@@ -1,6 +1,6 @@
 /** Serves the steps with which an operator skips a key's first record. See docs/internals/share-groups.md. */
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { isSkipHolder, skipHoldMs, type SkipRefusal } from '../../../../domain/share-skip.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { isSkipHolder, skipHoldMs, type SkipRefusal } from '../../../../protocol/domain/share-skip.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { Dispatcher } from '../dispatcher.ts'
 import { shareLimits } from '../limits.ts'

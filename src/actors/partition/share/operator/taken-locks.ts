@@ -3,8 +3,8 @@
  * consumer repeats no release and forgets every record that it was renewing.
  */
 import { BoundedMap } from '../../../../base/collections/bounded.ts'
-import { isSkipHolder } from '../../../../domain/share-skip.ts'
-import { AcknowledgeType } from '../../../../record/acknowledge-type.ts'
+import { isSkipHolder } from '../../../../protocol/domain/share-skip.ts'
+import { AcknowledgeType } from '../../../../protocol/record/acknowledge-type.ts'
 import type { OffsetRanges } from '../messages.ts'
 import { finished } from '../record-state.ts'
 import type { Window } from '../window.ts'

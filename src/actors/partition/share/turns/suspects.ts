@@ -3,7 +3,7 @@
  * delivered in groups, without other records, and a group whose locks lapse is halved. Only the lapse of a suspect that
  * was alone counts as its own failure.
  */
-import { suspectLapses } from '../../../../domain/share-suspects.ts'
+import { suspectLapses } from '../../../../protocol/domain/share-suspects.ts'
 import { deliveryCountMax, type RecordState, type Transition } from '../record-state.ts'
 
 /** The group size of a former suspect. */

@@ -5,8 +5,8 @@
  */
 import type { ConfigChange, ConfigsAltered } from '../../../../actors/controller/messages.ts'
 import { allBrokers, isRate } from '../../../../config/replication-rates.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { brokerConfigLevel, groupProtocolsLevel, topicDefaultsLevel } from '../../../../base/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { brokerConfigLevel, groupProtocolsLevel, topicDefaultsLevel } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterConfigs } from '../../../../protocol/apis/alter-configs.ts'
 import type { incrementalAlterConfigs } from '../../../../protocol/apis/incremental-alter-configs.ts'

@@ -3,7 +3,7 @@
  * not stored, so a restart returns to the configured level.
  */
 import type { ConfigChange } from '../../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { LogLevel } from '../../../../base/logging/shared-level.ts'
 import type { RequestOptions } from '../../request-context.ts'
 import { done, type Outcome, rejection } from './config-resources.ts'

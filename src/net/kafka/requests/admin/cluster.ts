@@ -11,7 +11,7 @@ import {
   type RebalanceDescribed
 } from '../../../../actors/controller/messages.ts'
 import type { ListenerConfig } from '../../../../config/listeners.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { NodeId } from '../../../../base/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { clusterStatus } from '../../../../protocol/apis/cluster-status.ts'

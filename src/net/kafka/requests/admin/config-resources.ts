@@ -1,5 +1,5 @@
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { brokerIdOf } from '../../../../domain/thread-node.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { brokerIdOf } from '../../../../protocol/domain/thread-node.ts'
 
 /** The protocol's codes for the resource types that can have settings. */
 export const configResource = { topic: 2, broker: 4, brokerLogger: 8, clientMetrics: 16, group: 32 } as const

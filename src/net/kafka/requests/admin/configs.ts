@@ -3,13 +3,13 @@
  * and groups by their coordinators.
  */
 import { withChosenReplicas } from './topic-defaults.ts'
-import { groupProtocolsLevel } from '../../../../base/versions.ts'
+import { groupProtocolsLevel } from '../../../../protocol/domain/versions.ts'
 import {
   groupSettingDefault,
   groupSettingDefinitions,
   type GroupSettingValues
-} from '../../../../domain/group-settings.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+} from '../../../../protocol/domain/group-settings.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { allBrokers, type BrokerConfigs, rateSettings } from '../../../../config/replication-rates.ts'
 import type { DescribedSetting } from '../../../../config/setting-value.ts'
 import { canonicalValue, topicNameProblem, topicSettings, type TopicSetting } from '../../../../config/topic-config.ts'

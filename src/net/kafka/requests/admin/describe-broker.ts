@@ -1,5 +1,5 @@
 /** DescribeBroker: the version, threads, disk and settings of this broker. */
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { describeBroker } from '../../../../protocol/apis/describe-broker.ts'
 import type { RequestContext } from '../../request-context.ts'

@@ -3,9 +3,9 @@
  * Kafka's `transaction.version` is derived from that level, because clients look for it.
  */
 import type { FeatureReply } from '../../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { transactionsTopic } from '../../../../domain/internal-topics.ts'
-import { featureRange, levelFeature } from '../../../../base/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { transactionsTopic } from '../../../../protocol/domain/internal-topics.ts'
+import { featureRange, levelFeature } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { apiVersions } from '../../../../protocol/apis/api-versions.ts'
 import type { updateFeatures } from '../../../../protocol/apis/update-features.ts'

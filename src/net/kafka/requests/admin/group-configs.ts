@@ -9,15 +9,15 @@ import type {
   GroupSettingsDescribed,
   GroupSettingsListed
 } from '../../../../actors/coordinator/groups/share/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { groupPartition } from '../../../../domain/group-partition.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { groupPartition } from '../../../../protocol/domain/group-partition.ts'
 import { readValue } from '../../../../config/setting-value.ts'
 import {
   groupSettingDefinitions,
   type GroupSettingName,
   type GroupSettingValues
-} from '../../../../domain/group-settings.ts'
-import { groupsTopic, isClosed } from '../../../../domain/internal-topics.ts'
+} from '../../../../protocol/domain/group-settings.ts'
+import { groupsTopic, isClosed } from '../../../../protocol/domain/internal-topics.ts'
 import type { Reply } from '../../../../runtime/actor.ts'
 import type { ActorRequest } from '../../../gateway/actor-request.ts'
 import type { Gateway } from '../../../gateway/gateway.ts'

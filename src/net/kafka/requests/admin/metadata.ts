@@ -5,9 +5,9 @@ import {
   type TopicImage,
   type TopicsCreated
 } from '../../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { internalTopic, isInternal } from '../../../../domain/internal-topics.ts'
-import { pinnedPartitions } from '../../../../domain/key-partitions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { internalTopic, isInternal } from '../../../../protocol/domain/internal-topics.ts'
+import { pinnedPartitions } from '../../../../protocol/domain/key-partitions.ts'
 import { topicNameProblem } from '../../../../config/topic-config.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { describeTopicPartitions } from '../../../../protocol/apis/describe-topic-partitions.ts'

@@ -1,8 +1,8 @@
 /** The APIs for history, alerts, silences and webhooks, and the one that reports a finished backup. */
 import type { NoteDecided, SilenceAltered } from '../../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { historyRanges, isSeriesName } from '../../../../base/metrics/series.ts'
-import { backupLevel, storeNotesLevel } from '../../../../base/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { historyRanges, isSeriesName } from '../../../../protocol/domain/series.ts'
+import { backupLevel, storeNotesLevel } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterSilence } from '../../../../protocol/apis/alter-silence.ts'
 import type { describeHistory } from '../../../../protocol/apis/describe-history.ts'

@@ -1,5 +1,5 @@
 /** The quota `controller_mutation_rate` (KIP-599), which counts the partitions that a client creates and deletes. */
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Exchange } from '../../session.ts'
 
 const name = 'controller_mutation_rate'

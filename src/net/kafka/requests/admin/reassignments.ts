@@ -4,7 +4,7 @@ import type {
   ReassignmentsAltered,
   ReassignmentsListed
 } from '../../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { NodeId } from '../../../../base/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterPartitionReassignments } from '../../../../protocol/apis/alter-partition-reassignments.ts'

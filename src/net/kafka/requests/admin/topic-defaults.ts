@@ -1,7 +1,7 @@
 /** The settings that a broker gives to topics that clients create. Internal topics are created without them. */
 import { withInherited } from '../../../../config/cluster-defaults.ts'
 import { hasCleanupPolicy } from '../../../../config/topic-config.ts'
-import { dedupLevel } from '../../../../base/versions.ts'
+import { dedupLevel } from '../../../../protocol/domain/versions.ts'
 import type { RequestContext } from '../../request-context.ts'
 
 type Settings = Readonly<Record<string, string>>

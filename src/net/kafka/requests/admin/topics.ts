@@ -8,7 +8,7 @@ import type {
   TopicsCreated,
   TopicsDeleted
 } from '../../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { NodeId, TopicId } from '../../../../base/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { createPartitions } from '../../../../protocol/apis/create-partitions.ts'

@@ -1,6 +1,6 @@
 /** Routes requests to the group coordinators on this broker. A group on another broker gets NOT_COORDINATOR. */
 import { type MetadataRead, noActor } from '../../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
 import type { Exchange } from '../../session.ts'
 import type { RequestContext } from '../../request-context.ts'

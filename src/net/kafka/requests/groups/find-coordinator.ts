@@ -1,7 +1,7 @@
 /** FindCoordinator, for groups and transactional ids. The first request creates the coordinators' internal topic. */
 import type { TopicsCreated } from '../../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../../domain/internal-topics.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../../protocol/domain/internal-topics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { findCoordinator } from '../../../../protocol/apis/find-coordinator.ts'
 import type { Gateway } from '../../../gateway/gateway.ts'

@@ -14,9 +14,9 @@ import type {
   OffsetsFetched,
   Synced
 } from '../../../../actors/coordinator/groups/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../base/ids.ts'
-import { begunGroupsLevel } from '../../../../base/versions.ts'
+import { begunGroupsLevel } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { deleteGroups } from '../../../../protocol/apis/delete-groups.ts'
 import type { describeGroups } from '../../../../protocol/apis/describe-groups.ts'

@@ -7,8 +7,8 @@ import type {
   Rejection
 } from '../../../../actors/coordinator/groups/assigned/messages.ts'
 import type { TopicId } from '../../../../base/ids.ts'
-import { groupProtocolsLevel } from '../../../../base/versions.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { groupProtocolsLevel } from '../../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { consumerGroupDescribe } from '../../../../protocol/apis/consumer-group-describe.ts'
 import type { consumerGroupHeartbeat } from '../../../../protocol/apis/consumer-group-heartbeat.ts'

@@ -1,6 +1,6 @@
 /** Converts the offsets that a client commits, with or without a transaction, for the group coordinator. */
 import type { OffsetCommit } from '../../../../actors/coordinator/groups/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { zeroUuid } from '../../../../protocol/schema.ts'
 import type { RequestContext } from '../../request-context.ts'
 

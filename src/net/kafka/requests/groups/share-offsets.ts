@@ -5,9 +5,9 @@ import type {
   ShareOffsetsDescribed,
   ShareProgress
 } from '../../../../actors/coordinator/groups/share/messages.ts'
-import { groupProtocolsLevel } from '../../../../base/versions.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { groupsTopic, isClosed } from '../../../../domain/internal-topics.ts'
+import { groupProtocolsLevel } from '../../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { groupsTopic, isClosed } from '../../../../protocol/domain/internal-topics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { ApiName, Apis } from '../../../../protocol/apis.ts'
 import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'

@@ -4,7 +4,7 @@
  * same token on another connection, and releasing them would give them to a second worker.
  */
 import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../../actors/partition/jobs/messages.ts'
-import { tubeResource } from '../../../../domain/acl.ts'
+import { tubeResource } from '../../../../protocol/domain/acl.ts'
 import type { ActorId } from '../../../../base/ids.ts'
 import type { RequestBody, Reply, Undeliverable } from '../../../../runtime/actor.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'

@@ -7,10 +7,10 @@ import {
   type JobRequestKind,
   type RetryToken
 } from '../../../../actors/partition/jobs/messages.ts'
-import { ErrorCode, isRetriable } from '../../../../domain/error-code.ts'
+import { ErrorCode, isRetriable } from '../../../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../../../base/ids.ts'
-import { isInternal, jobsTopic } from '../../../../domain/internal-topics.ts'
-import { jobControlLevel } from '../../../../base/versions.ts'
+import { isInternal, jobsTopic } from '../../../../protocol/domain/internal-topics.ts'
+import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type * as jobApis from '../../../../protocol/apis/jobs.ts'
 import { controlLevelProblem, jobLevelProblem } from '../../../../protocol/jobs.ts'

@@ -1,6 +1,6 @@
 /** APIs that read job outcomes, results and progress. Only the queue's leader knows a job's tube, so it checks ACLs. */
 import type { ChildrenListed, EndWait, JobStatus, JobStatuses } from '../../../../actors/partition/jobs/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { jobOutcomes, jobStates, type jobStatus, requestJobsMax } from '../../../../protocol/jobs.ts'
 import type { WriteOf } from '../../../../protocol/schema.ts'
 import type { Undeliverable } from '../../../../runtime/actor.ts'

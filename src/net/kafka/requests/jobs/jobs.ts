@@ -1,7 +1,7 @@
 /**
  * The job queue APIs on the Kafka port. Clients send them to the leader of `__jobs`, which the first request creates.
  */
-import { partialLimitsLevel } from '../../../../base/versions.ts'
+import { partialLimitsLevel } from '../../../../protocol/domain/versions.ts'
 import { noActor } from '../../../../actors/controller/messages.ts'
 import {
   earlierState,
@@ -16,10 +16,10 @@ import {
   type SeenJob,
   type TubesListed
 } from '../../../../actors/partition/jobs/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { isTubeName, jobBounds } from '../../../../domain/job-bounds.ts'
-import { hasControlOptions, problemOfJobs } from '../../../../domain/job-options.ts'
-import { searchBounds } from '../../../../domain/job-search.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { isTubeName, jobBounds } from '../../../../protocol/domain/job-bounds.ts'
+import { hasControlOptions, problemOfJobs } from '../../../../protocol/domain/job-options.ts'
+import { searchBounds } from '../../../../protocol/domain/job-search.ts'
 import { cutText } from '../../../../base/text/cut.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { jobFind, jobFinish, jobLimits, jobPut } from '../../../../protocol/apis/jobs.ts'
@@ -55,7 +55,7 @@ import {
 } from './job-leader.ts'
 import { handleJobChildren, handleJobWait } from './job-statuses.ts'
 import { undeliverableCode } from '../undeliverable.ts'
-import { isMemoryShortage } from '../../../../base/text/memory-shortage.ts'
+import { isMemoryShortage } from '../../../../protocol/domain/memory-shortage.ts'
 import { noteFinish, noteRefusal, originOf } from './put-origins.ts'
 
 const tubesMax = 100_000

@@ -3,7 +3,7 @@
  * delayed messages, and commit or roll back half messages (the prepared messages of a two-phase send).
  */
 import type { PendingReply, PendingCommand, PendingListed } from '../../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { delayedList } from '../../../../protocol/apis/delayed-list.ts'
 import type { delayedQuery } from '../../../../protocol/apis/delayed-query.ts'

@@ -10,7 +10,7 @@
  */
 import { noActor } from '../../../../actors/controller/messages.ts'
 import type { HalfPolled, HalfPollEnd } from '../../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../../../base/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { halfCheck } from '../../../../protocol/apis/half-check.ts'

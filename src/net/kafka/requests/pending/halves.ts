@@ -1,6 +1,6 @@
 /** HalfState: lists the half messages, which a producer has prepared but has not yet committed or rolled back. */
 import type { HalfListed } from '../../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { halfState } from '../../../../protocol/apis/half-state.ts'
 import type { Exchange } from '../../session.ts'

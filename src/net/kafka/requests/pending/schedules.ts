@@ -1,9 +1,9 @@
 /** The APIs for schedules. Each request goes to the leader of one partition, or to that of the job queue. */
 import { noActor } from '../../../../actors/controller/messages.ts'
 import type { ScheduleRequest, SchedulesFound } from '../../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import type { Timing } from '../../../../base/timing/timing.ts'
-import { schedulesLevelProblem } from '../../../../base/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import type { Timing } from '../../../../protocol/domain/schedules/timing.ts'
+import { schedulesLevelProblem } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type { scheduleControl } from '../../../../protocol/apis/schedule-control.ts'
 import type { scheduleDelete } from '../../../../protocol/apis/schedule-delete.ts'

@@ -1,10 +1,10 @@
 /** Before a topic gets more partitions, asks its leaders whether delayed messages with idempotency keys are waiting. */
 import type { PartitionsRequest } from '../../../../actors/controller/messages.ts'
 import type { PendingKeysFound } from '../../../../actors/partition/messages.ts'
-import { keyPartitionsLevel } from '../../../../base/versions.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { isInternal } from '../../../../domain/internal-topics.ts'
-import { pinnedPartitions } from '../../../../domain/key-partitions.ts'
+import { keyPartitionsLevel } from '../../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { isInternal } from '../../../../protocol/domain/internal-topics.ts'
+import { pinnedPartitions } from '../../../../protocol/domain/key-partitions.ts'
 import type { Gateway } from '../../../gateway/gateway.ts'
 import { addressTo, leaderOf } from '../../../gateway/partition-leaders.ts'
 

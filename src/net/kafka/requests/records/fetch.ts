@@ -19,10 +19,10 @@
  */
 import { noActor, noNode, type TopicImage } from '../../../../actors/controller/messages.ts'
 import type { Fetch, Fetched, SpansSeen } from '../../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { isUint8Array } from '../../../../base/host/realms.ts'
-import { metrics } from '../../../../base/metrics/metrics.ts'
-import { topicMetrics } from '../../../../base/metrics/topic-metrics.ts'
+import { metrics } from '../../../../runtime/metrics/metrics.ts'
+import { topicMetrics } from '../../../../runtime/metrics/topic-metrics.ts'
 import type { NodeId } from '../../../../base/ids.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { fetch } from '../../../../protocol/apis/fetch.ts'

@@ -7,7 +7,7 @@
  */
 import { noActor, noNode, type PartitionImage } from '../../../../actors/controller/messages.ts'
 import type { ListenerConfig } from '../../../../config/listeners.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { NodeId } from '../../../../base/ids.ts'
 import type { MetadataCache } from '../../../gateway/metadata-cache.ts'
 import { onListener } from '../../listener-addresses.ts'

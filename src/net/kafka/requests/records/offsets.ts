@@ -6,7 +6,7 @@ import {
   type ProducersDescribed,
   type RecordsDeleted
 } from '../../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { deleteRecords } from '../../../../protocol/apis/delete-records.ts'
 import type { describeProducers } from '../../../../protocol/apis/describe-producers.ts'

@@ -3,10 +3,17 @@
  * OrderedSlots returns these assignments, and OrderedProduce lets the broker route each group's batch.
  */
 import type { SlotsAssigned, TopicImage } from '../../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { isInternal } from '../../../../domain/internal-topics.ts'
-import { allSlots, isPinned, settledSlots, slotCount, slotOf, slotPartition } from '../../../../domain/message-slots.ts'
-import { metrics } from '../../../../base/metrics/metrics.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { isInternal } from '../../../../protocol/domain/internal-topics.ts'
+import {
+  allSlots,
+  isPinned,
+  settledSlots,
+  slotCount,
+  slotOf,
+  slotPartition
+} from '../../../../protocol/domain/message-slots.ts'
+import { metrics } from '../../../../runtime/metrics/metrics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { orderedProduce } from '../../../../protocol/apis/ordered-produce.ts'
 import type { orderedSlots } from '../../../../protocol/apis/ordered-slots.ts'

@@ -1,5 +1,5 @@
 /** The ACL APIs. With security off, the broker responds as Kafka does without an authorizer. */
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { createAcls } from '../../../../protocol/apis/create-acls.ts'
 import type { deleteAcls } from '../../../../protocol/apis/delete-acls.ts'

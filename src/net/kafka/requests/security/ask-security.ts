@@ -5,8 +5,8 @@ import type {
   SecurityResult,
   SecuritySynced
 } from '../../../../actors/controller/messages.ts'
-import { aclText, resourceText } from '../../../../domain/acl.ts'
-import { ErrorCode, errorName } from '../../../../domain/error-code.ts'
+import { aclText, resourceText } from '../../../../protocol/domain/acl.ts'
+import { ErrorCode, errorName } from '../../../../protocol/domain/error-code.ts'
 import { encodeInPlace } from '../../../../base/encoding/msgpack.ts'
 import type { Change } from '../../../../security/audit.ts'
 import type { SecurityEdit } from '../../../../security/edit.ts'

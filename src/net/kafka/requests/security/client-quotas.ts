@@ -1,6 +1,6 @@
 /** The APIs that list and change client quotas (KIP-546). */
-import { anonymousQuotasLevel } from '../../../../base/versions.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { anonymousQuotasLevel } from '../../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterClientQuotas } from '../../../../protocol/apis/alter-client-quotas.ts'
 import type { describeClientQuotas } from '../../../../protocol/apis/describe-client-quotas.ts'

@@ -1,7 +1,7 @@
 /** The APIs that list and close the connections of this broker, and read its recent audit entries. */
-import { clusterResource, resourceText, ResourceType } from '../../../../domain/acl.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { mergeTraffic } from '../../../../base/metrics/traffic.ts'
+import { clusterResource, resourceText, ResourceType } from '../../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { mergeTraffic } from '../../../../protocol/domain/traffic.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type { closeConnection } from '../../../../protocol/apis/close-connection.ts'
 import type { listAudit } from '../../../../protocol/apis/list-audit.ts'

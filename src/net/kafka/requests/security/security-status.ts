@@ -1,6 +1,6 @@
 /** The APIs that tell a client who it is, why it is denied, and how secure this broker is. */
-import { nameIn, Operation, ResourceType } from '../../../../domain/acl.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { nameIn, Operation, ResourceType } from '../../../../protocol/domain/acl.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type { explainAccess } from '../../../../protocol/apis/explain-access.ts'
 import { sumFindings } from '../../../../security/audit-findings.ts'

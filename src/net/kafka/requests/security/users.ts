@@ -1,10 +1,10 @@
 /** The APIs for users and their SCRAM credentials (KIP-554). */
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterUserScramCredentials } from '../../../../protocol/apis/alter-user-scram-credentials.ts'
 import type { describeUserScramCredentials } from '../../../../protocol/apis/describe-user-scram-credentials.ts'
-import { scramMechanisms } from '../../../../sasl/mechanisms.ts'
-import { iterationsMax, iterationsMin, keyBytes, verifierOf } from '../../../../sasl/scram-keys.ts'
+import { scramMechanisms } from '../../../../security/sasl/mechanisms.ts'
+import { iterationsMax, iterationsMin, keyBytes, verifierOf } from '../../../../security/sasl/scram-keys.ts'
 import { userNameProblem } from '../../../../security/caller.ts'
 import type { SecurityEdit } from '../../../../security/edit.ts'
 import { securityLimits, type User } from '../../../../security/tables.ts'

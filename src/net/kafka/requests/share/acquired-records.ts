@@ -1,9 +1,9 @@
 /** Holds the records that one ShareFetch has acquired until they are sent, and gives back those that will not be. */
 import type { OffsetRanges, ShareAcquired } from '../../../../actors/partition/share/messages.ts'
 import type { TopicId } from '../../../../base/ids.ts'
-import { metrics } from '../../../../base/metrics/metrics.ts'
-import { topicMetrics } from '../../../../base/metrics/topic-metrics.ts'
-import { suspectLapses } from '../../../../domain/share-suspects.ts'
+import { metrics } from '../../../../runtime/metrics/metrics.ts'
+import { topicMetrics } from '../../../../runtime/metrics/topic-metrics.ts'
+import { suspectLapses } from '../../../../protocol/domain/share-suspects.ts'
 import { AcknowledgeType } from '../../../../protocol/group-fields.ts'
 import type { ReadLease } from '../../fetch-reader.ts'
 import type { RequestContext } from '../../request-context.ts'

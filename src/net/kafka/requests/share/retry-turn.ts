@@ -2,7 +2,7 @@
  * Divides the retries that a ShareFetch allows among its partitions. They go to those whose retries have waited
  * longest, or the busiest partition would take each one that the client allows.
  */
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { SessionPartition, ShareSession } from '../../share-session.ts'
 import type { PartitionResult } from './share-request.ts'
 

@@ -3,8 +3,8 @@
  * which member holds each lock. A client can therefore acknowledge on one connection while it fetches on another.
  */
 import type { OffsetRanges, ShareAcknowledged } from '../../../../actors/partition/share/messages.ts'
-import { shareWaitsLevel } from '../../../../base/versions.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { shareWaitsLevel } from '../../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { AcknowledgeType, ShareSessionEpoch } from '../../../../protocol/group-fields.ts'
 import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'

@@ -1,5 +1,5 @@
 /** ShareFetch: checks the request, and opens or updates the connection's share session. */
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { ShareSessionEpoch } from '../../../../protocol/group-fields.ts'
 import { entryBytes } from '../../fetch-session.ts'
 import type { RequestContext } from '../../request-context.ts'

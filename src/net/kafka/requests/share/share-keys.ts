@@ -1,8 +1,8 @@
 /** DescribeShareKeys: asks partition leaders which keys hold up a share group. Consumers tell them why. */
 import type { BlockedKey, ShareFailed, ShareKeysDescribed } from '../../../../actors/partition/share/messages.ts'
 import { cutText } from '../../../../base/text/cut.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { shareErrorBytesMax } from '../../../../domain/share-skip.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { shareErrorBytesMax } from '../../../../protocol/domain/share-skip.ts'
 import type { RequestOf, ResponseToRead } from '../../../../protocol/api.ts'
 import type { describeShareKeys } from '../../../../protocol/apis/describe-share-keys.ts'
 import type { shareAcknowledge } from '../../../../protocol/apis/share-acknowledge.ts'

@@ -11,8 +11,8 @@
  * records, the idle partitions of the session get no message, except for a check every {@link recheckMs}.
  */
 import type { ShareAcquired, ShareReady, ShareUnwatch } from '../../../../actors/partition/share/messages.ts'
-import { metrics } from '../../../../base/metrics/metrics.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { metrics } from '../../../../runtime/metrics/metrics.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type { shareFetch } from '../../../../protocol/apis/share-fetch.ts'
 import { ShareSessionEpoch } from '../../../../protocol/group-fields.ts'

@@ -1,8 +1,8 @@
 /** What ShareFetch and ShareAcknowledge have in common: their checks, and the way from a partition to its result. */
 import { noActor } from '../../../../actors/controller/messages.ts'
 import type { ActorId } from '../../../../base/ids.ts'
-import { groupProtocolsLevel } from '../../../../base/versions.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { groupProtocolsLevel } from '../../../../protocol/domain/versions.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type { shareAcknowledge } from '../../../../protocol/apis/share-acknowledge.ts'
 import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'

@@ -1,6 +1,6 @@
 /** ListTransactions. A broker lists only the transactions that it coordinates, and clients ask every broker. */
 import type { TransactionsListed } from '../../../../actors/coordinator/transactions/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { Pattern } from '../../../../base/text/pattern.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { listTransactions } from '../../../../protocol/apis/list-transactions.ts'

@@ -3,7 +3,7 @@
  * and continues. Streams shuts down on that error, so any outage longer than its 10 s transaction timeout would end the
  * application. Streams does recover from "producer fenced" (replaced by a newer producer), so it gets that error.
  */
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Exchange } from '../../session.ts'
 
 /** Matches the client ids of Kafka Streams producers, which have this suffix whatever `client.id` is configured. */

@@ -12,10 +12,10 @@ import type {
   TransactionJoined,
   TransactionsDescribed
 } from '../../../../actors/coordinator/transactions/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
-import { groupPartition } from '../../../../domain/group-partition.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { groupPartition } from '../../../../protocol/domain/group-partition.ts'
 import type { ActorId } from '../../../../base/ids.ts'
-import { groupsTopic, isClosed, isInternal } from '../../../../domain/internal-topics.ts'
+import { groupsTopic, isClosed, isInternal } from '../../../../protocol/domain/internal-topics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { addOffsetsToTxn } from '../../../../protocol/apis/add-offsets-to-txn.ts'
 import type { addPartitionsToTxn } from '../../../../protocol/apis/add-partitions-to-txn.ts'

@@ -1,6 +1,6 @@
 /** TxnOffsetCommit: offsets that take effect when the producer's transaction commits. */
 import type { OffsetsCommitted } from '../../../../actors/coordinator/groups/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { txnOffsetCommit } from '../../../../protocol/apis/txn-offset-commit.ts'
 import type { Exchange } from '../../session.ts'

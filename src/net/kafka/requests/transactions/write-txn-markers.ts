@@ -5,7 +5,7 @@
  */
 import { noActor } from '../../../../actors/controller/messages.ts'
 import type { TransactionAborted } from '../../../../actors/partition/messages.ts'
-import { ErrorCode } from '../../../../domain/error-code.ts'
+import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { writeTxnMarkers } from '../../../../protocol/apis/write-txn-markers.ts'
 import type { Undeliverable } from '../../../../runtime/actor.ts'

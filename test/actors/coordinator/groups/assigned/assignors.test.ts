@@ -5,7 +5,7 @@ import { assign, type AssignorName } from '../../../../../src/actors/coordinator
 import type { Grant } from '../../../../../src/actors/coordinator/groups/assigned/entries.ts'
 import type { Work } from '../../../../../src/actors/coordinator/groups/assigned/work.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
-import { derivedName, retrySuffix } from '../../../../../src/domain/dead-letters.ts'
+import { derivedName, retrySuffix } from '../../../../../src/protocol/domain/dead-letters.ts'
 import { dice, labels } from './member-kit.ts'
 
 interface Model {

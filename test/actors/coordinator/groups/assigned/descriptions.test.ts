@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { GroupMembers } from '../../../../../src/actors/coordinator/groups/assigned/messages.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { labels, MemberKit, TestMember } from './member-kit.ts'
 
 const describe = (kit: MemberKit, ...groupIds: string[]) =>

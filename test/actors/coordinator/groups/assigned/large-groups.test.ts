@@ -1,6 +1,6 @@
 /** Many members at once: their changes are committed together, and their target is computed in slices. */
 import t from 'tap'
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { type Fields, labels, MemberKit, TestMember } from './member-kit.ts'
 
 const crowd = (kit: MemberKit, length: number, fields?: Fields): TestMember[] =>

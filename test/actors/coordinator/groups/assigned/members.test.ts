@@ -1,7 +1,7 @@
 import t from 'tap'
 import { subscribedTopics } from '../../../../../src/actors/coordinator/groups/subscription.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { joinFields } from '../group-kit.ts'
 import { type Fields, labels, MemberKit, TestMember } from './member-kit.ts'
 

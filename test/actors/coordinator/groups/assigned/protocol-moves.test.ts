@@ -1,7 +1,7 @@
 /** Static members that restart with the other group protocol. */
 import t from 'tap'
 import { ReplacedMembers } from '../../../../../src/actors/coordinator/groups/replaced-members.ts'
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { joinFields } from '../group-kit.ts'
 import { MemberKit } from './member-kit.ts'
 

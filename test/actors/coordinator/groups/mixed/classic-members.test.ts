@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { TopicId } from '../../../../../src/base/ids.ts'
 import { subscriptionBytes } from '../../../../../src/client/consumer/assignment.ts'
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { labels } from '../assigned/member-kit.ts'
 import { type ClassicMember, MixedKit, mixedPair } from './mixed-kit.ts'
 

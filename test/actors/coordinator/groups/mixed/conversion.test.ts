@@ -4,8 +4,8 @@ import { GroupTable } from '../../../../../src/actors/coordinator/groups/group-t
 import { decode, encode } from '../../../../../src/base/encoding/msgpack.ts'
 import type { Offset, Term } from '../../../../../src/base/ids.ts'
 import { assignmentBytes } from '../../../../../src/client/consumer/assignment.ts'
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
-import { rewriteGroups } from '../../../../../src/recovery/restore/restored-groups.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
+import { rewriteGroups } from '../../../../../src/backup/restore/restored-groups.ts'
 import { TestMember } from '../assigned/member-kit.ts'
 import { type ClassicMember, type ClassicOptions, MixedKit, mixedPair } from './mixed-kit.ts'
 

@@ -5,9 +5,9 @@ import type { GroupConfig } from '../../../../../src/actors/coordinator/groups/g
 import type { Joined, JoinGroup } from '../../../../../src/actors/coordinator/groups/messages.ts'
 import { parseSubscription } from '../../../../../src/actors/coordinator/groups/subscription.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
-import { mixedGroupsLevel } from '../../../../../src/base/versions.ts'
+import { mixedGroupsLevel } from '../../../../../src/protocol/domain/versions.ts'
 import { assignedTopics, assignmentBytes } from '../../../../../src/client/consumer/assignment.ts'
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { labels, MemberKit, type TestMember } from '../assigned/member-kit.ts'
 import { subscription, withUserData } from './classic-bytes.ts'
 

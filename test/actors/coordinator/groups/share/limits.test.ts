@@ -1,6 +1,6 @@
 /** Where exactly the limits on share states and on resets lie. */
 import t from 'tap'
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { atAndBelow } from '../../limits.ts'
 import { Kit, reset, save, topicId } from './share-kit.ts'
 

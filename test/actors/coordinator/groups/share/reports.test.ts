@@ -1,7 +1,7 @@
 /** What the coordinator makes of the reports of partition leaders, and what it tells them and the metrics. */
 import t from 'tap'
 import type { TopicId } from '../../../../../src/base/ids.ts'
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { join, key, Kit, leave, open, reset, save, set, topicId } from './share-kit.ts'
 
 t.test('losses add up until a quarter of an hour has passed without one', async t => {

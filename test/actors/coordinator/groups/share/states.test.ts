@@ -2,7 +2,7 @@
 import t from 'tap'
 import { remoteGroupKinds } from '../../../../../src/actors/coordinator/groups/share/remote-kinds.ts'
 import type { TopicId } from '../../../../../src/base/ids.ts'
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import { groupId, join, key, Kit, leave, open, reset, save, type Sent, set, topicId } from './share-kit.ts'
 
 const { NONE, FENCED_STATE_EPOCH, GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, COORDINATOR_NOT_AVAILABLE } = ErrorCode

@@ -14,7 +14,12 @@ const smallBounds: readonly Change[] = [
 ]
 
 /** The model sees the private state of these alone. */
-const modules = ['pending', 'actors/partition/pending', 'base/collections/heap.ts', 'replica/read-index-queue.ts']
+const modules = [
+  'storage/pending',
+  'actors/partition/pending',
+  'base/collections/heap.ts',
+  'replication/replica/read-index-queue.ts'
+]
 
 let plain: PendingClass | undefined
 

@@ -8,11 +8,11 @@
  * only once, however many group states contain that site.
  */
 import type { Term } from '../../../../../src/base/ids.ts'
-import { transactionFlag } from '../../../../../src/pending/entries.ts'
-import { ControlType } from '../../../../../src/record/control-types.ts'
-import { hiddenTypeOf, hiddenValueAt } from '../../../../../src/record/hidden-batch.ts'
-import { isTransactional, leaderEpochOf, nextOffsetOf } from '../../../../../src/record/record-batch.ts'
-import { isMarker } from '../../../../../src/record/transaction-marker.ts'
+import { transactionFlag } from '../../../../../src/storage/pending/entries.ts'
+import { ControlType } from '../../../../../src/protocol/record/control-types.ts'
+import { hiddenTypeOf, hiddenValueAt } from '../../../../../src/protocol/record/hidden-batch.ts'
+import { isTransactional, leaderEpochOf, nextOffsetOf } from '../../../../../src/protocol/record/record-batch.ts'
+import { isMarker } from '../../../../../src/protocol/record/transaction-marker.ts'
 import type { Change } from '../../../../support/variants.ts'
 import type { SiteLogOptions } from './site-log.ts'
 import { type PendingClass, Site } from './site.ts'

@@ -1,8 +1,8 @@
 /** An in-memory log of a replica: files of whole batches, and the newest rows file. */
 import type { Offset, Term } from '../../../../../src/base/ids.ts'
-import type { ReadPlan } from '../../../../../src/log/reading/read-plan.ts'
+import type { ReadPlan } from '../../../../../src/storage/log/reading/read-plan.ts'
 import type { PendingLog } from '../../../../../src/actors/partition/pending/ports.ts'
-import { nextOffsetOf, stamp } from '../../../../../src/record/record-batch.ts'
+import { nextOffsetOf, stamp } from '../../../../../src/protocol/record/record-batch.ts'
 
 interface LogFile {
   readonly base: Offset

@@ -3,10 +3,10 @@
  * The model takes Raft's place, and decides the leader, the commits and the leader's log. Reads, timers and the timing
  * wheel produce messages that the model may deliver at any time.
  */
-import { ErrorCode } from '../../../../../src/domain/error-code.ts'
+import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
 import type { ActorId, Offset, Term } from '../../../../../src/base/ids.ts'
 import type { Message } from '../../../../../src/base/effect.ts'
-import { PendingStatus } from '../../../../../src/domain/pending-status.ts'
+import { PendingStatus } from '../../../../../src/protocol/domain/pending-status.ts'
 import { PartitionState } from '../../../../../src/actors/partition/partition-state.ts'
 import type { HalfPoll, PendingReply, PendingCommand } from '../../../../../src/actors/partition/messages.ts'
 import type {
@@ -17,11 +17,11 @@ import type {
 import { TurnShare } from '../../../../../src/actors/partition/pending/turn-share.ts'
 import type { PendingReplica } from '../../../../../src/actors/partition/pending/ports.ts'
 import type { WheelAdd } from '../../../../../src/actors/timing-wheel/messages.ts'
-import { isBody } from '../../../../../src/pending/body.ts'
-import { leaderChangeBatch } from '../../../../../src/record/control-record.ts'
-import { leaderEpochOf } from '../../../../../src/record/record-batch.ts'
-import { buildBatch } from '../../../../../src/record/records.ts'
-import { markerBatch } from '../../../../../src/record/transaction-marker.ts'
+import { isBody } from '../../../../../src/storage/pending/body.ts'
+import { leaderChangeBatch } from '../../../../../src/protocol/record/control-record.ts'
+import { leaderEpochOf } from '../../../../../src/protocol/record/record-batch.ts'
+import { buildBatch } from '../../../../../src/protocol/record/records.ts'
+import { markerBatch } from '../../../../../src/protocol/record/transaction-marker.ts'
 import type { Outbox } from '../../../../../src/runtime/actor.ts'
 import { SiteLog, type SiteLogOptions } from './site-log.ts'
 import { bodyText, describe } from './truth.ts'

@@ -2,9 +2,9 @@
  * Serializes everything that a site's future behaviour depends on. It traverses the real classes' fields, so a new
  * field automatically becomes part of the state. `test/support/variants.ts` makes private fields visible.
  */
-import type { EntryWriter } from '../../../../../src/pending/entries.ts'
-import type { Outcomes } from '../../../../../src/pending/outcomes.ts'
-import type { Rows } from '../../../../../src/pending/rows.ts'
+import type { EntryWriter } from '../../../../../src/storage/pending/entries.ts'
+import type { Outcomes } from '../../../../../src/storage/pending/outcomes.ts'
+import type { Rows } from '../../../../../src/storage/pending/rows.ts'
 import type { Site } from './site.ts'
 
 type Fields = Readonly<Record<string, unknown>>

@@ -2,12 +2,12 @@
  * The reference model of a log: which messages were put, when they are due, and how they ended. It also reports a log
  * whose entries are inconsistent.
  */
-import { PendingStatus } from '../../../../../src/domain/pending-status.ts'
-import { messageBatch } from '../../../../../src/pending/body.ts'
-import { Changed, EntryCursor, joinedFlag, transactionFlag } from '../../../../../src/pending/entries.ts'
-import { RowState } from '../../../../../src/pending/rows.ts'
-import { ControlType } from '../../../../../src/record/control-types.ts'
-import { hiddenTypeOf, hiddenValueAt } from '../../../../../src/record/hidden-batch.ts'
+import { PendingStatus } from '../../../../../src/protocol/domain/pending-status.ts'
+import { messageBatch } from '../../../../../src/storage/pending/body.ts'
+import { Changed, EntryCursor, joinedFlag, transactionFlag } from '../../../../../src/storage/pending/entries.ts'
+import { RowState } from '../../../../../src/storage/pending/rows.ts'
+import { ControlType } from '../../../../../src/protocol/record/control-types.ts'
+import { hiddenTypeOf, hiddenValueAt } from '../../../../../src/protocol/record/hidden-batch.ts'
 import {
   baseOffsetOf,
   baseTimestampOf,
@@ -18,9 +18,9 @@ import {
   nextOffsetOf,
   producerIdOf,
   recordCountOf
-} from '../../../../../src/record/record-batch.ts'
-import { readRecords } from '../../../../../src/record/records.ts'
-import { isMarker, markerOf } from '../../../../../src/record/transaction-marker.ts'
+} from '../../../../../src/protocol/record/record-batch.ts'
+import { readRecords } from '../../../../../src/protocol/record/records.ts'
+import { isMarker, markerOf } from '../../../../../src/protocol/record/transaction-marker.ts'
 
 export type Fate = 'open' | 'aborted' | 'waiting' | 'prepared' | 'in doubt' | 'delivered' | 'cancelled' | 'rolled back'
 

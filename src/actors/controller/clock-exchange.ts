@@ -1,0 +1,108 @@
+/**
+ * Asks the other brokers what their machines' clocks show, and responds to them. It needs no active controller, and
+ * stores nothing. A response carries the time of its request, so a late or duplicate one only says less.
+ */
+import type { Message } from '../../base/effect.ts'
+import type { MemberId } from '../../base/ids.ts'
+import { clockLevel, sharedExpiryLevel } from '../../protocol/domain/versions.ts'
+import type { MetadataState } from './metadata/state.ts'
+
+/** While a majority agrees with this broker's clock, it asks only with every so many beats. */
+const calmBeats = 5
+/** A starting broker asks again this soon, because a peer drops its response until its own link is open. */
+const retryMs = 20
+
+/** Since feature level 16. `askedAt` is the sender's monotonic time. */
+export interface ClockRequest extends Message {
+  readonly kind: 'clock-request'
+  readonly askedAt: number
+}
+
+/** `wallMs` is never a corrected date, so that no broker's clock counts twice. */
+export interface ClockResponse extends Message {
+  readonly kind: 'clock-response'
+  readonly askedAt: number
+  readonly wallMs: number
+  /** Whether a majority has agreed with the sender's clock, it has not jumped since, and deliveries follow it. */
+  readonly isConfirmed: boolean
+  /** The date by which the sender deletes. Since feature level 17, like the next fields. */
+  readonly expiryMs?: number
+  /** The date by which the sender has seen a majority delete, plus the time since then, or 0 if it has seen none. */
+  readonly majorityExpiryMs?: number
+  /** The date by which the sender delivers instead, if `wallMs` lies before its last run. */
+  readonly estimateMs?: number
+}
+
+export type ClockMessage = ClockRequest | ClockResponse
+
+/** The part of the broker's clock that the controller uses. */
+export interface ComparedClock {
+  /** Whether the broker follows other brokers' clocks, because they contradict its own. */
+  readonly isWrong: boolean
+  /** Whether a majority has confirmed or corrected the clock, or has had its time to do so. */
+  readonly isCompared: boolean
+  readonly isInDoubt: boolean
+  /** Returns what the machine's own clock shows. */
+  read(): Pick<ClockResponse, 'wallMs' | 'isConfirmed'>
+  readDates(): Pick<ClockResponse, 'expiryMs' | 'majorityExpiryMs' | 'estimateMs'>
+  compareWith(peers: readonly MemberId[]): void
+  heard(member: MemberId, response: ClockResponse): void
+}
+
+export interface ClockExchangeParts {
+  readonly clock: ComparedClock
+  readonly state: MetadataState
+  readonly others: () => MemberId[]
+  readonly send: (to: MemberId, message: ClockMessage) => void
+}
+
+export class ClockExchange {
+  readonly #parts: ClockExchangeParts
+  #peers: readonly MemberId[] = []
+  /** The number of brokers that compared their clocks at the last update. */
+  #brokers = -1
+  #beats = 0
+  #askedAt = 0
+
+  constructor (parts: ClockExchangeParts) {
+    this.#parts = parts
+  }
+
+  /** Call it after each of the controller's messages. */
+  follow (now: number): void {
+    const { featureLevel, brokers, topics } = this.#parts.state
+    const count = featureLevel < clockLevel ? 0 : brokers.size
+    // Just after a start, the level may not be replayed yet. Without topics there is no need to decide.
+    if (count + topics.size === 0) return
+    if (count === this.#brokers && (now - this.#askedAt < retryMs || this.#parts.clock.isCompared)) return
+    this.#brokers = count
+    this.#askAll(now)
+  }
+
+  tick (now: number): void {
+    if (this.#brokers > 1 && (++this.#beats % calmBeats === 0 || this.#parts.clock.isInDoubt)) this.#askAll(now)
+  }
+
+  /** Asks a peer whose link has come up. */
+  ask (member: MemberId, now: number): void {
+    if (this.#peers.includes(member)) this.#parts.send(member, { kind: 'clock-request', askedAt: now })
+  }
+
+  receive (from: MemberId, message: ClockMessage): void {
+    const { clock, state, send } = this.#parts
+    const { askedAt } = message
+    if (message.kind === 'clock-request') {
+      const dates = state.featureLevel >= sharedExpiryLevel && clock.readDates()
+      return send(from, { kind: 'clock-response', askedAt, ...clock.read(), ...dates })
+    }
+    const { wallMs, expiryMs = 0, majorityExpiryMs = 0, estimateMs = 0 } = message
+    if (Number.isFinite(askedAt + wallMs + expiryMs + majorityExpiryMs + estimateMs)) clock.heard(from, message)
+  }
+
+  #askAll (now: number): void {
+    this.#askedAt = now
+    this.#peers = this.#brokers > 0 ? this.#parts.others() : []
+    this.#parts.clock.compareWith(this.#peers)
+    for (const member of this.#peers) this.ask(member, now)
+  }
+}

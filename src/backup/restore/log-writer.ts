@@ -1,0 +1,143 @@
+/**
+ * Writes a new log's files as a clean stop would leave them: segments, indexes, a snapshot and a checkpoint. The broker
+ * therefore opens a restored log without reading it again.
+ */
+import type { LogBounds } from '../../backup/manifest.ts'
+import type { Offset, Term } from '../../base/ids.ts'
+import { writeAt } from '../../storage/disk/checked-file.ts'
+import type { Disk } from '../../storage/disk/disk.ts'
+import { LeaderEpochs } from '../../storage/log/leader-epochs.ts'
+import type { LogConfig } from '../../storage/log/log-config.ts'
+import { Checkpointer } from '../../storage/log/recovery/checkpointer.ts'
+import { StateSnapshots } from '../../storage/log/recovery/state-snapshots.ts'
+import { segmentSpanMax } from '../../storage/log/segments/offset-index.ts'
+import { appendIndexes, saveIndexes } from '../../storage/log/segments/segment-files.ts'
+import { Segment, segmentPath } from '../../storage/log/segments/segment.ts'
+import { isControl, isHidden, leaderEpochOf, maxTimestampOf, nextOffsetOf } from '../../protocol/record/record-batch.ts'
+
+export type LogStart = Pick<LogBounds, 'firstOffset' | 'previousTerm' | 'logStart' | 'visibleStart'>
+
+export class LogWriter {
+  readonly #disk: Disk
+  readonly #directory: string
+  readonly #config: LogConfig
+  readonly #start: LogStart
+  readonly #epochs = new LeaderEpochs()
+  #segment: Segment
+  #visibleEnd: Offset
+  /** The batches that the newest segment counts, but that are not in its file yet. */
+  readonly #unwritten: Uint8Array[] = []
+  /** Whether the newest segment has messages without a timestamp, which age with their file. */
+  #hasUntimed = false
+  /** The segments since the last message that were closed because they span too many offsets. */
+  readonly #beforeHole: Segment[] = []
+  end: Offset
+
+  /** @param directory  an empty folder */
+  constructor (disk: Disk, directory: string, config: LogConfig, start: LogStart) {
+    this.#disk = disk
+    this.#directory = directory
+    this.#config = config
+    this.#start = start
+    this.#epochs.restart(start.previousTerm, start.firstOffset)
+    this.#segment = new Segment(start.firstOffset, 0)
+    this.#visibleEnd = start.visibleStart
+    this.end = start.firstOffset
+  }
+
+  get lastTerm (): Term {
+    return this.#epochs.lastTerm
+  }
+
+  /** Appends batches that continue the log. */
+  async append (batches: Iterable<Uint8Array>): Promise<void> {
+    const { segmentBytesMax, indexIntervalBytes } = this.#config
+    for (const batch of batches) {
+      const end = nextOffsetOf(batch, 0) as Offset
+      const { size, base } = this.#segment
+      if (size > 0 && end - base > segmentSpanMax && !this.#hasUntimed) this.#beforeHole.push(this.#segment)
+      if (size > 0 && (size + batch.length > segmentBytesMax || end - base > segmentSpanMax)) await this.#roll()
+      const timestamp = isControl(batch, 0) ? -1 : maxTimestampOf(batch, 0)
+      if (timestamp < 0) this.#hasUntimed ||= !isControl(batch, 0)
+      else if (this.#beforeHole.length > 0) await this.#backdate(timestamp)
+      this.#segment.add(this.end, batch.length, timestamp, indexIntervalBytes)
+      this.#epochs.assign(leaderEpochOf(batch, 0) as Term, this.end)
+      if (!isHidden(batch, 0) && end > this.#visibleEnd) this.#visibleEnd = end
+      this.end = end
+      this.#queue(batch)
+    }
+    if (this.#unwritten.length > 0) await this.#write()
+  }
+
+  /**
+   * Makes the log durable, and marks all of it as committed. The caller syncs the parent folder.
+   * @param snapshot  the replica's state at the log's end
+   */
+  async finish (snapshot: Uint8Array): Promise<void> {
+    const disk = this.#disk
+    const directory = this.#directory
+    const segment = this.#segment
+    const indexEntries = segment.index!.count
+    await this.#write()
+    if (indexEntries > 0) await appendIndexes(disk, directory, segment, indexEntries)
+    await (await StateSnapshots.open(disk, directory, this.end)).save(this.end, snapshot)
+    const end = { offset: this.end, segmentBase: segment.base, segmentSize: segment.size }
+    const checkpoint = {
+      durable: end,
+      written: end,
+      highWatermark: this.end,
+      logStartOffset: this.#start.logStart,
+      ordered: true,
+      maxTimestamp: segment.maxTimestamp!,
+      maxTimestampOffset: segment.maxTimestampOffset,
+      indexEntries,
+      visible: { start: this.#start.visibleStart, end: this.#visibleEnd }
+    }
+    const checkpoints = new Checkpointer(disk, directory, 0, 0)
+    await checkpoints.save(checkpoint, this.#epochs, true)
+    await checkpoints.close()
+  }
+
+  /** Joins batches that are adjacent in memory, so that a chunk of small batches is written in one piece. */
+  #queue (batch: Uint8Array): void {
+    const last = this.#unwritten.at(-1)
+    if (last?.buffer === batch.buffer && last.byteOffset + last.length === batch.byteOffset) {
+      this.#unwritten[this.#unwritten.length - 1] = new Uint8Array(
+        last.buffer,
+        last.byteOffset,
+        last.length + batch.length
+      )
+    } else this.#unwritten.push(batch)
+  }
+
+  async #roll (): Promise<void> {
+    await this.#write()
+    await saveIndexes(this.#disk, this.#directory, this.#segment)
+    this.#segment = new Segment(this.end, 0)
+    this.#hasUntimed = false
+  }
+
+  /**
+   * A segment without messages ages with its file, and compaction cannot merge those of a wide hole. They get the time
+   * of the next message, or they would keep all later segments for a whole retention after the restore.
+   */
+  async #backdate (nextMs: number): Promise<void> {
+    for (const { base, maxTimestamp } of this.#beforeHole.splice(0)) {
+      const path = segmentPath(this.#directory, base, 'log')
+      const newestMs = Math.max(nextMs, maxTimestamp!)
+      if (newestMs < (await this.#disk.stat(path))!.modifiedMs) await this.#disk.setModified(path, newestMs)
+    }
+  }
+
+  /** Creates the segment's file if it is missing, and durably writes the queued batches. */
+  async #write (): Promise<void> {
+    const segment = this.#segment
+    const file = await this.#disk.open(segmentPath(this.#directory, segment.base, 'log'), 'write')
+    try {
+      if (this.#unwritten.length > 0) await writeAt(file, this.#unwritten.splice(0), segment.writtenSize, true)
+      segment.writtenSize = segment.size
+    } finally {
+      await file.close()
+    }
+  }
+}

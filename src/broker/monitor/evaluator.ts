@@ -1,0 +1,173 @@
+/**
+ * Checks the alert rules against each sample, and decides what webhooks must be told.
+ *
+ * ```
+ *  condition holds -> pending -- for the rule's time --> firing -- condition ends --> past
+ * ```
+ * Every broker tracks the cluster-wide rules, but only the active controller reports them. A new controller therefore
+ * knows the firing alerts at once: it sends each one more time, and later its resolution. If a sample lacks a value,
+ * the alert keeps its state, so an election neither resolves an alert nor restarts its timer.
+ */
+import type { MonitorConfig } from '../../config/monitor-settings.ts'
+import { type Alert, type Silence, silenceOf } from '../../protocol/domain/alert.ts'
+import { hash128 } from '../../base/encoding/murmur3.ts'
+import { alertRules, type Rule } from './rules.ts'
+import type { Sample } from './sample.ts'
+
+const alertsPerRuleMax = 100
+const pastMax = 200
+/** Names are cut to this length in an alert's summary, because a consumer group's name may be 32 KB long. */
+const shownCharsMax = 500
+
+export interface SavedAlerts {
+  readonly firing: ReadonlyArray<{ readonly alert: Alert, readonly wasSent: boolean }>
+  readonly past: readonly Alert[]
+  /** Resolved alerts not yet sent to a webhook. If a restart lost them, the receiver would keep the incident open. */
+  readonly unsent?: ReadonlyArray<{ readonly webhook: string, readonly alert: Alert }> | undefined
+}
+
+export interface Moment {
+  readonly wallMs: number
+  /** Durations use this time, so that a jump of the wall clock neither fires nor repeats an alert. */
+  readonly monotonicMs: number
+  readonly isController: boolean
+  readonly silences: readonly Silence[]
+}
+
+export interface Outcome {
+  /** The alerts that this broker has begun to report, or has resolved. */
+  readonly changed: Alert[]
+  /** The firing and resolved alerts that must be sent to the webhooks now. */
+  readonly toSend: Alert[]
+}
+
+interface Tracked {
+  /** The firing alert; undefined while the rule's condition has not held for long enough. */
+  alert: Alert | undefined
+  readonly sinceMs: number
+  seenMs: number
+  isReported: boolean
+  /** Whether the alert was sent to the webhooks, which must then also be told when it is resolved. */
+  wasSent: boolean
+  sentMs: number
+}
+
+export interface Identity {
+  readonly clusterId: string
+  readonly broker: string
+}
+
+export class Evaluator {
+  readonly rules: Readonly<Record<string, Rule>>
+  readonly #config: MonitorConfig
+  readonly #identity: Identity
+  /** The pending and firing alerts, by rule name and then by subject, such as a topic's name. */
+  readonly #tracked = new Map<string, Map<string, Tracked>>()
+  #past: readonly Alert[] = []
+
+  constructor (config: MonitorConfig, identity: Identity) {
+    this.rules = alertRules(config)
+    this.#config = config
+    this.#identity = identity
+    for (const name of Object.keys(this.rules)) this.#tracked.set(name, new Map())
+  }
+
+  /** The state to keep across restarts: the firing alerts that this broker reports, and its resolved ones. */
+  get saved (): SavedAlerts {
+    const firing = [...this.#tracked.values()].flatMap(byKey => [...byKey.values()])
+      .flatMap(({ alert, isReported, wasSent }) => isReported ? { alert: alert!, wasSent } : [])
+    return { firing, past: this.#past }
+  }
+
+  /** Restores the alerts after a restart. Firing alerts are sent again, in case the last webhook call was lost. */
+  restore ({ firing, past }: SavedAlerts, nowMs: number): void {
+    this.#past = past
+    for (const { alert, wasSent } of firing) {
+      const key = alert.resource === 'broker' && alert.broker !== '' ? '' : alert.subject
+      const times = { sinceMs: nowMs, seenMs: nowMs, sentMs: -Infinity }
+      this.#tracked.get(alert.rule)?.set(key, { alert, isReported: true, wasSent, ...times })
+    }
+  }
+
+  evaluate (sample: Sample, moment: Moment): Outcome {
+    const outcome: Outcome = { changed: [], toSend: [] }
+    const now = moment.monotonicMs
+    for (const [name, rule] of Object.entries(this.rules)) {
+      const isDisabled = this.#config.alertsDisabled.includes(name)
+      const values = isDisabled ? new Map<string, number>() : rule.check(sample)
+      if (values === undefined) continue
+      const byKey = this.#tracked.get(name)!
+      const reports = rule.reporter !== 'controller' || moment.isController
+      for (const [key, value] of values) {
+        if (Number.isNaN(value) || byKey.has(key) || byKey.size >= alertsPerRuleMax) continue
+        const unsent = { isReported: false, wasSent: false, sentMs: -Infinity }
+        byKey.set(key, { alert: undefined, sinceMs: now, seenMs: now, ...unsent })
+      }
+      for (const [key, tracked] of byKey) {
+        const value = values.get(key)
+        if (Number.isNaN(value)) continue
+        if (value !== undefined) {
+          tracked.seenMs = now
+          if (tracked.alert !== undefined || now - tracked.sinceMs >= rule.forMs) {
+            tracked.alert = this.#alertOf(name, key, value, sample, tracked.alert?.startsAtMs ?? moment.wallMs)
+          }
+        } else if (isDisabled || now - tracked.seenMs >= (rule.windowMs ?? 0)) {
+          byKey.delete(key)
+          this.#resolve(tracked, reports, moment, outcome)
+          continue
+        }
+        if (reports) this.#report(tracked, moment, outcome)
+      }
+    }
+    return outcome
+  }
+
+  #report (tracked: Tracked, { monotonicMs, wallMs, silences }: Moment, outcome: Outcome): void {
+    const { alert } = tracked
+    if (alert === undefined) return
+    if (!tracked.isReported) outcome.changed.push(alert)
+    tracked.isReported = true
+    if (monotonicMs - tracked.sentMs < this.#config.alertsRepeatMs) return
+    if (silenceOf(alert, silences, wallMs) !== undefined) return
+    tracked.sentMs = monotonicMs
+    tracked.wasSent = true
+    outcome.toSend.push(alert)
+  }
+
+  #resolve ({ alert, isReported, wasSent }: Tracked, reports: boolean, moment: Moment, outcome: Outcome): void {
+    if (alert === undefined || !(isReported || reports)) return
+    const resolved = { ...alert, endsAtMs: Math.max(alert.startsAtMs, moment.wallMs) }
+    this.#past = [resolved, ...this.#past.slice(0, pastMax - 1)]
+    outcome.changed.push(resolved)
+    // Webhooks are told of a resolution only if they got the alert. If this broker never reported the alert, assume
+    // that the previous active controller sent it, unless it is silenced.
+    const isInherited = !isReported && silenceOf(alert, moment.silences, moment.wallMs) === undefined
+    if (wasSent || isInherited) outcome.toSend.push(resolved)
+  }
+
+  #alertOf (name: string, key: string, value: number, sample: Sample, startsAtMs: number): Alert {
+    const { severity, resource, reporter, remedy, summary } = this.rules[name]!
+    const broker = reporter === 'each' ? this.#identity.broker : ''
+    const subject = resource === 'broker' && key === '' ? broker : key
+    return {
+      fingerprint: fingerprintOf(this.#identity.clusterId, name, subject, broker),
+      rule: name,
+      severity,
+      resource,
+      subject,
+      broker,
+      summary: summary(subject.slice(0, shownCharsMax).toWellFormed(), value, sample, key),
+      remedy,
+      startsAtMs,
+      endsAtMs: -1
+    }
+  }
+}
+
+/** Hashes the parts into an alert's id of 16 hex digits, like the fingerprints of Alertmanager. */
+export function fingerprintOf (...parts: readonly string[]): string {
+  const bytes = new TextEncoder().encode(JSON.stringify(parts))
+  const hash = new Uint32Array(4)
+  hash128(new DataView(bytes.buffer), 0, bytes.length, hash)
+  return Array.from(hash.subarray(0, 2), word => word.toString(16).padStart(8, '0')).join('')
+}

@@ -1,0 +1,74 @@
+/** One sample of a broker: the values that its history stores and its alert rules check. */
+import type { archiveProblems, OutageCause } from '../../runtime/metrics/metrics.ts'
+import type { SeriesName } from '../../protocol/domain/series.ts'
+import type { Blockage } from './blocked-keys.ts'
+
+/** Values that alert rules use but the history does not store. A suffix such as `.topic` means one per topic. */
+type RuleInput =
+  'isDown.broker' |
+  // 0 for a fit broker, else 1 + the index in `unfitCauses`.
+  'unfit.broker' |
+  'diskWait' |
+  'memoryFill' |
+  'memoryFullness' |
+  'memory.use' |
+  'clockDifference' |
+  'crashingActors' |
+  'behind.broker' |
+  'exposed.topic' |
+  'isExposedVoter.broker' |
+  'busiestRate.topic' |
+  'deadLetters.topic' |
+  'lagGrowth.group' |
+  'idleSeconds.group' |
+  'lost.group' |
+  'retries.group' |
+  'isHeld.tube' |
+  'hasNoController' |
+  'offline' |
+  'quarantined' |
+  'archiveBacklog' |
+  'hasOddRetention.broker' |
+  `archiveProblem-${(typeof archiveProblems)[number]}` |
+  `archiveOutage-${OutageCause}` |
+  'backupAge' |
+  'isExpirySuspended' |
+  'routingFailures' |
+  'scheduleOverdue' |
+  'missedTicks' |
+  'suspendedSchedules' |
+  'inDoubt' |
+  'hanging' |
+  'retentionPaused' |
+  'used.limit' |
+  'certificateLeft' |
+  'incompleteChains' |
+  'loginsUnavailable' |
+  'invalidFiles' |
+  'failedLogins'
+
+export type Signal = SeriesName | RuleInput
+
+/** Values by subject, such as a topic's name, or '' for the whole broker or cluster. NaN means unknown. */
+export type Values = ReadonlyMap<string, number>
+
+/** A broker's metrics at one moment. Unmeasured metrics are absent. Measured ones without values have an empty map. */
+export class Sample {
+  readonly signals = new Map<Signal, Map<string, number>>()
+  /** The share groups that a key blocks, or undefined if that is unknown. */
+  blockages: ReadonlyMap<string, Blockage> | undefined
+
+  /** Marks metrics as measured even if they get no value, so that their alerts can resolve. */
+  measured (...signals: readonly Signal[]): void {
+    for (const signal of signals) this.signals.set(signal, new Map())
+  }
+
+  set (signal: Signal, value: number, key = ''): void {
+    if (!this.signals.has(signal)) this.measured(signal)
+    this.signals.get(signal)!.set(key, value)
+  }
+
+  get (signal: Signal, key = ''): number {
+    return this.signals.get(signal)?.get(key) ?? NaN
+  }
+}

@@ -1,0 +1,30 @@
+/** Turns the lifecycle events of actors and threads into log lines and counters. */
+import { noteCrash } from '../../base/crash-log.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import type { OnRuntimeEvent } from '../../runtime/runtime-event.ts'
+
+export function logRuntimeEvents (logger: Logger, row: MetricRow): OnRuntimeEvent {
+  return event => {
+    const { kind, ...fields } = event
+    if ('error' in event) noteCrash(`${kind}: ${String(event.error)}`)
+    switch (event.kind) {
+      case 'actor-running':
+        logger.debug(fields, 'actor runs')
+        break
+      case 'actor-crashed':
+        row.add(metrics.actorRestarts)
+        logger.error(fields, 'actor crashed; restarting it')
+        break
+      case 'actors-closed':
+        logger.debug(fields, 'actors closed')
+        break
+      case 'thread-replaced':
+        row.add(metrics.threadRestarts)
+        logger.warn(fields, 'thread replaced')
+        break
+      default:
+        logger.error(fields, kind.replace('-', ' '))
+    }
+  }
+}

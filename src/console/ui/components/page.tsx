@@ -1,0 +1,150 @@
+/** The parts that all screens share: heading, tabs, live-data indicator, curl commands, loading and error states. */
+import type { ComponentChildren, VNode } from 'preact'
+import { useEffect } from 'preact/hooks'
+import type { Finding, Gap } from '../../api/schemas/common.ts'
+import { isSelecting, type Polled, polls, refreshAll, refreshMs } from '../state/polling.ts'
+import type { Problem } from '../state/request.ts'
+import { useStore } from '../state/store.ts'
+import { type Call, urlOf } from '../text/command.ts'
+import { dateTime, duration, sentence } from '../text/format.ts'
+import { visible } from '../text/visible.ts'
+import { Button, Empty, Notice, type Parent } from './basics.tsx'
+import { Command } from './code.tsx'
+import { Dialog, openDialog } from './dialog.tsx'
+import { root } from '../text/root.ts'
+
+interface PageProps extends Parent {
+  readonly title: string
+  readonly about?: string
+  readonly parent?: { readonly title: string, readonly href: string }
+  readonly badges?: ComponentChildren
+  readonly actions?: ComponentChildren
+}
+
+export function Page ({ title, about, parent, badges, actions, children }: PageProps): VNode {
+  useEffect(() => {
+    document.title = `${visible(title)} · RingMQ`
+  }, [title])
+  return <>
+    <div class='heading'>
+      <div>
+        {parent && <a class='parent' href={parent.href}>{parent.title}</a>}
+        <div class='title'>
+          <h1>{title}</h1>
+          {badges}
+        </div>
+        {about && <p class='muted'>{about}</p>}
+      </div>
+      <div class='actions'>
+        <Freshness />
+        <Button icon='terminal' label='Show this view as curl commands' onClick={showCommands}>curl</Button>
+        {actions}
+      </div>
+    </div>
+    <Outage />
+    {children}
+  </>
+}
+
+export function Tabs (
+  { tabs, current, hrefOf }: {
+    tabs: Readonly<Record<string, string>>
+    current: string
+    hrefOf: (tab: string) => string
+  }
+): VNode {
+  return <nav class='tabs' aria-label='Sections'>
+    {Object.entries(tabs).map(([tab, title]) =>
+      <a key={tab} href={hrefOf(tab)} aria-current={tab === current ? 'page' : undefined}>{title}</a>
+    )}
+  </nav>
+}
+
+/** Renders polled data once it has loaded. If a refresh fails, the old data stays visible without its colours. */
+export function Loaded<Data> (
+  { from, children }: { from: Polled<Data>, children: (data: Data) => ComponentChildren }
+): VNode {
+  if (from.data !== undefined) {
+    const { incomplete } = from.data as { incomplete?: readonly Gap[] }
+    return <div class={`loaded ${from.problem ? 'stale' : ''}`}>
+      <Gaps gaps={incomplete} />
+      {children(from.data)}
+    </div>
+  }
+  if (from.problem?.status === 403) {
+    return <Empty icon='lock' title='You may not see this'>{sentence(from.problem.message)}</Empty>
+  }
+  if (from.problem?.status === 404) {
+    return <Empty icon='search' title='Not found'>{sentence(from.problem.message)}</Empty>
+  }
+  if (from.problem !== undefined) return <Failure problem={from.problem} />
+  return <div class='loading' role='progressbar' aria-label='Loading'>
+    <span />
+    <span />
+    <span />
+  </div>
+}
+
+/** Says what a response lacks, so that a partial list is never taken for the whole. */
+export function Gaps ({ gaps = [] }: { gaps: readonly Gap[] | undefined }): VNode | null {
+  const details = [...new Set(gaps.map(gap => gap.detail))]
+  if (details.length === 0) return null
+  return <Notice tone='warning' title='Incomplete.'>
+    {details.slice(0, 3).map(sentence).join(' ')}
+    {details.length > 3 && ` There are ${details.length - 3} more gaps.`}
+  </Notice>
+}
+
+/** Shows the causes that the broker has found for a lag or a failure. */
+export function Findings ({ title, findings }: { title: string, findings: readonly Finding[] }): VNode | null {
+  if (findings.length === 0) return null
+  return <Notice tone='warning' title={title}>
+    {findings.map(({ detail }, index) => <p key={index}>{sentence(detail)}</p>)}
+  </Notice>
+}
+
+export function Failure ({ problem }: { problem: Problem }): VNode {
+  return <Notice tone='bad' title={problem.status === 403 ? 'Refused.' : 'Failed.'}>{sentence(problem.message)}</Notice>
+}
+
+const isStale = ({ data, problem }: Polled<unknown>): boolean => data !== undefined && problem !== undefined
+
+function Freshness (): VNode {
+  const hasStale = useStore(polls).some(poll => isStale(poll.state.value))
+  const isPaused = useStore(isSelecting)
+  if (hasStale) return <span class='freshness bad'>Stale</span>
+  if (isPaused) return <span class='freshness warning' title='Refreshing pauses while text is selected'>Paused</span>
+  return <span class='freshness good' title={`Refreshes every ${duration(refreshMs)}`}>Live</span>
+}
+
+/** Warns that the screen's data is old because a refresh failed. It ignores background polls and first loads. */
+function Outage (): VNode | null {
+  const [stale] = useStore(polls).filter(poll => !poll.options.isBackground).map(poll => poll.state.value)
+    .filter(isStale).sort((a, b) => a.loadedMs! - b.loadedMs!)
+  if (stale === undefined) return null
+  return <Notice
+    tone='bad'
+    title={`This is stale data from ${dateTime(stale.loadedMs)}.`}
+    action={<Button onClick={refreshAll}>Retry</Button>}>
+    {stale.problem!.message}
+  </Notice>
+}
+
+/** The current view's one-off requests, such as a search. They are tracked to be shown as curl commands. */
+export const viewCalls = new Set<Call>()
+
+function showCommands (): void {
+  const calls = [...viewCalls, ...polls.value.filter(poll => !poll.options.isBackground).map(poll => poll.call)]
+  openDialog(
+    <Dialog title='This view as commands' kind='wide'>
+      <div class='body'>
+        <p class='muted'>
+          The console uses only the HTTP API, which the <a href={`${root}/api/v1/openapi.json`}>OpenAPI document</a>
+          {' '}
+          describes. With your own certificate authority, add <code>--cacert</code> and its file.
+        </p>
+        {[...new Map(calls.map(call => [urlOf(call), call]))].map(([url, call]) => <Command key={url} call={call} />)}
+      </div>
+    </Dialog>
+  )
+}

@@ -1,0 +1,62 @@
+/** The table of the settings of a broker, topic or group, with the source of each value. */
+import type { ComponentChildren, VNode } from 'preact'
+import type { Setting } from '../../api/schemas/common.ts'
+import { bytes, duration, unknown } from '../text/format.ts'
+import { Badge, Card, Empty } from './basics.tsx'
+import { Input } from './fields.tsx'
+import { actionsColumn, Filter, Table } from './table.tsx'
+
+export function Settings (
+  { settings, action }: { settings: readonly Setting[], action?: (setting: Setting) => ComponentChildren }
+): VNode {
+  return <Card title='Settings' actions={<Filter label='Filter settings' />}>
+    <Table<Setting>
+      label='Settings'
+      rows={settings.toSorted((a, b) => Number(a.source === 'default') - Number(b.source === 'default'))}
+      keyOf={setting => setting.name}
+      textOf={setting => `${setting.name} ${setting.description}`}
+      empty={<Empty icon='lock' title='No settings to show'>Reading them needs the right DescribeConfigs.</Empty>}
+      columns={[
+        {
+          title: 'Name',
+          width: 290,
+          value: setting => setting.name,
+          cell: ({ name }) => <code title={name}>{name}</code>
+        },
+        { title: 'Value', width: 180, cell: readable },
+        {
+          title: 'Source',
+          width: 150,
+          value: setting => setting.source,
+          cell: ({ source }) =>
+            <span title={source}>
+              <Badge tone={source === 'default' ? undefined : 'info'}>{source}</Badge>
+            </span>
+        },
+        {
+          title: 'Description',
+          isMinor: true,
+          cell: ({ description }) => <span class='muted' title={description}>{description}</span>
+        },
+        action !== undefined && actionsColumn(84, action)
+      ]} />
+  </Card>
+}
+
+/** The form of a dialog that changes a setting. */
+export function SettingField ({ setting }: { setting: Setting }): VNode {
+  return <>
+    <p>{setting.description}</p>
+    <Input
+      name='value'
+      label='Value'
+      initial={setting.value ?? ''}
+      placeholder={setting.default ?? ''}
+      hint='An empty value restores the default.' />
+  </>
+}
+
+export function readable ({ name, value }: Setting): string {
+  if (value === null || !/^[1-9]\d{3,14}$/.test(value)) return value ?? unknown
+  return name.endsWith('.ms') ? duration(Number(value)) : name.endsWith('.bytes') ? bytes(Number(value)) : value
+}

@@ -1,0 +1,71 @@
+/** The recent entries of the audit log. */
+import type { VNode } from 'preact'
+import type { AuditEntry } from '../../../api/schemas/clients.ts'
+import { Badge, Card, Empty, Segments } from '../../components/basics.tsx'
+import { Loaded } from '../../components/page.tsx'
+import { Filter, Table } from '../../components/table.tsx'
+import { useAddress } from '../../state/address.ts'
+import { api } from '../../state/api.ts'
+import { useSearchedList } from '../../state/search.ts'
+import { dateTime } from '../../text/format.ts'
+
+const events = { all: 'All', login: 'Logins', access: 'Refusals', change: 'Changes' }
+
+export function Audit (): VNode {
+  const { query, change } = useAddress()
+  const event = (['login', 'access', 'change'] as const).find(event => event === query.event)
+  const entries = useSearchedList(api('GET /audit', { query: { event, limit: 1000 } }))
+  return <Card>
+    <div class='toolbar'>
+      <Filter label='Filter entries' />
+      <Segments label='Events' options={events} value={event ?? 'all'} onChange={event => change({ event })} />
+    </div>
+    <Loaded from={entries}>
+      {({ items }) =>
+        <Table
+          label='Audit log'
+          // Entries have no id, so the key is the position from the oldest, which newer entries do not change.
+          rows={items.map((entry, index) => ({ ...entry, key: items.length - index }))}
+          keyOf={entry => entry.key}
+          textOf={entry => `${entry.principal} ${entry.host} ${entry.outcome} ${describe(entry)}`}
+          empty={
+            <Empty icon='shield' title='No recent entries'>
+              With security on, logins, refusals and changes appear here. Each broker's <code>audit.log</code>{' '}
+              has older ones.
+            </Empty>
+          }
+          columns={[
+            { title: 'Time', width: 176, isMinor: true, cell: entry => dateTime(entry.time) },
+            {
+              title: 'Outcome',
+              width: 116,
+              cell: ({ outcome, event }) =>
+                <Badge
+                  tone={outcome === 'accepted' || outcome === 'done'
+                    ? 'good'
+                    : outcome === 'would-deny'
+                    ? 'warning'
+                    : 'bad'}>
+                  {outcome ?? event}
+                </Badge>
+            },
+            { title: 'Principal', width: 160, cell: entry => entry.principal },
+            { title: 'From', width: 120, isMinor: true, cell: entry => entry.host },
+            { title: 'Event', cell: describe }
+          ]} />}
+    </Loaded>
+  </Card>
+}
+
+function describe ({ event, api, mechanism, operation, resource, detail, reason, acl, count = 1 }: AuditEntry): string {
+  const subject = event === 'login' ? `Login${mechanism ? ` with ${mechanism}` : ''}` : api
+  const parts = [
+    subject,
+    [operation, resource].filter(Boolean).join(' on '),
+    detail,
+    reason,
+    acl,
+    count > 1 && `${count} times`
+  ]
+  return parts.filter(Boolean).join(' · ')
+}

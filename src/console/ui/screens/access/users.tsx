@@ -1,0 +1,99 @@
+/** The console page that manages the users who log in with a password. */
+import type { VNode } from 'preact'
+import type { User } from '../../../api/schemas/access.ts'
+import { Action, onCluster, Opener } from '../../components/action.tsx'
+import { Badge, Card, Empty, Notice } from '../../components/basics.tsx'
+import { Checkbox, Input } from '../../components/fields.tsx'
+import { Loaded } from '../../components/page.tsx'
+import { actionsColumn, Filter, Table } from '../../components/table.tsx'
+import { api, link } from '../../state/api.ts'
+import { useSearchedList } from '../../state/search.ts'
+import { queryString } from '../../text/command.ts'
+import { AclTable, AddAcl } from './acls.tsx'
+
+export function Users (): VNode {
+  const users = useSearchedList(api('GET /users'))
+  const names = users.data?.items.map(user => user.name) ?? []
+  return <Card>
+    <div class='toolbar'>
+      <Filter label='Filter users' />
+      <Opener kind='primary' icon='plus' dialog={<AddUser existing={names} />}>Add user</Opener>
+    </div>
+    <Loaded from={users}>
+      {({ items }) =>
+        <Table<User>
+          label='Users'
+          rows={items}
+          keyOf={user => user.name}
+          textOf={user => user.name}
+          sort='User'
+          empty={
+            <Empty icon='shield' title='No users yet'>
+              Add one for each application, then grant it rights. The first administrator is not listed.
+            </Empty>
+          }
+          columns={[
+            {
+              title: 'User',
+              value: user => user.name,
+              cell: ({ name }) => <a href={link('access', 'acls') + queryString({ filter: `User:${name}` })}>{name}</a>
+            },
+            {
+              title: 'Mechanisms',
+              isMinor: true,
+              cell: ({ credentials }) => credentials.map(({ mechanism }) => <Badge key={mechanism}>{mechanism}</Badge>)
+            },
+            actionsColumn(250, ({ name }) =>
+              <>
+                <Opener label={`Grant rights to ${name}`} dialog={<AddAcl principal={`User:${name}`} />}>Grant</Opener>
+                <Opener label={`Password of ${name}`} dialog={<ChangePassword name={name} />}>Password</Opener>
+                <Opener kind='danger' label={`Delete ${name}`} dialog={<DeleteUser name={name} />}>Delete</Opener>
+              </>)
+          ]} />}
+    </Loaded>
+  </Card>
+}
+
+function AddUser ({ existing }: { existing: readonly string[] }): VNode {
+  return <Action
+    title='Add a user'
+    submit='Add'
+    needs={onCluster('Alter')}
+    call={({ name, password }) => api('PUT /users/:name', { name: name!, body: { password: password! } })}
+    done={(_result, { name }) => `Added ${name}. Choose “Grant” to give it rights.`}>
+    {({ name = '' }) =>
+      <>
+        <Input name='name' label='Name' required />
+        <Input name='password' label='Password' type='password' autocomplete='new-password' required />
+        {existing.includes(name) &&
+          <Notice tone='warning'>This user exists. Adding it again replaces its password.</Notice>}
+      </>}
+  </Action>
+}
+
+function ChangePassword ({ name }: { name: string }): VNode {
+  return <Action
+    title={`Change the password of ${name}`}
+    submit='Change password'
+    needs={onCluster('Alter')}
+    call={({ password, disconnect }) =>
+      api('PUT /users/:name', { name, body: { password: password!, disconnect: disconnect !== undefined } })}
+    done={() => `Changed the password of ${name}.`}>
+    <Input name='password' label='New password' type='password' autocomplete='new-password' required />
+    <Checkbox name='disconnect' label="Close the user's open connections" />
+  </Action>
+}
+
+function DeleteUser ({ name }: { name: string }): VNode {
+  return <Action
+    title={`Delete ${name}`}
+    submit='Delete user'
+    isDestructive
+    needs={onCluster('Alter')}
+    call={() => api('DELETE /users/:name', { name })}
+    preview={() => api('GET /acls', { query: { principal: `User:${name}` } })}
+    showPreview={({ items }) => <AclTable acls={items} empty={<p>The user has no ACLs.</p>} />}
+    done={() => `Deleted ${name}.`}>
+    <p>The user can no longer log in. Its ACLs and quotas stay, and apply to a new user of this name.</p>
+  </Action>
+}

@@ -1,0 +1,97 @@
+/** The dialogs that move replicas off a broker (drain) or onto it (fill), and that remove it from the cluster. */
+import type { VNode } from 'preact'
+import type { Broker, Move } from '../../../api/schemas/cluster.ts'
+import { Action, onCluster, Opener } from '../../components/action.tsx'
+import { Notice } from '../../components/basics.tsx'
+import { type Column, Table } from '../../components/table.tsx'
+import { api, link } from '../../state/api.ts'
+import { bytes, count, plural, sum } from '../../text/format.ts'
+
+export const moveColumns: ReadonlyArray<Column<Move>> = [
+  { title: 'Topic', value: move => move.topic },
+  { title: 'Partition', width: 84, value: move => move.partition },
+  { title: 'From brokers', width: 120, value: move => move.from.join(', ') },
+  { title: 'To brokers', width: 120, value: move => move.to.join(', ') }
+]
+
+interface Plan {
+  readonly moves: readonly Move[]
+  readonly hiddenPartitions?: number | undefined
+}
+
+export function HiddenPartitions ({ hiddenPartitions: hidden }: Omit<Plan, 'moves'>): VNode | null {
+  if (hidden === undefined) return null
+  return <Notice tone='warning' title={`This leaves out ${plural(hidden, 'partition')}.`}>
+    You may not describe their topics.
+  </Notice>
+}
+
+export const movesText = ({ moves, hiddenPartitions }: Plan): string =>
+  `${plural(moves.length, hiddenPartitions === undefined ? 'partition' : 'visible partition')} will move.`
+
+export function PlannedMoves ({ moves, hiddenPartitions }: Plan): VNode {
+  return <>
+    <HiddenPartitions hiddenPartitions={hiddenPartitions} />
+    {moves.length > 0 && <p>The plan copies {bytes(sum(moves, move => move.bytes))}.</p>}
+    <Table<Move>
+      label='Planned moves'
+      rows={moves}
+      keyOf={move => `${move.topic} ${move.partition}`}
+      columns={[...moveColumns, {
+        title: 'Copies',
+        width: 96,
+        value: move => move.bytes ?? 0,
+        cell: move => bytes(move.bytes)
+      }]}
+      empty={<p>Nothing {hiddenPartitions !== undefined && 'that you can see '}needs to move.</p>} />
+  </>
+}
+
+export function BrokerActions ({ broker: { id, state, replicas } }: { broker: Broker }): VNode {
+  const plan = (route: 'POST /brokers/:id/drain' | 'POST /brokers/:id/fill', verb: string, effect: string): VNode =>
+    <Action
+      title={`${verb} broker ${id}`}
+      submit={verb}
+      needs={onCluster('Alter')}
+      call={() => api(route, { id, body: {} })}
+      preview={() => api(route, { id, body: { dryRun: true } })}
+      showPreview={preview => <PlannedMoves {...preview} />}
+      done={movesText}>
+      <p>{effect} Clients keep working meanwhile.</p>
+    </Action>
+  const undrain = <Action
+    title={`Stop draining broker ${id}`}
+    submit='Stop draining'
+    needs={onCluster('Alter')}
+    call={() => api('DELETE /brokers/:id/drain', { id })}
+    done={() => 'The broker takes replicas again.'}>
+    <p>The broker takes replicas again. Those that have moved stay where they are until you fill it.</p>
+  </Action>
+  const remove = <Action
+    title={`Remove broker ${id}`}
+    submit='Remove'
+    isDestructive
+    needs={onCluster('Alter')}
+    call={() => api('DELETE /brokers/:id', { id })}
+    done={() => `Removed broker ${id}.`}
+    next={() => link('brokers')}>
+    <p>The cluster forgets the broker, which must be drained and stopped. It has {count(replicas)} replicas.</p>
+  </Action>
+  return <>
+    {state === 'up' &&
+      <Opener dialog={plan('POST /brokers/:id/fill', 'Fill', 'A fair share of the replicas moves to this broker.')}>
+        Fill
+      </Opener>}
+    {state === 'draining'
+      ? <Opener dialog={undrain}>Stop draining</Opener>
+      : <Opener
+        dialog={plan(
+          'POST /brokers/:id/drain',
+          'Drain',
+          'All replicas move to other brokers, so that this one can be removed.'
+        )}>
+        Drain
+      </Opener>}
+    {state !== 'up' && <Opener kind='danger' icon='trash' dialog={remove}>Remove</Opener>}
+  </>
+}

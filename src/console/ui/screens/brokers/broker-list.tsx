@@ -1,0 +1,134 @@
+/** The brokers of the cluster, and the partitions that are moving between them. */
+import type { VNode } from 'preact'
+import type { Broker, ListedMove } from '../../../api/schemas/cluster.ts'
+import { Action, onCluster, Opener } from '../../components/action.tsx'
+import { Badge, Card, Empty, Meter, Stat, Stats } from '../../components/basics.tsx'
+import { Loaded, Page } from '../../components/page.tsx'
+import { actionsColumn, numberColumn, Filter, Table } from '../../components/table.tsx'
+import { api, link } from '../../state/api.ts'
+import { useList, usePolled } from '../../state/polling.ts'
+import { useSearchedList } from '../../state/search.ts'
+import { count, sum, unknown } from '../../text/format.ts'
+import { moveColumns } from './broker-actions.tsx'
+import { Placement, Rebalance } from './placement.tsx'
+
+export function BrokerList (): VNode {
+  const { data: cluster } = usePolled(api('GET /cluster'))
+  const brokers = useList(api('GET /brokers'))
+  return <Page
+    title='Brokers'
+    actions={
+      <>
+        <a class='button' href={link('brokers', 'defaults')}>Defaults of topics</a>
+        {(cluster?.brokers ?? 0) > 1 && <Opener dialog={<Rebalance />}>Rebalance</Opener>}
+      </>
+    }>
+    <Placement />
+    <Stats>
+      <Stat label='Brokers up' tone={cluster && cluster.brokersUp < cluster.brokers && 'bad'}>
+        {count(cluster?.brokersUp)} of {count(cluster?.brokers)}
+      </Stat>
+      <Stat label='Partitions' note='with internal topics'>{count(cluster?.partitions)}</Stat>
+      <Stat label='Leaderless' tone={Boolean(cluster?.leaderless) && 'bad'}>{count(cluster?.leaderless)}</Stat>
+      <Stat label='Under-replicated' tone={Boolean(cluster?.underReplicated) && 'warning'}>
+        {count(cluster?.underReplicated)}
+      </Stat>
+      <Stat label='Feature level'>{count(cluster?.featureLevel)}</Stat>
+    </Stats>
+    <Card>
+      <Loaded from={brokers}>
+        {({ items }) =>
+          <Table<Broker>
+            label='Brokers'
+            rows={items}
+            keyOf={broker => broker.id}
+            sort='Id'
+            columns={[
+              { title: 'Id', width: 60, value: broker => broker.id },
+              {
+                title: 'Name',
+                value: broker => broker.name,
+                cell: ({ id, name }) => <a href={link('brokers', id)}>{name || `Broker ${id}`}</a>
+              },
+              {
+                title: 'State',
+                width: 156,
+                value: broker => broker.state,
+                cell: broker => <BrokerBadges broker={broker} />
+              },
+              { title: 'Address', isMinor: true, value: ({ host, port }) => `${host}:${port}` },
+              { title: 'Version', width: 80, isMinor: true, value: broker => broker.version ?? unknown },
+              numberColumn('Leaders', broker => broker.leaders, { width: 80, isMinor: true }),
+              numberColumn('Replicas', broker => broker.replicas, { width: 84, isMinor: true }),
+              {
+                title: 'Threads busy',
+                width: 150,
+                isMinor: true,
+                cell: ({ threads }) =>
+                  threads.length === 0
+                    ? unknown
+                    : <Usage share={(sum(threads, thread => thread.busy) ?? NaN) / threads.length} />
+              },
+              {
+                title: 'Disk used',
+                width: 150,
+                isMinor: true,
+                cell: ({ disk }) => disk === null ? unknown : <Usage share={1 - disk.freeBytes / disk.totalBytes} />
+              }
+            ]} />}
+      </Loaded>
+    </Card>
+    <Moves />
+  </Page>
+}
+
+export function BrokerBadges ({ broker: { state, unfit, isController } }: { broker: Broker }): VNode {
+  return <>
+    <Badge tone={state === 'up' ? 'good' : state === 'down' ? 'bad' : 'warning'}>{state}</Badge>
+    {unfit && <Badge tone='bad'>unfit: {unfit}</Badge>}
+    {isController && <Badge tone='info'>controller</Badge>}
+  </>
+}
+
+export function Usage ({ share }: { share: number }): VNode {
+  return <Meter share={share} tone={share >= 0.9 ? 'bad' : share >= 0.8 && 'warning'} />
+}
+
+function Moves (): VNode {
+  const moves = useSearchedList(api('GET /moves'))
+  const cancel = (topic: string, partition: number): VNode =>
+    <Action
+      title={`Cancel the move of partition ${partition} of ${topic}`}
+      submit='Cancel move'
+      needs={onCluster('Alter')}
+      call={() => api('DELETE /moves/:topic/:partition', { topic, partition })}
+      done={() => 'The move is cancelled.'}>
+      <p>The partition stays on the brokers that had it before the move.</p>
+    </Action>
+  return <Card title='Moving partitions' actions={<Filter label='Filter by topic' />}>
+    <Loaded from={moves}>
+      {({ items }) =>
+        <Table<ListedMove>
+          label='Moving partitions'
+          rows={items}
+          keyOf={move => `${move.topic} ${move.partition}`}
+          textOf={move => move.topic}
+          empty={
+            <Empty icon='transactions' title='No partition is moving'>
+              Open a broker to drain or fill it, or move one partition from its topic's page.
+            </Empty>
+          }
+          columns={[
+            ...moveColumns,
+            { title: 'Waits for', value: move => move.waitsFor?.text ?? '' },
+            actionsColumn(
+              96,
+              ({ topic, partition }) =>
+                <Opener label={`Cancel the move of ${topic} ${partition}`} dialog={cancel(topic, partition)}>
+                  Cancel
+                </Opener>
+            )
+          ]} />}
+    </Loaded>
+  </Card>
+}

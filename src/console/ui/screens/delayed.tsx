@@ -1,0 +1,269 @@
+/** Delayed messages: the topics that have some, their due times, and the history of one message. */
+import type { VNode } from 'preact'
+import type { DelayedMessage, DelayedTotals } from '../../api/schemas/pending.ts'
+import { Action, onTopic, Opener } from '../components/action.tsx'
+import { Badge, Card, Empty, Facts, Time, type Tone } from '../components/basics.tsx'
+import { BytesView, Excerpt, excerptBytes, Headers, shownMax } from '../components/bytes.tsx'
+import { Dialog } from '../components/dialog.tsx'
+import { AddressForm, Input, momentOf, Row, Select } from '../components/fields.tsx'
+import { History } from '../components/history.tsx'
+import { Loaded, Page } from '../components/page.tsx'
+import { Pager } from '../components/pager.tsx'
+import { actionsColumn, numberColumn, Filter, Table } from '../components/table.tsx'
+import { useAddress } from '../state/address.ts'
+import { api, link } from '../state/api.ts'
+import { usePolled } from '../state/polling.ts'
+import { useSearchedList } from '../state/search.ts'
+import { bytes, count, dateTime, duration, sentence } from '../text/format.ts'
+import { delayedPlots } from './plots.ts'
+
+const noneWaiting = <Empty icon='clock' title='No message is waiting'>
+  A delayed message stays hidden until it is due, and a held one until it is released. To send one, choose “Produce
+  message” on a topic's page and fill in a delay or a hold.
+</Empty>
+
+const defaultPriority = 1024
+const tones: Readonly<Record<string, Tone>> = { waiting: 'info', held: 'warning', delivered: 'good', expired: 'bad' }
+const isPending = ({ state }: { state: string }): boolean => state === 'waiting' || state === 'held'
+const dueLabel = (state: string): string => state === 'held' ? 'Expires at' : 'Due at'
+
+export function DelayedTopics (): VNode {
+  const totals = useSearchedList(api('GET /delayed'))
+  return <Page title='Delayed messages' about='Open a topic to cancel, reschedule or release its messages.'>
+    <Card>
+      <div class='toolbar'>
+        <Filter label='Filter topics' />
+      </div>
+      <Loaded from={totals}>
+        {({ items }) =>
+          <Table<DelayedTotals>
+            label='Topics with delayed messages'
+            rows={items}
+            keyOf={row => row.topic}
+            textOf={row => row.topic}
+            sort='Topic'
+            empty={noneWaiting}
+            columns={[
+              {
+                title: 'Topic',
+                value: row => row.topic,
+                cell: ({ topic }) => <a href={link('topics', topic, 'delayed')}>{topic}</a>
+              },
+              numberColumn('Waiting', row => row.pending, { width: 92 }),
+              numberColumn('Size', row => row.pendingBytes, { format: bytes, isMinor: true }),
+              numberColumn('Delivered', row => row.delivered, { isMinor: true }),
+              numberColumn('Cancelled', row => row.cancelled, { isMinor: true }),
+              numberColumn('Next due', row => row.nextDueMs, {
+                width: 140,
+                isMinor: true,
+                cell: row => <Time ms={row.nextDueMs} />
+              }),
+              numberColumn('Lateness', row => row.lateMs, {
+                width: 120,
+                cell: ({ lateMs }) =>
+                  lateMs >= 1000
+                    ? <Badge tone='bad'>{duration(lateMs)} late</Badge>
+                    : <Badge tone='good'>On time</Badge>
+              })
+            ]} />}
+      </Loaded>
+    </Card>
+    <History plots={delayedPlots} />
+  </Page>
+}
+
+export function DelayedMessages ({ topic }: { topic: string }): VNode {
+  const { query, hrefWith } = useAddress()
+  const list = usePolled(api('GET /topics/:topic/delayed', { topic, query: { cursor: query.cursor } }))
+  const totals = list.data?.totals
+  return <Card
+    title='Delayed messages'
+    hint={totals &&
+      `${count(totals.pending)} waiting${
+        totals.lateMs >= 1000 ? `; the next is ${duration(totals.lateMs)} late` : ''
+      }.`}>
+    <AddressForm>
+      <Row>
+        <Input name='id' label='Message id' placeholder='An id, or own: and an idempotency key' required />
+        <div class='actions'>
+          <button type='submit' class='button'>Show history</button>
+        </div>
+      </Row>
+    </AddressForm>
+    <Loaded from={list}>
+      {({ items, cursor }) =>
+        <>
+          <Table<DelayedMessage>
+            label='Delayed messages'
+            rows={items}
+            keyOf={message => message.id!}
+            empty={noneWaiting}
+            columns={[
+              {
+                title: 'Id',
+                cell: ({ id }) =>
+                  <a href={hrefWith({ id })}>
+                    <code>{id}</code>
+                  </a>
+              },
+              { title: 'Idempotency key', isMinor: true, value: message => message.ownId ?? '' },
+              {
+                title: 'Due',
+                width: items.some(({ state }) => state === 'held') ? 224 : 140,
+                value: message => message.dueMs,
+                cell: ({ state, dueMs }) =>
+                  <>
+                    {state === 'held' && <>
+                      <Badge tone={tones.held}>held</Badge>expires{' '}
+                    </>}
+                    <Time ms={dueMs} />
+                  </>
+              },
+              {
+                title: 'Due at',
+                width: 170,
+                isMinor: true,
+                cell: ({ state, dueMs }) => state === 'held' ? 'After its release' : dateTime(dueMs)
+              },
+              items.some(({ priority }) => priority !== undefined) &&
+              numberColumn('Priority', message => message.priority ?? defaultPriority, { width: 80, isMinor: true }),
+              numberColumn('Size', message => message.bytes, { width: 88, format: bytes, isMinor: true }),
+              {
+                ...actionsColumn<DelayedMessage>(196, message => <Actions topic={topic} message={message} />),
+                isMinor: true
+              }
+            ]} />
+          <Pager cursor={cursor} />
+        </>}
+    </Loaded>
+    {query.id !== undefined && <Drawer topic={topic} id={query.id} />}
+  </Card>
+}
+
+function Drawer ({ topic, id }: { topic: string, id: string }): VNode {
+  const { change } = useAddress()
+  const details = usePolled(api('GET /topics/:topic/delayed/:id', { topic, id, query: { truncate: shownMax } }))
+  return <Dialog kind='drawer' title={`Delayed message ${id}`} onClose={() => change({ id: undefined })}>
+    <div class='body'>
+      <Loaded from={details}>
+        {({ state, partition, dueMs, ownId, deliveredOffset, afterReleaseMs, history, ...message }) =>
+          <>
+            <Facts
+              facts={{
+                State: <Badge tone={tones[state]}>{state}</Badge>,
+                Partition: partition,
+                [dueLabel(state)]: dueMs !== null && dateTime(dueMs),
+                'Delay after release': afterReleaseMs !== undefined && duration(afterReleaseMs),
+                Priority: message.priority !== undefined && count(message.priority),
+                Size: bytes(message.bytes),
+                'Idempotency key': ownId,
+                Cancels: message.cancels,
+                Releases: message.releases,
+                'Delivered at': deliveredOffset !== null &&
+                  <a href={`${link('topics', topic)}?message=${partition}-${deliveredOffset}`}>
+                    Offset {deliveredOffset}
+                  </a>
+              }} />
+            {message.headers && <>
+              <BytesView label='Value' bytes={message.value ?? null} />
+              <BytesView label='Key' bytes={message.key ?? null} />
+              <Headers headers={message.headers} />
+            </>}
+            <ContentError code={message.contentError} />
+            <div class='part'>
+              <h3>History</h3>
+              <ol class='steps'>
+                {history.map((step, index) => <li key={index}>{sentence(step)}</li>)}
+                {isPending({ state }) && <li>
+                  {state === 'held' ? 'Unless it is released, it expires' : 'It is due'} <Time ms={dueMs} />.
+                </li>}
+              </ol>
+            </div>
+          </>}
+      </Loaded>
+    </div>
+    {details.data && isPending(details.data) && <footer>
+      <Actions topic={topic} message={details.data} />
+    </footer>}
+  </Dialog>
+}
+
+function ContentError ({ code }: { code: string | undefined }): VNode | null {
+  const reason = code === 'TOPIC_AUTHORIZATION_FAILED' ? 'you need Read on the topic' : code
+  return code === undefined ? null : <p class='muted'>The key and value are not shown: {reason}.</p>
+}
+
+/** Shows the start of a delayed or uncommitted (half) message's key and value, in the dialogs that act on it. */
+export function PendingExcerpt ({ topic, id }: { topic: string, id: string }): VNode {
+  const call = api('GET /topics/:topic/delayed/:id', { topic, id, query: { truncate: excerptBytes } })
+  const { key = null, value, contentError } = usePolled(call, { isConstant: true }).data ?? {}
+  if (value === undefined) return <ContentError code={contentError} />
+  return <Facts facts={{ Key: <Excerpt bytes={key} />, Value: <Excerpt bytes={value} /> }} />
+}
+
+function Actions ({ topic, message }: { topic: string, message: DelayedMessage }): VNode {
+  const id = message.id!
+  const facts = <>
+    <Facts
+      facts={{
+        Id: id,
+        Topic: topic,
+        [dueLabel(message.state)]: dateTime(message.dueMs),
+        'Idempotency key': message.ownId
+      }} />
+    <PendingExcerpt topic={topic} id={id} />
+  </>
+  const reschedule = <Action
+    title='Reschedule the message'
+    submit='Reschedule'
+    needs={onTopic('Write', topic)}
+    call={({ delay, at }) =>
+      api('PATCH /topics/:topic/delayed/:id', {
+        topic,
+        id,
+        body: at === undefined ? { delay: delay ?? '0' } : { at: momentOf(at)! }
+      })}
+    done={({ dueMs }) =>
+      dueMs === null ? 'The message is rescheduled.' : `The message is now due at ${dateTime(dueMs)}.`}>
+    {({ when }) =>
+      <>
+        {facts}
+        <Row>
+          <Select
+            name='when'
+            label='Deliver'
+            options={[['delay', 'After a delay'], ['at', 'At a time'], ['now', 'Now']]} />
+          {when === 'delay' &&
+            <Input name='delay' label='Delay from now' initial='1h' required hint='Such as 30s, 15m or 2d.' />}
+          {when === 'at' && <Input name='at' label='Date and time' type='datetime-local' step={1} required />}
+        </Row>
+      </>}
+  </Action>
+  const release = <Action
+    title='Release the message'
+    submit='Release'
+    needs={onTopic('Write', topic)}
+    call={() => api('POST /topics/:topic/delayed/:id/release', { topic, id })}
+    done={() => 'The message is released.'}>
+    <p>
+      The message will be delivered {message.afterReleaseMs ? `in ${duration(message.afterReleaseMs)}` : 'at once'}.
+    </p>
+    {facts}
+  </Action>
+  const cancel = <Action
+    title='Cancel the message'
+    submit='Cancel message'
+    isDestructive
+    needs={onTopic('Write', topic)}
+    call={() => api('DELETE /topics/:topic/delayed/:id', { topic, id })}
+    done={({ state }) => `The message is ${state}.`}>
+    <p>The message will never be delivered. This cannot be undone.</p>
+    {facts}
+  </Action>
+  return <>
+    {message.state === 'held'
+      ? <Opener label={`Release ${id}`} dialog={release}>Release</Opener>
+      : <Opener label={`Reschedule ${id}`} dialog={reschedule}>Reschedule</Opener>}
+    <Opener kind='danger' label={`Cancel ${id}`} dialog={cancel}>Cancel</Opener>
+  </>
+}

@@ -1,0 +1,180 @@
+/** The dialogs that put, kick, delete and cancel jobs, and pause a tube. */
+import type { VNode } from 'preact'
+import type { Job } from '../../../api/schemas/jobs.ts'
+import { Action, onTube, Opener } from '../../components/action.tsx'
+import { Notice, type Parent } from '../../components/basics.tsx'
+import { BytesView } from '../../components/bytes.tsx'
+import { Input, numberOf, Row, TextArea, type Values } from '../../components/fields.tsx'
+import { api, link, type QueryFor } from '../../state/api.ts'
+import { plural } from '../../text/format.ts'
+
+export function PutJob ({ tube }: { tube?: string }): VNode {
+  return <Action
+    title='Put a job'
+    submit='Put'
+    needs={tube === undefined ? undefined : onTube('Write', tube)}
+    call={({ tube, body = '', delay, ownId, debounceId, ...options }) =>
+      api('POST /tubes/:tube/jobs', {
+        tube: tube!,
+        body,
+        query: { ...jobOptionsIn(options), delay, ownId, debounceId }
+      })}
+    done={({ id, isNew }) => isNew ? `Put job ${id}.` : `Job ${id} already has this idempotency key. Nothing was put.`}
+    next={({ tube }) => link('jobs', tube!)}>
+    <Input name='tube' label='Tube' initial={tube ?? 'default'} required />
+    <TextArea name='body' label='Body' />
+    <JobOptions>
+      <Input name='delay' label='Delay' placeholder='None' hint='Such as 30s or 2h.' />
+    </JobOptions>
+    <Row>
+      <Input name='ownId' label='Idempotency key' placeholder='None' hint='The first job with this key stays.' />
+      <Input name='debounceId' label='Debounce id' placeholder='None' hint='Replaces the waiting job with this id.' />
+    </Row>
+  </Action>
+}
+
+/** The form fields for a job's options, shared by the dialogs that put a single job and that set a schedule. */
+export function JobOptions ({ children, initial = {} }: Parent & { initial?: Values | undefined }): VNode {
+  return <Row>
+    <Input
+      name='priority'
+      initial={initial.priority}
+      label='Priority'
+      type='number'
+      min={0}
+      placeholder='1024'
+      hint='The smallest goes first.' />
+    {children}
+    <Input name='ttr' initial={initial.ttr} label='Time to run' placeholder='60s' hint='For each attempt.' />
+    <Input name='key' initial={initial.key} label='Key' placeholder='None' hint='Such as a tenant.' />
+    <Input
+      name='keep'
+      initial={initial.keep}
+      label='Keep the result for'
+      placeholder='Not at all'
+      hint='Such as 1h; at most 7d.' />
+    <Input
+      name='keepFailed'
+      initial={initial.keepFailed}
+      label='Cancel if failed for'
+      placeholder='Never'
+      hint='Such as 30d.' />
+  </Row>
+}
+
+export function jobOptionsIn ({ priority, ttr, key, keep, keepFailed }: Values): QueryFor<'POST /tubes/:tube/jobs'> {
+  return { priority: numberOf(priority), ttr, key, keep, keepFailed }
+}
+
+/** The buttons for an unfinished job. With `isShort`, for table rows, only one of Cancel and Delete is shown. */
+export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): VNode {
+  const { id, tube, state } = job
+  const kick = <Action
+    title={`Kick job ${id}`}
+    submit='Kick'
+    needs={onTube('Alter', tube)}
+    call={() => api('POST /jobs/:id/:action', { id, action: 'kick' })}
+    done={() => `Job ${id} is ready.`}>
+    <p>The job becomes ready at once, and the next free worker gets it.</p>
+    {job.wasDebounced && <p>It was debounced, and runs even if a newer job with its debounce id has already run.</p>}
+  </Action>
+  // A table row shows either Cancel or Delete. They differ only if the job or another job of its flow is running, so
+  // the row shows Cancel when that is possible.
+  const showsCancel = !isShort || state === 'reserved' || isInFlow(job)
+  return <>
+    {(state === 'buried' || state === 'delayed') && <Opener label={`Kick job ${id}`} dialog={kick}>Kick</Opener>}
+    {showsCancel && <EndJob job={job} action='cancel' isShort={isShort} />}
+    {state !== 'reserved' && !(isShort && showsCancel) && <EndJob job={job} action='delete' isShort={isShort} />}
+  </>
+}
+
+const isInFlow = ({ parent, children }: Job): boolean => parent !== null || children > 0
+
+const endings = {
+  cancel: {
+    verb: 'Cancel',
+    past: 'Cancelled',
+    effect: 'The job ends for good. A worker that has it is told to stop, and its result is discarded.',
+    relatives: 'This includes those that are running.'
+  },
+  delete: {
+    verb: 'Delete',
+    past: 'Deleted',
+    effect: 'No worker will get this job.',
+    relatives: 'Those that are running may finish.'
+  }
+}
+
+function EndJob ({ job, action, isShort }: { job: Job, action: keyof typeof endings, isShort?: boolean }): VNode {
+  const { id, tube, body } = job
+  const { verb, past, effect, relatives } = endings[action]
+  const dialog = <Action
+    title={`${verb} job ${id}`}
+    submit={`${verb} job`}
+    isDestructive
+    needs={onTube('Delete', tube)}
+    call={() => api('POST /jobs/:id/:action', { id, action })}
+    done={() => `${past} job ${id}.`}
+    next={() => location.pathname + location.search.replace(/&?job=\d+/, '')}>
+    <p>{effect} This cannot be undone.</p>
+    {isInFlow(job) && <Notice tone='warning' title='The job is part of a flow.'>
+      {job.onChildFailure === 'run'
+        ? `Its ancestors run without it, and its unfinished descendants are cancelled. ${relatives}`
+        : `All unfinished jobs of the flow are cancelled too. ${relatives}`}
+    </Notice>}
+    <BytesView label='Body' bytes={body} />
+  </Action>
+  return <Opener kind='danger' label={`${verb} job ${id}`} dialog={dialog}>{isShort ? verb : `${verb} job`}</Opener>
+}
+
+export function FindJob ({ tube, hrefOf }: { tube: string, hrefOf: (id: number) => string }): VNode {
+  return <Action
+    title={`Find a job of ${tube}`}
+    submit='Find'
+    needs={onTube('Read', tube)}
+    call={({ ownId }) => api('GET /tubes/:tube/own-ids/:ownId', { tube, ownId: ownId! })}
+    done={({ id }) => `Found job ${id}.`}
+    next={(_values, { id }) => hrefOf(id)}>
+    <Input name='ownId' label='Idempotency key' required hint='The idempotency key that the job was put with.' />
+  </Action>
+}
+
+export function KickAll ({ tube }: { tube: string }): VNode {
+  const call = ({ limit }: Values, dryRun?: true) =>
+    api('POST /tubes/:tube/kick', { tube, body: { limit: numberOf(limit), dryRun } })
+  return <Action
+    title={`Kick the failed jobs of ${tube}`}
+    submit='Kick'
+    needs={onTube('Alter', tube)}
+    call={call}
+    preview={values => call(values, true)}
+    showPreview={({ count }) =>
+      <p>
+        <strong>{plural(count, 'job')}</strong> will become ready. Fix the cause first, or they fail again.
+      </p>}
+    done={({ count, warning }) => `Kicked ${plural(count, 'job')}.${warning ? ` Note that ${warning}.` : ''}`}>
+    <Input name='limit' label='At most' type='number' min={1} placeholder='All' />
+  </Action>
+}
+
+export function PauseTube ({ name, isPaused }: { name: string, isPaused: boolean }): VNode {
+  const verb = isPaused ? 'Resume' : 'Pause'
+  const dialog = <Action
+    title={`${verb} ${name}`}
+    submit={verb}
+    needs={onTube('Alter', name)}
+    call={({ duration }) =>
+      isPaused
+        ? api('POST /tubes/:tube/resume', { tube: name })
+        : api('POST /tubes/:tube/pause', { tube: name, body: { duration } })}
+    done={() => isPaused ? 'Workers get jobs again.' : 'The tube is paused.'}>
+    {isPaused
+      ? <p>Workers get jobs again at once.</p>
+      : <Input
+        name='duration'
+        label='Duration'
+        placeholder='Until it is resumed'
+        hint='Workers get no new jobs for this long, such as 10m. Jobs can still be put.' />}
+  </Action>
+  return <Opener icon={isPaused ? 'play' : 'pause'} dialog={dialog}>{verb}</Opener>
+}

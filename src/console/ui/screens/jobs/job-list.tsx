@@ -1,0 +1,157 @@
+/** The jobs of a tube: the first ones of each state, or those that contain a text. */
+import type { VNode } from 'preact'
+import type { Job } from '../../../api/schemas/jobs.ts'
+import { Opener } from '../../components/action.tsx'
+import { Button, Card, Empty, Segments, Time } from '../../components/basics.tsx'
+import { Excerpt, excerptBytes } from '../../components/bytes.tsx'
+import { AddressForm, Input, Row } from '../../components/fields.tsx'
+import { Icon } from '../../components/icon.tsx'
+import { Loaded } from '../../components/page.tsx'
+import { actionsColumn, numberColumn, Table } from '../../components/table.tsx'
+import { useAddress } from '../../state/address.ts'
+import { api } from '../../state/api.ts'
+import { refreshAll, usePolled } from '../../state/polling.ts'
+import { count } from '../../text/format.ts'
+import { FindJob, JobActions, KickAll } from './job-actions.tsx'
+import { byAttention, JobResult, JobState, stateOf } from './job.tsx'
+
+const states: Record<Job['state'] | 'all', string> = {
+  all: 'Unfinished',
+  ready: 'Ready',
+  reserved: 'Reserved',
+  delayed: 'Delayed',
+  buried: 'Failed',
+  blocked: 'Blocked',
+  failed: 'Child failed',
+  done: 'Done'
+}
+const emptyHints: Partial<Record<keyof typeof states, string>> = {
+  buried: 'A job is listed here when it has no attempts left. While it waits for a retry, it is delayed.',
+  blocked: 'A job of a flow is blocked until its children have ended. Put a flow with “ringmq jobs put-flow”.',
+  failed: 'A job of a flow is listed here while one of its descendants has failed.',
+  done: 'A finished job is deleted, unless it keeps its result. Choose “Put job”, and fill in “Keep the result for”.'
+}
+
+const adjectiveOf = (state: Job['state'] | undefined): string => states[state ?? 'all'].toLowerCase()
+
+export function Jobs ({ tube, hasBuried }: { tube: string, hasBuried: boolean }): VNode {
+  const { query, change, hrefWith } = useAddress()
+  const state = Object.keys(states).find((state): state is Job['state'] => state !== 'all' && state === query.state)
+  // Choosing the state `done` clears the search text, because finished jobs no longer have a body to search.
+  const choose = (state: string): void =>
+    change({ state, cursor: undefined, ...state === 'done' && { text: undefined } })
+  return <Card>
+    <AddressForm onSubmit={() => setTimeout(refreshAll)}>
+      {state !== 'done' && <input type='hidden' name='state' value={state ?? ''} />}
+      <Row>
+        <Input
+          key={state === 'done'}
+          name='text'
+          label='Contains'
+          initial={query.text}
+          placeholder='Text in the body or last error of an unfinished job' />
+        <div class='actions'>
+          <button type='submit' class='button'>
+            <Icon name='search' />Search
+          </button>
+          <Opener dialog={<FindJob tube={tube} hrefOf={job => hrefWith({ job })} />}>Find by idempotency key</Opener>
+        </div>
+      </Row>
+    </AddressForm>
+    <div class='toolbar'>
+      <Segments label='State' options={states} value={state ?? 'all'} onChange={choose} />
+      {hasBuried && <Opener icon='redo' dialog={<KickAll tube={tube} />}>Kick failed jobs</Opener>}
+    </div>
+    {query.text && state !== 'done'
+      ? <Matches tube={tube} state={state} text={query.text} />
+      : <FirstJobs tube={tube} state={state} />}
+  </Card>
+}
+
+function FirstJobs ({ tube, state }: { tube: string, state: Job['state'] | undefined }): VNode {
+  const query = { state, limit: state === undefined ? 25 : 500, truncate: excerptBytes }
+  const jobs = usePolled(api('GET /tubes/:tube/jobs', { tube, query }))
+  const empty = <Empty
+    icon='jobs'
+    title={state === 'failed' ? 'No jobs with a failed child' : `No ${adjectiveOf(state)} jobs`}>
+    {emptyHints[state ?? 'all'] ?? 'Choose “Put job” to add one.'}
+  </Empty>
+  return <Loaded from={jobs}>
+    {({ items, total }) =>
+      <>
+        <JobTable items={items} empty={empty} />
+        {total > items.length && <footer>These are the first {count(items.length)} of {count(total)} jobs.</footer>}
+      </>}
+  </Loaded>
+}
+
+function Matches ({ tube, ...search }: { tube: string, text: string, state?: Exclude<Job['state'], 'done'> }): VNode {
+  const { query: { cursor }, change } = useAddress()
+  const query = { ...search, cursor, truncate: excerptBytes }
+  // Fetch the result once instead of polling, because a search makes the broker read many job bodies.
+  const matches = usePolled(api('GET /tubes/:tube/search', { tube, query }), { isConstant: true })
+  return <Loaded from={matches}>
+    {({ items, cursor: next }) =>
+      <>
+        <JobTable
+          items={items}
+          empty={
+            <Empty icon='search' title={cursor === undefined ? 'No matches' : 'No further matches'}>
+              None of the {search.state === 'failed' ? 'waiting' : adjectiveOf(search.state)}{' '}
+              jobs that were examined contains this text.
+            </Empty>
+          } />
+        {next !== null && <footer>
+          The tube has more jobs.
+          <Button onClick={() => change({ cursor: next })}>Search further</Button>
+        </footer>}
+      </>}
+  </Loaded>
+}
+
+function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): VNode {
+  const { hrefWith } = useAddress()
+  const isDone = items[0]?.state === 'done'
+  return <Table<Job>
+    label='Jobs'
+    rows={items.toSorted(byAttention)}
+    keyOf={job => job.id}
+    empty={empty}
+    columns={[
+      {
+        title: 'Job',
+        width: 96,
+        value: job => job.id,
+        cell: ({ id }) => <a href={hrefWith({ job: id })}>{id}</a>
+      },
+      {
+        title: 'State',
+        width: 116,
+        value: stateOf,
+        cell: job => <JobState job={job} />
+      },
+      items.some(job => job.key !== null) &&
+      { title: 'Key', width: 110, isMinor: true, value: job => job.key ?? '' },
+      items.some(job => job.holdsKey) &&
+      { title: 'Holds key', width: 100, isMinor: true, value: job => job.holdsKey ? 'yes' : '' },
+      {
+        title: isDone ? 'Result' : 'Body',
+        cell: job =>
+          <a class='plain' href={hrefWith({ job: job.id })} tabIndex={-1}>
+            {isDone ? <JobResult job={job} /> : <Excerpt bytes={job.body} />}
+          </a>
+      },
+      items.some(job => job.lastError !== null) &&
+      { title: 'Last error', wraps: true, isMinor: true, cell: job => job.lastError },
+      numberColumn('Attempts', job => job.attempts, { width: 88, isMinor: true }),
+      !isDone && numberColumn('Priority', job => job.priority, { width: 84, isMinor: true }),
+      numberColumn(isDone ? 'Ended' : 'Put', job => job.createdMs, {
+        width: 144,
+        isMinor: true,
+        cell: job => <Time ms={job.createdMs} />
+      }),
+      items.some(job => job.dueMs !== null) &&
+      numberColumn('Due', job => job.dueMs, { width: 124, cell: job => job.dueMs !== null && <Time ms={job.dueMs} /> }),
+      !isDone && { ...actionsColumn<Job>(154, job => <JobActions job={job} isShort />), isMinor: true }
+    ]} />
+}

@@ -1,0 +1,208 @@
+/** The screen for open transactions and for half messages, which stay hidden until their producer commits them. */
+import type { VNode } from 'preact'
+import type { HalfMessage, Transaction } from '../../api/schemas/pending.ts'
+import { Action, onTopic, Opener } from '../components/action.tsx'
+import { Badge, Card, Empty, Facts, Segments, Time } from '../components/basics.tsx'
+import { Dialog } from '../components/dialog.tsx'
+import { Loaded, Page } from '../components/page.tsx'
+import { Pager } from '../components/pager.tsx'
+import { actionsColumn, numberColumn, Filter, Table } from '../components/table.tsx'
+import { useAddress } from '../state/address.ts'
+import { api, link, type Result } from '../state/api.ts'
+import { usePolled } from '../state/polling.ts'
+import { useSearchedList } from '../state/search.ts'
+import { bytes, dateTime, duration } from '../text/format.ts'
+import { PendingExcerpt } from './delayed.tsx'
+
+export function Transactions (): VNode {
+  const { query, hrefWith } = useAddress()
+  const open = useSearchedList(api('GET /transactions'))
+  return <Page title='Transactions'>
+    <Card
+      title='Open transactions'
+      hint='Read-committed consumers wait at the first message of an open transaction.'
+      actions={<Filter label='Filter by id' />}>
+      <Loaded from={open}>
+        {({ items }) =>
+          <Table<Transaction>
+            label='Open transactions'
+            rows={items}
+            keyOf={row => row.id}
+            textOf={row => row.id}
+            sort='Started'
+            empty={
+              <Empty icon='good' title='No transaction is open'>
+                Most last only milliseconds. One that hangs appears here, and you can abort it.
+              </Empty>
+            }
+            columns={[
+              {
+                title: 'Transactional id',
+                value: row => row.id,
+                cell: ({ id }) => <a href={hrefWith({ id })}>{id}</a>
+              },
+              { title: 'State', width: 120, cell: row => <State transaction={row} /> },
+              { title: 'Topics', isMinor: true, value: row => row.topics.map(({ topic }) => topic).join(', ') },
+              {
+                title: 'Started',
+                width: 150,
+                isMinor: true,
+                value: row => row.startedMs,
+                cell: row => <Time ms={row.startedMs} />
+              },
+              numberColumn('Timeout', row => row.timeoutMs, { format: duration, isMinor: true }),
+              actionsColumn(88, ({ id }) => <Abort id={id} />)
+            ]} />}
+      </Loaded>
+    </Card>
+    <Halves />
+    {query.id !== undefined && <Drawer id={query.id} />}
+  </Page>
+}
+
+function State ({ transaction: { isHanging, state } }: { transaction: Transaction }): VNode {
+  return isHanging ? <Badge tone='bad'>Hanging</Badge> : <Badge tone='info'>{state}</Badge>
+}
+
+function Drawer ({ id }: { id: string }): VNode {
+  const { change } = useAddress()
+  const details = usePolled(api('GET /transactions/:id', { id }))
+  return <Dialog kind='drawer' title={`Transaction ${id}`} onClose={() => change({ id: undefined })}>
+    <div class='body'>
+      <Loaded from={details}>{transaction => <Details transaction={transaction} />}</Loaded>
+    </div>
+    {details.data?.state === 'Ongoing' && <footer>
+      <Abort id={id} />
+    </footer>}
+  </Dialog>
+}
+
+function Details ({ transaction }: { transaction: Result<'GET /transactions/:id'> }): VNode {
+  return <>
+    <Facts
+      facts={{
+        State: <State transaction={transaction} />,
+        Started: dateTime(transaction.startedMs),
+        Timeout: duration(transaction.timeoutMs),
+        Producer: `${transaction.producerId}, epoch ${transaction.producerEpoch}`
+      }} />
+    <Table<(typeof transaction.held)[number]>
+      label='Partitions of the transaction'
+      rows={transaction.held}
+      keyOf={row => `${row.topic} ${row.partition}`}
+      empty={<p class='muted'>It holds back no partition.</p>}
+      columns={[
+        { title: 'Topic', value: row => row.topic },
+        { title: 'Partition', width: 84, value: row => row.partition },
+        numberColumn('First offset', row => row.firstOffset, { isMinor: true }),
+        numberColumn(
+          'Offsets held back',
+          ({ end, stableEnd }) => end === null || stableEnd === null ? null : end - stableEnd,
+          { width: 150 }
+        )
+      ]} />
+  </>
+}
+
+function Abort ({ id }: { id: string }): VNode {
+  const dialog = <Action
+    title={`Abort the transaction of ${id}`}
+    submit='Abort'
+    isDestructive
+    needs={{ operation: 'Write', resourceType: 'TransactionalId', resourceName: id }}
+    call={() => api('POST /transactions/:id/abort', { id })}
+    preview={() => api('GET /transactions/:id', { id })}
+    showPreview={transaction => <Details transaction={transaction} />}
+    done={() => 'The transaction is aborted.'}>
+    <p>Read-committed consumers will skip its messages and continue. Its producer gets an error.</p>
+  </Action>
+  return <Opener kind='danger' label={`Abort ${id}`} dialog={dialog}>Abort</Opener>
+}
+
+function Halves (): VNode {
+  const { query, change } = useAddress()
+  const shown = query.half === 'inDoubt' ? 'inDoubt' : 'all'
+  const halves = usePolled(
+    api('GET /half', { query: { inDoubt: shown === 'inDoubt' || undefined, cursor: query.cursor } })
+  )
+  return <Card
+    title='Half messages'
+    hint='Each waits for its producer. If that gives no answer, the message is in doubt, and you must decide.'
+    actions={
+      <Segments
+        label='Half messages to show'
+        value={shown}
+        options={{ all: 'All', inDoubt: 'In doubt' }}
+        onChange={half => change({ half, cursor: undefined })} />
+    }>
+    <Loaded from={halves}>
+      {({ items, cursor }) =>
+        <>
+          <Table<HalfMessage>
+            label='Half messages'
+            rows={items}
+            keyOf={half => half.id}
+            empty={
+              <Empty icon='good' title='Nothing to decide'>
+                The SDK's <code>transactionProducer</code> sends half messages.
+              </Empty>
+            }
+            columns={[
+              { title: 'Transaction', value: half => half.transactionId },
+              {
+                title: 'Topic',
+                isMinor: true,
+                value: half => half.topic,
+                cell: ({ topic }) => <a href={link('topics', topic)}>{topic}</a>
+              },
+              { title: 'Producer group', isMinor: true, value: half => half.group },
+              {
+                title: 'State',
+                width: 110,
+                cell: ({ state }) =>
+                  state === 'inDoubt' ? <Badge tone='bad'>In doubt</Badge> : <Badge tone='info'>Prepared</Badge>
+              },
+              numberColumn('Checks', half => half.checks, { width: 80, isMinor: true }),
+              actionsColumn(190, half =>
+                <>
+                  <Decide half={half} decision='commit' />
+                  <Decide half={half} decision='rollback' />
+                </>)
+            ]} />
+          <Pager cursor={cursor} />
+        </>}
+    </Loaded>
+  </Card>
+}
+
+function Decide ({ half, decision }: { half: HalfMessage, decision: 'commit' | 'rollback' }): VNode {
+  const { topic, id } = half
+  const verb = decision === 'commit' ? 'Commit' : 'Roll back'
+  const dialog = <Action
+    title={`${verb} the half message`}
+    submit={verb}
+    isDestructive={decision === 'rollback'}
+    needs={onTopic('Write', topic)}
+    call={() => api('POST /topics/:topic/half/:id/:decision', { topic, id, decision })}
+    done={() => decision === 'commit' ? 'The message is committed.' : 'The message is rolled back.'}>
+    <p>
+      {decision === 'commit' ? 'Consumers will get the message.' : 'Consumers will never get the message.'}{' '}
+      This cannot be undone, so first look up the transaction in the producer's database.
+    </p>
+    <Facts
+      facts={{
+        Transaction: half.transactionId,
+        Topic: topic,
+        'Producer group': half.group,
+        Id: id,
+        Size: bytes(half.bytes)
+      }} />
+    <PendingExcerpt topic={topic} id={id} />
+  </Action>
+  return <Opener
+    kind={decision === 'rollback' ? 'danger' : undefined}
+    label={`${verb} ${half.transactionId}`}
+    dialog={dialog}>
+    {verb}
+  </Opener>
+}

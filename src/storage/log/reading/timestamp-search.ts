@@ -1,0 +1,280 @@
+/** Finds records by timestamp. The search reads the files off the hot path, using a snapshot of the log's state. */
+import type { Offset } from '../../../base/ids.ts'
+import { CompressionError } from '../../../protocol/record/compression.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  codecOf,
+  isControl,
+  isLogAppendTime,
+  leaderEpochOf,
+  maxTimestampOf,
+  nextOffsetOf,
+  recordCountOf
+} from '../../../protocol/record/record-batch.ts'
+import { readRecords, RecordError, timestampOf } from '../../../protocol/record/records.ts'
+import { type Disk, isMissing } from '../../disk/disk.ts'
+import { segmentSpanMax } from '../segments/offset-index.ts'
+import { walkBatches } from '../recovery/scan.ts'
+import { offsetOfName, type Segment, segmentPath } from '../segments/segment.ts'
+import { readOffsetIndex, readTimeIndex } from '../segments/segment-files.ts'
+
+/** The limit on attempts of one search. A search is repeated if compaction replaces a segment while it runs. */
+const attemptsMax = 5
+
+interface SegmentView {
+  readonly base: Offset
+  readonly fileId: number
+  /** The number of bytes written to the file. */
+  readonly size: number
+  /** The segment's largest timestamp; undefined if it must be read from the segment's time index file. */
+  readonly maxTimestamp: number | undefined
+  /** The position at which the search begins, if the segment's indexes were in memory. */
+  readonly start: number | undefined
+}
+
+export interface TimestampPlan {
+  readonly directory: string
+  /**
+   * The search finds the first record at or after this timestamp. Infinity finds the record with the largest timestamp.
+   */
+  readonly timestamp: number
+  readonly startOffset: Offset
+  /** The search ignores records at or above this offset. */
+  readonly endOffset: Offset
+  readonly segments: readonly SegmentView[]
+}
+
+export interface TimestampFound {
+  readonly offset: Offset
+  readonly timestamp: number
+  /** The term in which the record was written. */
+  readonly leaderEpoch: number
+}
+
+/** Lends a batch's decompressed records to `use`. `codec` is bits 0-2 of the batch's attributes. */
+export type Decompress = <Result>(codec: number, stored: Uint8Array, use: (payload: Uint8Array) => Result) => Result
+
+/** Captures the log's current state, so that the search can run without access to the log. */
+export function planTimestampSearch (
+  directory: string,
+  segments: readonly Segment[],
+  timestamp: number,
+  startOffset: Offset,
+  endOffset: Offset
+): TimestampPlan {
+  // Skip empty segments and those outside `[startOffset, endOffset)`. Files can remain below the log start.
+  const searched = segments.filter(({ base, writtenSize }, index) =>
+    base < endOffset && writtenSize > 0 && (segments[index + 1]?.base ?? Infinity) > startOffset
+  )
+  return {
+    directory,
+    timestamp,
+    startOffset,
+    endOffset,
+    segments: searched.map(segment => ({
+      base: segment.base,
+      fileId: segment.fileId,
+      size: segment.writtenSize,
+      maxTimestamp: segment.maxTimestamp,
+      start: segment.index === undefined || segment.timeIndex === undefined
+        ? undefined
+        : segment.index.floorPosition(
+          timestamp === Infinity ? segment.maxTimestampOffset : segment.timeIndex.searchStart(timestamp)
+        )
+    }))
+  }
+}
+
+/**
+ * Returns the first record at or after `plan.timestamp`, or for Infinity the record with the largest timestamp. Returns
+ * undefined if there is none.
+ *
+ * @param decompress  without it, a compressed batch yields its base offset, which may be too early but never too late
+ * @throws if I/O fails
+ */
+export async function findTimestamp (
+  disk: Disk,
+  plan: TimestampPlan,
+  decompress?: Decompress
+): Promise<TimestampFound | undefined> {
+  for (let attempt = 1, { segments } = plan; attempt <= attemptsMax; attempt++) {
+    const searching = findAsPlanned(disk, { ...plan, segments }, decompress)
+    const found = await searching.catch((error: unknown) => {
+      if (!isMissing(error)) throw error
+      return undefined
+    })
+    // Compaction may have replaced a segment file during the search. Accept the result only if no searched file
+    // changed.
+    const searched = plan.timestamp === Infinity
+      ? segments
+      : segments.filter(({ base, maxTimestamp = Infinity }) =>
+        maxTimestamp >= plan.timestamp && base <= (found?.offset ?? Infinity)
+      )
+    if (await areCurrent(disk, plan.directory, searched)) return await searching
+    segments = await currentViews(disk, plan.directory, segments)
+  }
+  throw new Error(`the segments in ${plan.directory} keep changing`)
+}
+
+/** Like {@link findTimestamp}, but for files that are never replaced. @throws if a file that it needs is gone */
+export function findAsPlanned (
+  disk: Disk,
+  plan: TimestampPlan,
+  decompress?: Decompress
+): Promise<TimestampFound | undefined> {
+  return (plan.timestamp === Infinity ? findMaxTimestamp : findFirst)(disk, plan, decompress)
+}
+
+async function areCurrent (disk: Disk, directory: string, views: readonly SegmentView[]): Promise<boolean> {
+  for (const { base, fileId } of views) {
+    if ((await disk.stat(segmentPath(directory, base, 'log')))?.id !== fileId) return false
+  }
+  return true
+}
+
+/** Lists the folder again, and describes the segment files that now hold the offsets of `views`. */
+async function currentViews (disk: Disk, directory: string, views: readonly SegmentView[]): Promise<SegmentView[]> {
+  const planned = new Map(views.map(view => [view.base, view]))
+  const current: SegmentView[] = []
+  for (const name of await disk.list(directory)) {
+    const base = offsetOfName(name, 'log')
+    if (base === undefined || base > views.at(-1)!.base) continue
+    const stat = await disk.stat(segmentPath(directory, base, 'log'))
+    if (stat === undefined) continue
+    const view = planned.get(base)
+    current.push(
+      view?.fileId === stat.id
+        ? view
+        : { base, fileId: stat.id, size: stat.size, maxTimestamp: undefined, start: undefined }
+    )
+  }
+  return current
+}
+
+async function findFirst (
+  disk: Disk,
+  plan: TimestampPlan,
+  decompress?: Decompress
+): Promise<TimestampFound | undefined> {
+  for (const view of plan.segments) {
+    if (view.maxTimestamp !== undefined && view.maxTimestamp < plan.timestamp) continue
+    const found = await findIn(disk, plan, view, decompress)
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+async function findMaxTimestamp (
+  disk: Disk,
+  plan: TimestampPlan,
+  decompress?: Decompress
+): Promise<TimestampFound | undefined> {
+  const candidates: { view: SegmentView, timestamp: number }[] = []
+  for (const view of plan.segments) {
+    candidates.push({ view, timestamp: view.maxTimestamp ?? await loadMaxTimestamp(disk, plan, view) })
+  }
+  // A segment's recorded largest timestamp may be too high after a truncation. If no record has it, read the true one
+  // from the segment's batches and choose again.
+  for (let tries = 0; tries <= plan.segments.length; tries++) {
+    const best = candidates.reduce((a, b) => b.timestamp > a.timestamp ? b : a, {
+      view: undefined as SegmentView | undefined,
+      timestamp: -1
+    })
+    if (best.view === undefined) return undefined
+    const found = await findIn(disk, { ...plan, timestamp: best.timestamp }, best.view, decompress)
+    if (found !== undefined) return found
+    best.timestamp = await maxTimestampIn(disk, plan, best.view, best.timestamp)
+    best.view = { ...best.view, start: 0 }
+  }
+  return undefined
+}
+
+/**
+ * Returns a segment's largest timestamp from its time index. While compaction is replacing the segment it has no time
+ * index, so its batches are read instead.
+ */
+async function loadMaxTimestamp (disk: Disk, plan: TimestampPlan, view: SegmentView): Promise<number> {
+  const times = await readTimeIndex(disk, plan.directory, view.base)
+  return times.count > 0 ? times.lastTimestamp : await maxTimestampIn(disk, plan, view, Infinity)
+}
+
+/** Returns the segment's largest batch timestamp that is less than `below`, within the searched offset range. */
+async function maxTimestampIn (disk: Disk, plan: TimestampPlan, view: SegmentView, below: number): Promise<number> {
+  let max = -1
+  await walkBatches(disk, segmentPath(plan.directory, view.base, 'log'), 0, view.size, (bytes, at) => {
+    if (baseOffsetOf(bytes, at) >= plan.endOffset) return false
+    const timestamp = maxTimestampOf(bytes, at)
+    if (timestamp > max && timestamp < below && nextOffsetOf(bytes, at) > plan.startOffset && !isControl(bytes, at)) {
+      max = timestamp
+    }
+    return true
+  })
+  return max
+}
+
+async function findIn (
+  disk: Disk,
+  plan: TimestampPlan,
+  view: SegmentView,
+  decompress?: Decompress
+): Promise<TimestampFound | undefined> {
+  const { directory, timestamp } = plan
+  let start = view.start
+  if (start === undefined) {
+    const times = await readTimeIndex(disk, directory, view.base)
+    if (view.maxTimestamp === undefined && times.lastTimestamp < timestamp && times.count > 0) return undefined
+    const index = await readOffsetIndex(disk, directory, view.base, segmentSpanMax)
+    start = index.floorPosition(times.searchStart(timestamp))
+  }
+  let found: TimestampFound | undefined
+  await walkBatches(disk, segmentPath(directory, view.base, 'log'), start, view.size, (bytes, at) => {
+    if (baseOffsetOf(bytes, at) >= plan.endOffset) return false
+    if (maxTimestampOf(bytes, at) < timestamp || nextOffsetOf(bytes, at) <= plan.startOffset || isControl(bytes, at)) {
+      return true
+    }
+    found = findRecord(bytes, at, plan, decompress)
+    return found === undefined
+  })
+  return found
+}
+
+function findRecord (
+  bytes: Uint8Array,
+  at: number,
+  plan: TimestampPlan,
+  decompress?: Decompress
+): TimestampFound | undefined {
+  const base = baseOffsetOf(bytes, at) as Offset
+  const leaderEpoch = leaderEpochOf(bytes, at)
+  const whole = {
+    offset: Math.max(base, plan.startOffset) as Offset,
+    timestamp: maxTimestampOf(bytes, at),
+    leaderEpoch
+  }
+  if (isLogAppendTime(bytes, at)) return whole
+  const codec = codecOf(bytes, at)
+  const stored = bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at))
+  const search = (payload: Uint8Array): TimestampFound | undefined => {
+    for (const record of readRecords(payload, recordCountOf(bytes, at))) {
+      const ownTimestamp = Math.min(timestampOf(bytes, at, record), Number.MAX_SAFE_INTEGER)
+      // A record without a timestamp takes the batch's largest timestamp, in which the broker has stored the arrival
+      // time.
+      const timestamp = ownTimestamp < 0 ? whole.timestamp : ownTimestamp
+      const offset = base + record.offsetDelta as Offset
+      if (timestamp >= plan.timestamp && offset >= plan.startOffset && offset < plan.endOffset) {
+        return { offset, timestamp, leaderEpoch }
+      }
+    }
+    return undefined
+  }
+  try {
+    if (codec === 0) return search(stored)
+    return decompress === undefined ? whole : decompress(codec, stored, search)
+  } catch (error) {
+    if (!(error instanceof CompressionError || error instanceof RecordError)) throw error
+    // A producer may have sent records that cannot be decoded. Treat such a batch as one record at its first offset.
+    return whole
+  }
+}

@@ -1,0 +1,81 @@
+/** Rebuilds the owner's state when a log opens, by passing the owner the newest snapshot and every later batch. */
+import type { Offset } from '../../../base/ids.ts'
+import { batchBytesOf, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
+import type { Disk } from '../../disk/disk.ts'
+import type { ProducerStates, StateSnapshots } from './state-snapshots.ts'
+import { walkBatches } from './scan.ts'
+import { findBatch } from '../segments/segment-files.ts'
+import { segmentPath, type Segment } from '../segments/segment.ts'
+
+/**
+ * The callbacks through which the owner rebuilds its state while the log is opened. Bytes are valid only during a call.
+ */
+export interface LogReplay {
+  /**
+   * Returns the state that a newly created log starts with. The log saves it durably, because this callback might
+   * return a different state after a restart.
+   */
+  readonly first?: () => Uint8Array
+  /**
+   * The owner's state when it closed this log a moment ago, on another thread. It takes the place of the newest
+   * snapshot if the log still ends at its offset.
+   */
+  readonly handedOver?: ProducerStates | undefined
+  /** Receives the newest snapshot, which covers the log below `offset`. Called at most once, before any batch. */
+  snapshot(bytes: Uint8Array, offset: Offset): void
+  /**
+   * Called if batches between the snapshot and the first remaining batch were deleted, so that their effects are lost.
+   */
+  readonly gap?: () => void
+  /**
+   * Returns the first offsets of the transactions that are still open at offset `end`, in ascending order. The log may
+   * call it at any time from the end of the replay until the log is closed.
+   */
+  readonly openTransactions?: (end: number) => readonly number[]
+  /** Returns where the archived messages end, if there are any. It is called after the replay. */
+  readonly archivedEnd?: () => number | undefined
+  /** Receives each batch after the snapshot, in order. */
+  batch(bytes: Uint8Array, position: number): void
+}
+
+/** @returns the offset from which deleted batches could not be replayed, if there are any */
+export async function replayLog (
+  disk: Disk,
+  directory: string,
+  { segments, logEndOffset }: { readonly segments: readonly Segment[], readonly logEndOffset: Offset },
+  snapshots: StateSnapshots,
+  replay: LogReplay
+): Promise<Offset | undefined> {
+  const snapshot = replay.handedOver?.offset === logEndOffset ? replay.handedOver : await snapshots.newest()
+  if (snapshot !== undefined) replay.snapshot(snapshot.bytes, snapshot.offset)
+  const coveredEnd = snapshot?.offset ?? 0 as Offset
+  if (segments[0]!.base > coveredEnd) replay.gap?.()
+  // Replay even the batches below the log start. Clients no longer read them, but they may hold the Raft group's
+  // configuration.
+  const from = Math.max(coveredEnd, segments[0]!.base) as Offset
+  if (from < logEndOffset) {
+    await walkLog(disk, directory, segments, from, (bytes, position) => replay.batch(bytes, position))
+  }
+  return from > coveredEnd ? coveredEnd : undefined
+}
+
+/** Calls `visit` for each batch that overlaps `[from, to)`. The bytes are valid only during the call. */
+export async function walkLog (
+  disk: Disk,
+  directory: string,
+  segments: readonly Segment[],
+  from: Offset,
+  visit: LogReplay['batch'],
+  to = Infinity
+): Promise<void> {
+  for (const [index, segment] of segments.entries()) {
+    if (segment.base >= to) return
+    const next = segments[index + 1]
+    if (next !== undefined && next.base <= from) continue
+    const start = from <= segment.base ? 0 : (await findBatch(disk, directory, segment, from)).position
+    await walkBatches(disk, segmentPath(directory, segment.base, 'log'), start, segment.size, (bytes, at, position) => {
+      visit(bytes.subarray(at, at + batchBytesOf(bytes, at)), position)
+      return nextOffsetOf(bytes, at) < to
+    })
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * Finds where a log's client-visible batches (messages and transaction markers) end. It uses {@link HiddenRuns}, the
+ * index of broker-only batches, or else reads the segments backwards. It also keeps the log's {@link VisibleSpans}
+ * current. See docs/internals/storage.md.
+ */
+import type { Offset } from '../../base/ids.ts'
+import type { Disk } from '../disk/disk.ts'
+import { baseOffsetOf, isHidden, nextOffsetOf } from '../../protocol/record/record-batch.ts'
+import { HiddenRuns } from './hidden-runs.ts'
+import type { SeenSpans } from './reading/seen-spans.ts'
+import type { LogPoint } from './recovery/checkpoint.ts'
+import type { RecoveredLog } from './recovery/recovery.ts'
+import { type LogReplay, walkLog } from './recovery/replay.ts'
+import { decodeSpans, encodeSpans } from './recovery/saved-spans.ts'
+import type { Segment } from './segments/segment.ts'
+import { spanBytesMin, type Spans, VisibleSpans } from './visible-spans.ts'
+
+/**
+ * Before an expired segment is deleted, it is read to find its last batch that clients can see. A failed read is
+ * retried about once a second. After this many failures, the segment is deleted anyway.
+ */
+const failedSearchesMax = 60
+
+type OpenTransactions = NonNullable<LogReplay['openTransactions']>
+
+export class Visibility {
+  readonly runs = new HiddenRuns()
+  readonly spans = new VisibleSpans()
+  /** Whether a read or a compaction has changed the spans since the last periodic checkpoint. */
+  hasUnsavedSpans = false
+  readonly #disk: Disk
+  readonly #directory: string
+  /** The log's own array of segments, not a copy, so it is always current. */
+  readonly #segments: readonly Segment[]
+  readonly #openTransactions: OpenTransactions
+  readonly #savesSpans: () => boolean
+  #logStart = 0 as Offset
+  #start = 0 as Offset
+  #failedSearches = 0
+
+  constructor (
+    disk: Disk,
+    directory: string,
+    segments: readonly Segment[],
+    open: OpenTransactions = () => [],
+    savesSpans: () => boolean = () => false
+  ) {
+    this.#disk = disk
+    this.#directory = directory
+    this.#segments = segments
+    this.#openTransactions = open
+    this.#savesSpans = savesSpans
+  }
+
+  /** The end of the last client-visible batch below the log start. A consumer at this offset has missed nothing. */
+  get start (): Offset {
+    return this.#start
+  }
+
+  /**
+   * Finds the broker's internal batches near the end of the log and just before open transactions, so that the end
+   * offsets reported to clients can exclude them. Call it after the log has been replayed.
+   * @param archivedEnd  see {@link LogReplay.archivedEnd}
+   * @throws if a read fails
+   */
+  async load ({ checkpoint, logStartOffset, logEndOffset }: RecoveredLog, archivedEnd = Infinity): Promise<void> {
+    const { runs } = this
+    const saved = checkpoint?.state
+    const savedStart = saved?.logStartOffset === logStartOffset ? saved.visible?.start : undefined
+    // Beyond the archive's end, local retention deletes only hidden batches. Files that a checkpoint misses are lost.
+    const inferredStart = Math.min(logStartOffset, saved === undefined ? archivedEnd : Infinity) as Offset
+    this.reset(logStartOffset, savedStart ?? inferredStart)
+    // Trust what the checkpoint says about batches only up to this offset. Later ones may have been lost and replaced.
+    const trusted = Math.min(saved?.highWatermark ?? 0, checkpoint?.trusted.offset ?? 0, logEndOffset)
+    const from = runs.completeFrom = Math.max(logStartOffset, trusted) as Offset
+    if (saved?.longestRun !== undefined) runs.add(saved.longestRun.start, Math.min(saved.longestRun.end, trusted))
+    const savedEnd = saved?.visible?.end ?? Infinity
+    if (savedEnd <= trusted) {
+      runs.add(savedEnd, trusted)
+      if (from === trusted) runs.completeFrom = savedEnd - 1
+    }
+    for (const end of [...this.#openTransactions(from), from]) {
+      if (end <= from) runs.add(await this.findEnd(end), end)
+    }
+    runs.completeFrom = runs.visibleEnd(from) - 1
+    if (saved !== undefined) this.spans.add(decodeSpans(saved, this.#segments, trusted))
+    if (from < logEndOffset) await this.#readTail(from, logEndOffset)
+  }
+
+  async #readTail (from: Offset, logEndOffset: Offset): Promise<void> {
+    /** It becomes -1 if a header is damaged. */
+    let readTo: number = from
+    await walkLog(this.#disk, this.#directory, this.#segments, from, batch => {
+      const base = baseOffsetOf(batch, 0)
+      const end = nextOffsetOf(batch, 0)
+      const isInSequence = Math.max(base, from) === readTo && end > readTo
+      if (isHidden(batch, 0)) this.runs.add(base, end)
+      else if (isInSequence) this.spans.append(readTo, end, batch.length)
+      readTo = isInSequence ? end : -1
+    })
+    if (readTo !== logEndOffset) this.spans.forget(from, Infinity)
+  }
+
+  /** Returns the spans for a checkpoint with this log start and synced end, if checkpoints may hold any. */
+  spansToSave (logStartOffset: Offset, durable: LogPoint): Uint8Array | undefined {
+    return this.#savesSpans() ? encodeSpans(this.spans, this.#segments, { logStartOffset, durable }) : undefined
+  }
+
+  /** Records what a read has found, unless its segment has changed since the read was planned. */
+  noteSeen ({ fileId, version, spans }: SeenSpans, highWatermark: Offset): void {
+    const index = this.#segments.findIndex(segment => segment.version === version && segment.fileId === fileId)
+    if (index < 0 || spans.at(-1)! > Math.min(highWatermark, this.#segments[index + 1]?.base ?? Infinity)) return
+    if (this.spans.add(spans)) this.hasUnsavedSpans = this.#savesSpans()
+  }
+
+  /** Replaces what is known about a segment's offsets. Call it in the step that puts a compacted copy into the log. */
+  replaceSpans (segment: Segment, spans: Spans): void {
+    const segments = this.#segments
+    this.spans.forget(segment.base, segments[segments.indexOf(segment) + 1]?.base ?? Infinity)
+    this.spans.add(spans)
+    if (segments.some(({ size }) => size >= spanBytesMin)) this.hasUnsavedSpans = this.#savesSpans()
+  }
+
+  truncate (end: number): void {
+    this.runs.truncate(end)
+    this.spans.forget(end, Infinity)
+  }
+
+  /** Forgets all known ranges of broker-only batches, for a log that is opened or reset. */
+  reset (logStart: Offset, start: Offset): void {
+    this.truncate(0)
+    this.startMoved(logStart, start)
+  }
+
+  /** Records a new log start and the end of the last client-visible batch below it, once both are durable. */
+  startMoved (logStart: Offset, start: Offset): void {
+    this.#logStart = logStart
+    this.#start = start
+    this.runs.add(start, logStart)
+    this.spans.forget(0, logStart)
+  }
+
+  /**
+   * Records that `[start, end)` holds only batches that are hidden from clients.
+   *
+   * @param settledEnd  the end of the batches that are committed and written
+   */
+  hide (start: number, end: number, settledEnd: number): void {
+    const { runs } = this
+    if (runs.needsPruning) {
+      // Readers of committed data stop where an open transaction begins, or at the log start if retention has deleted
+      // that beginning. Lookups at those offsets must stay exact, so keep their ranges.
+      runs.prune(this.#logStart, settledEnd, [this.#logStart, ...this.#openTransactions(settledEnd)])
+    }
+    runs.add(start, end)
+  }
+
+  /** Returns the end of the last client-visible batch below `end`; undefined if finding it needs a file read. */
+  knownEnd (end: number): Offset | undefined {
+    const known = this.runs.visibleEnd(end)
+    if (known <= this.#logStart) return this.#start
+    return known > this.runs.completeFrom ? known : undefined
+  }
+
+  /**
+   * Returns the end of the last client-visible batch below `end`, and at least {@link start}. This may read the files,
+   * so no segment may be replaced while it runs.
+   * @throws if a read fails
+   */
+  async findEnd (end: number): Promise<Offset> {
+    // Search backwards in windows of growing size. Each window is read forwards, the only way to parse batches.
+    for (let back = 1; this.knownEnd(end) === undefined; back *= 4) {
+      const to = this.runs.visibleEnd(end)
+      const from = Math.max(this.#logStart, to - back) as Offset
+      let hiddenFrom: number = from
+      let readTo: number = from
+      await walkLog(this.#disk, this.#directory, [...this.#segments], from, batch => {
+        // A jump in the offsets means that part of the file is damaged. Treat the missing offsets as visible to
+        // clients.
+        if (baseOffsetOf(batch, 0) > readTo) hiddenFrom = baseOffsetOf(batch, 0)
+        readTo = nextOffsetOf(batch, 0)
+        if (!isHidden(batch, 0)) hiddenFrom = readTo
+      }, to)
+      if (readTo < to) return to
+      if (hiddenFrom > from) return Math.min(hiddenFrom, to) as Offset
+      end = from
+    }
+    return this.knownEnd(end)!
+  }
+
+  /**
+   * Finds where the last client-visible batch before `logStart` ends. If reading the segments fails repeatedly, it
+   * returns an estimate from the index instead, so that retention can go on deleting old segments.
+   */
+  async findStart (logStart: Offset): Promise<Offset> {
+    const start = await this.findEnd(logStart).catch((error: unknown) => {
+      if (++this.#failedSearches < failedSearchesMax) throw error
+      return this.runs.visibleEnd(logStart)
+    })
+    this.#failedSearches = 0
+    return start
+  }
+}

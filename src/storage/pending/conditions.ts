@@ -1,0 +1,183 @@
+/**
+ * Parses the headers for conditional delivery (see domain/conditions.ts) into the fields stored with a message.
+ *
+ * | message | state | columns |
+ * |---|---|---|
+ * | cancels or releases at once | `signal` | `action`, `target`; the body is empty |
+ * | cancels or releases when it is delivered | its own | `action`, `target` |
+ * | replaces | `signal` | the idempotency key that it will take |
+ * | is held | `held` | `due` is the expiry; `afterReleaseMs` |
+ *
+ * A stored 0 means "not set", so 1 is added to the priority and to `afterReleaseMs` before they are stored.
+ */
+import { AppendProblem } from '../../protocol/domain/append-problem.ts'
+import {
+  conditionHeaders,
+  defaultMessagePriority,
+  messagePriorityMax,
+  SignalAction
+} from '../../protocol/domain/conditions.ts'
+import { bodyHeadBytes, finishBody } from './body.ts'
+import type { Columns, EntryWriter } from './entries.ts'
+import type { Header } from './header.ts'
+import { type Rows, RowState } from './rows.ts'
+import type { Deadline, Due } from './deadlines.ts'
+
+/** A request to cancel, release or replace the pending message whose idempotency key is `target`. */
+export interface Signal {
+  readonly action: SignalAction
+  readonly target: string
+}
+
+/** The values of a message's headers for its due time and idempotency key. A number is -1 if no header gives it. */
+export interface ScheduleHeaders {
+  readonly dueMs: Deadline
+  readonly optional: Due['optional']
+  /** The delay that `dueMs` was computed from, or -1 if the message gives an absolute time. */
+  readonly delayMs: number
+  readonly idempotencyKey: string
+}
+
+const none = -1
+const names = {
+  cancel: Buffer.from(conditionHeaders.cancel),
+  release: Buffer.from(conditionHeaders.release),
+  replace: Buffer.from(conditionHeaders.replace),
+  hold: Buffer.from(conditionHeaders.hold),
+  priority: Buffer.from(conditionHeaders.priority)
+}
+
+/** The parsed cancel, release, replace, hold and priority headers of one message. */
+export class Conditions {
+  /** Set if this message cancels or releases another pending message. */
+  signal: Signal | undefined
+  #replaces = ''
+  #holdMs = none
+  #priority = none
+
+  /** Parses a cancel, release, replace, hold or priority header. Any other name is reported as unknown. */
+  take (header: Header): AppendProblem {
+    if (header.is(names.cancel)) return this.#takeSignal(SignalAction.cancel, header.idempotencyKey())
+    if (header.is(names.release)) return this.#takeSignal(SignalAction.release, header.idempotencyKey())
+    if (header.is(names.replace)) {
+      if (this.#replaces !== '') return AppendProblem.severalKeys
+      this.#replaces = header.idempotencyKey()
+      return this.#replaces === '' ? AppendProblem.targetMalformed : AppendProblem.none
+    }
+    if (header.is(names.hold)) {
+      if (this.#holdMs !== none) return AppendProblem.holdMalformed
+      this.#holdMs = header.decimal()
+      return this.#holdMs === none ? AppendProblem.holdMalformed : AppendProblem.none
+    }
+    if (!header.is(names.priority)) return AppendProblem.unknownHeader
+    if (this.#priority !== none) return AppendProblem.priorityMalformed
+    this.#priority = header.decimal()
+    const isValid = this.#priority !== none && this.#priority <= messagePriorityMax
+    return isValid ? AppendProblem.none : AppendProblem.priorityMalformed
+  }
+
+  /** Whether the message stays hidden from consumers until it is due or a client releases it. */
+  isPending ({ dueMs }: ScheduleHeaders): boolean {
+    return dueMs !== none || this.#holdMs !== none
+  }
+
+  /** Checks that all headers of the message fit together. */
+  check (headers: ScheduleHeaders, hasValue: boolean, delayMsMax: number): AppendProblem {
+    const { dueMs, delayMs, idempotencyKey } = headers
+    if (!this.isPending(headers)) {
+      const needsDelay = this.#replaces !== '' || this.#priority !== none || idempotencyKey !== ''
+      return needsDelay ? AppendProblem.delayMissing : AppendProblem.none
+    }
+    if (this.signal !== undefined && !hasValue) return AppendProblem.valueMissing
+    if (this.#replaces !== '' && idempotencyKey !== '' && this.#replaces !== idempotencyKey) {
+      return AppendProblem.severalKeys
+    }
+    if (this.#holdMs === none) return AppendProblem.none
+    if (this.#replaces === '' && idempotencyKey === '') return AppendProblem.holdWithoutKey
+    if (dueMs !== none && delayMs === none) return AppendProblem.holdWithMoment
+    return this.#holdMs + Math.max(0, delayMs) > delayMsMax ? AppendProblem.holdTooLong : AppendProblem.none
+  }
+
+  /**
+   * Returns the fields to store for a delayed or held message.
+   * @param dueAfter  returns the time at which a delay that begins now ends
+   */
+  columns (headers: ScheduleHeaders, dueAfter: (delayMs: number) => Due): Columns & Due {
+    const { dueMs, delayMs, idempotencyKey } = headers
+    const isHeld = this.#holdMs !== none
+    const hasOptional = isHeld || this.signal !== undefined
+    const { due, optional } = isHeld ? dueAfter(this.#holdMs) : { due: dueMs, optional: headers.optional }
+    return {
+      due,
+      state: this.#replaces !== '' ? RowState.signal : isHeld ? RowState.held : RowState.waiting,
+      priority: this.#priority + 1,
+      attempts: 0,
+      token: 0,
+      idempotencyKey: this.#replaces || idempotencyKey,
+      optional: hasOptional
+        ? { ...optional, ...this.signal, afterReleaseMs: isHeld ? Math.max(0, delayMs) + 1 : 0 }
+        : optional
+    }
+  }
+
+  #takeSignal (action: SignalAction, target: string): AppendProblem {
+    if (this.signal !== undefined) return AppendProblem.severalSignals
+    this.signal = { action, target }
+    return target === '' ? AppendProblem.targetMalformed : AppendProblem.none
+  }
+}
+
+/** Stores a cancel or release request. It gets an empty body so that it can be moved in the log like any message. */
+export function putSignal (entries: EntryWriter, index: number, { action, target }: Signal, nowMs: number): void {
+  entries.reserve(bodyHeadBytes)
+  finishBody(entries.bytes, entries.end, entries.end + bodyHeadBytes, nowMs, 0, 0)
+  entries.end += bodyHeadBytes
+  entries.put(index, {
+    due: 0,
+    state: RowState.signal,
+    priority: 0,
+    attempts: 0,
+    token: 0,
+    idempotencyKey: '',
+    optional: { action, target }
+  }, bodyHeadBytes)
+}
+
+/** A pending message can ask to cancel or release another one. Returns that request, if this message has one. */
+export function carriedSignalOf ({ optional }: Rows, row: number): Signal | undefined {
+  const action = optional.number(row, 'action') as SignalAction
+  return action === SignalAction.none ? undefined : { action, target: optional.text(row, 'target') }
+}
+
+const delayedStates: readonly number[] = [RowState.waiting, RowState.held, RowState.signal, RowState.open]
+
+/** Whether any delayed message has an idempotency key, or will cancel or release one. It may scan all rows. */
+export function dependsOnKeys (rows: Rows): boolean {
+  for (let row = 0; row < rows.end; row++) {
+    if (!delayedStates.includes(rows.state(row))) continue
+    if (rows.rare(row).idempotencyKey !== '' || carriedSignalOf(rows, row) !== undefined) return true
+  }
+  return false
+}
+
+/** Reads a stored request to cancel, release or replace a message: the action, and its target's idempotency key. */
+export function signalOf (rows: Rows, row: number): Signal {
+  const { idempotencyKey } = rows.rare(row)
+  return idempotencyKey === '' ? carriedSignalOf(rows, row)! : { action: SignalAction.replace, target: idempotencyKey }
+}
+
+/** Returns the state that a message enters after it has replaced an older message with the same key. */
+export const replacingStateOf = ({ optional }: Rows, row: number): RowState =>
+  optional.number(row, 'afterReleaseMs') === 0 ? RowState.waiting : RowState.held
+
+/** Returns how long a held message still waits for delivery after a client releases it. */
+export const afterReleaseMsOf = ({ optional }: Rows, row: number): number => optional.number(row, 'afterReleaseMs') - 1
+
+export function priorityOf (rows: Rows, row: number): number {
+  const priority = rows.priority(row)
+  return priority === 0 ? defaultMessagePriority : priority - 1
+}
+
+/** A held message that is due expires. Its own priority is ignored then, because that applies only to delivery. */
+export const dueRankOf = (rows: Rows, row: number): number =>
+  rows.state(row) === RowState.held ? defaultMessagePriority : priorityOf(rows, row)

@@ -1,0 +1,107 @@
+/**
+ * Stores the optional fields of pending messages and jobs, in one column per field. A value takes 8 bytes outside the
+ * JavaScript heap, and equal strings are stored once. An unused field takes no memory.
+ */
+import { InternedTexts } from '../../base/collections/interned-texts.ts'
+import { PagedNumbers } from '../../base/collections/paged-numbers.ts'
+import {
+  assignColumn,
+  columnTags,
+  isTextTag,
+  type NumberColumn,
+  type OptionalColumn,
+  type OptionalColumns,
+  type TextColumn
+} from './optional-columns.ts'
+
+interface Column {
+  /** The field's value for each message or job. For a text field, the value is the string's id in `texts`. */
+  readonly values: PagedNumbers
+  readonly texts: InternedTexts | undefined
+}
+
+/** The mask bit for each field's tag. Masks are built by addition, because bitwise operators handle only 32 bits. */
+const bits = Array.from({ length: 53 }, (_, tag) => 2 ** tag)
+const lowestBit = (word: number): number => 31 - Math.clz32(word & -word)
+const lowestTag = (tags: number): number => (tags | 0) === 0 ? 32 + lowestBit(tags / 2 ** 32) : lowestBit(tags | 0)
+
+export class OptionalTable {
+  /** The number of values in all columns. */
+  count = 0
+  /** For each message or job, a bit mask of the optional fields that are set. A field's tag is its bit position. */
+  readonly #tags = new PagedNumbers()
+  /** The storage for each field, indexed by the field's number in `columnTags` and created on first use. */
+  readonly #columns: Array<Column | undefined> = []
+
+  has (row: number): boolean {
+    return this.#tags.get(row) !== 0
+  }
+  /** Whether any row has this field. */
+  isUsed (name: OptionalColumn): boolean {
+    return this.#columns[columnTags[name]]?.values.isEmpty === false
+  }
+  number (row: number, name: NumberColumn): number {
+    return this.#columns[columnTags[name]]?.values.get(row) ?? 0
+  }
+  text (row: number, name: TextColumn): string {
+    const column = this.#columns[columnTags[name]]
+    return column?.texts!.text(column.values.get(row)) ?? ''
+  }
+  /** Returns the number of distinct strings in a column. */
+  textCount (name: TextColumn): number {
+    return this.#columns[columnTags[name]]?.texts!.count ?? 0
+  }
+  /** The total UTF-8 length of the distinct strings in a column. */
+  textBytes (name: TextColumn): number {
+    return this.#columns[columnTags[name]]?.texts!.bytes ?? 0
+  }
+
+  /** Estimates the bytes of memory that all strings of this field use, including object overhead. */
+  textMemory (name: TextColumn): number {
+    return this.textBytes(name) + 128 * this.textCount(name)
+  }
+
+  /** Returns the optional fields of a message or job, or undefined if none is set. */
+  of (row: number): OptionalColumns | undefined {
+    if (!this.has(row)) return undefined
+    const columns = {}
+    this.forEach(row, (tag, value) => assignColumn(columns, tag, value))
+    return columns
+  }
+
+  forEach (row: number, visit: (tag: number, value: number | string) => void): void {
+    for (let tags = this.#tags.get(row); tags !== 0; tags -= bits[lowestTag(tags)]!) {
+      const { values, texts } = this.#columns[lowestTag(tags)]!
+      visit(lowestTag(tags), texts?.text(values.get(row)) ?? values.get(row))
+    }
+  }
+
+  /** Sets the given columns, and leaves the others. */
+  change (row: number, columns: OptionalColumns): void {
+    for (const name in columns) {
+      const value = columns[name as OptionalColumn]
+      if (value !== undefined) this.set(row, columnTags[name as OptionalColumn], value)
+    }
+  }
+
+  set (row: number, tag: number, value: number | string): void {
+    const { values, texts } = this.#columns[tag] ??= {
+      values: new PagedNumbers(),
+      texts: isTextTag(tag) ? new InternedTexts() : undefined
+    }
+    const number = texts?.add(value as string) ?? value as number
+    const before = values.get(row)
+    texts?.remove(before)
+    values.set(row, number)
+    if ((before === 0) === (number === 0)) return
+    this.count += number === 0 ? -1 : 1
+    this.#tags.set(row, this.#tags.get(row) + (number === 0 ? -bits[tag]! : bits[tag]!))
+  }
+
+  remove (row: number): void {
+    for (let tags = this.#tags.get(row); tags !== 0; tags -= bits[lowestTag(tags)]!) {
+      const tag = lowestTag(tags)
+      this.set(row, tag, isTextTag(tag) ? '' : 0)
+    }
+  }
+}

@@ -1,0 +1,106 @@
+/** Copies closed segments of a log to the archive, as one row. It checks each batch, so that no damage is archived. */
+import { intactStart } from '../objects/batches.ts'
+import { sizeOf } from '../objects/objects.ts'
+import type { Offset } from '../../base/ids.ts'
+import { readAt } from '../disk/checked-file.ts'
+import type { DiskFile } from '../disk/disk.ts'
+import type { ArchiveIndex } from '../../protocol/domain/archive.ts'
+import { type AbortedRange, noneAborted } from '../log/aborted-range.ts'
+import { readAborted } from '../log/segments/aborted-files.ts'
+import { findBatch, readTimeIndex } from '../log/segments/segment-files.ts'
+import { Segment, segmentPath } from '../log/segments/segment.ts'
+import { batchBytesOf, batchHeaderBytes } from '../../protocol/record/record-batch.ts'
+import { readIndex } from './indexes.ts'
+import { ArchiveError, archiveLimits, type JobPorts } from './job-ports.ts'
+import type { ArchiveRequests, ArchiveResults, LocalSegment } from './requests.ts'
+import { RowWriter } from './row-writer.ts'
+
+type Request = ArchiveRequests['upload']
+
+/** A batch's header is doubted if its timestamp is this much older than its file. */
+const doubtedAgeMs = 24 * 3_600_000
+
+export async function upload (ports: JobPorts, request: Request): Promise<ArchiveResults['upload']> {
+  const { folder, latest } = request
+  if (latest !== undefined) await ports.checkLatest?.(folder, latest, latest.end)
+  const writer = new RowWriter(ports, folder, request.start, request.wallMs)
+  // The chunks before a failure still count, or a store that fails now and then would never complete a large upload.
+  await putChunks(ports, request, writer).finally(() => writer.settle()).catch((error: unknown) => {
+    if (writer.chunks.length === 0) throw error
+  })
+  if (writer.chunks.length === 0) return { row: undefined, bytes: 0 }
+  return { row: await writer.finish(await extendedIndex(ports, request, writer)), bytes: sizeOf(writer.chunks) }
+}
+
+async function putChunks (ports: JobPorts, request: Request, writer: RowWriter): Promise<void> {
+  const { disk, clock } = ports
+  const { directory, start, spanMs } = request
+  const endMs = clock.monotonicMs() + archiveLimits.jobMs
+  let aborted: readonly AbortedRange[] = []
+  let begunMs = -1
+  for (const segment of request.segments) {
+    const { base, end, size } = segment
+    if (begunMs >= 0 && Math.max(writer.newestMs, await indexedMs(ports, request, base)) - begunMs > spanMs) break
+    const own = segment.aborted ?? (await readAborted(disk, directory, base)).touching(base, end, Infinity).ranges
+    aborted = (writer.waitingBytes > 0 ? aborted : noneAborted).concat(own)
+    let { position, base: offset } = await findStart(ports, directory, segment, start)
+    const file = await disk.open(segmentPath(directory, base, 'log'), 'read')
+    try {
+      const { modifiedMs } = await file.stat()
+      while (offset !== end) {
+        const wanted = Math.max(archiveLimits.chunkBytes - writer.waitingBytes, archiveLimits.chunkBytes >> 3)
+        const read = await readBatches(file, position, wanted, size - position)
+        if (read?.start !== offset) throw new ArchiveError('local', `${file.path} is damaged at offset ${offset}`)
+        writer.add(read.batches, modifiedMs - doubtedAgeMs)
+        position += read.batches.length
+        offset = read.end
+        if (writer.waitingBytes < archiveLimits.chunkBytes * 7 / 8) continue
+        await writer.putChunk(aborted)
+        if (writer.sentBytes >= archiveLimits.uploadBytes || clock.monotonicMs() > endMs) return
+        aborted = own
+      }
+    } finally {
+      await file.close()
+    }
+    if (begunMs < 0) begunMs = writer.newestMs
+  }
+  await writer.putChunk(aborted)
+}
+
+/** Returns the time of a segment's newest message, or -1 if its time index does not tell. */
+async function indexedMs ({ disk }: JobPorts, { directory, wallMs }: Request, base: Offset): Promise<number> {
+  const index = await readTimeIndex(disk, directory, base).catch(() => undefined)
+  return Math.min(index?.lastTimestamp ?? -1, wallMs)
+}
+
+/** An upload begins inside a segment if the last one ended early, or was made by a replica with other segments. */
+export async function findStart ({ disk }: JobPorts, directory: string, { base, size }: LocalSegment, start: Offset) {
+  if (start <= base) return { position: 0, base: base as number }
+  const segment = new Segment(base, 0)
+  segment.close(size)
+  const found = await findBatch(disk, directory, segment, start)
+  // A damaged index must not make the upload skip batches.
+  return found.base <= start ? found : { position: 0, base }
+}
+
+/** Reads the intact batches that fit into `wanted` bytes, or one larger batch. Returns undefined if it is damaged. */
+export async function readBatches (file: DiskFile, position: number, wanted: number, remaining: number) {
+  const read = async (count: number): Promise<Uint8Array> => {
+    const bytes = Buffer.allocUnsafeSlow(Math.min(count, remaining))
+    return bytes.subarray(0, await readAt(file, bytes, position))
+  }
+  let bytes = await read(Math.max(wanted, batchHeaderBytes))
+  if (bytes.length < batchHeaderBytes) return undefined
+  const firstBytes = batchBytesOf(bytes, 0)
+  if (firstBytes > bytes.length && firstBytes <= remaining) bytes = await read(firstBytes)
+  const intact = intactStart(bytes)
+  return intact.bytes === 0 ? undefined : { ...intact, batches: bytes.subarray(0, intact.bytes) }
+}
+
+/** A row whose index cannot be read is not extended, so that it does not stop the uploads. */
+async function extendedIndex (ports: JobPorts, request: Request, writer: RowWriter): Promise<ArchiveIndex | undefined> {
+  const { folder, extended: row, spanMs } = request
+  if (row === undefined || writer.newestMs - row.begunMs > spanMs) return undefined
+  const chunks = await readIndex(ports, { folder, row }).catch(() => undefined)
+  return chunks !== undefined && chunks.length < archiveLimits.extendedChunks ? { row, chunks } : undefined
+}

@@ -1,0 +1,106 @@
+/** The alerts of a cluster, its merged history, and their HTTP routes. */
+import t from 'tap'
+import { RingMQ } from '../../../src/index.ts'
+import { orderedSlots } from '../../../src/protocol/apis/ordered-slots.ts'
+import { Brokers } from '../../support/brokers.ts'
+import { openClient } from '../kit.ts'
+import { send } from '../../console/http-kit.ts'
+import { until } from '../../support/until.ts'
+import { Receiver } from './receiver.ts'
+
+t.setTimeout(600_000)
+
+t.test('three brokers', async t => {
+  const receiver = await Receiver.open(t)
+  const brokers = await Brokers.three(t, {
+    runsHere: true,
+    ...receiver.options,
+    monitorIntervalMs: 250,
+    alertsBrokerForMs: 0,
+    brokerSessionMs: 4000,
+    replicaLagMsMax: 1000,
+    httpConsole: 'auto'
+  })
+  const controller = async (): Promise<number> => {
+    const { controller, brokers: all } = await brokers.status([...brokers.running.keys()][0]!)
+    return Number(all.find(({ nodeId }) => nodeId === controller)?.name.at(-1))
+  }
+  const first = await controller()
+  const [down, other] = [0, 1, 2].filter(index => index !== first) as [number, number]
+  const { address } = brokers.running.get(other)!
+  const sdk = new RingMQ({ brokers: address, timeoutMs: '1m' })
+  await sdk.admin().createTopic({ name: 'copied', partitions: 3, replicas: 3 })
+  await sdk.admin().createTopic({ name: 'single', partitions: 3, replicas: 1 })
+  for (const partition of [0, 1, 2]) await sdk.producer().send({ topic: 'copied', partition, value: 'x' })
+  await sdk.close()
+  const get = async (path: string): Promise<any> => (await send(address, `/api/v1/${path}`)).json
+
+  const sizes = 'history?series=topic.logBytes&key=copied&range=now'
+  await until(async () => {
+    const each = (await get(`${sizes}&byBroker=true`)).series?.map(({ values }: any) => values[0])
+    return each?.length === 3 && each.every(Boolean) &&
+      (await get(sizes)).series?.[0]?.values[0] > 2 * Math.max(...each)
+  }, 'sizes are summed over the brokers')
+  const { times, series: [cpu] } = await get('history?series=broker.cpu')
+  t.same([times.length, cpu.values.length, times[1] - times[0], cpu.unit], [360, 360, 250, 'ratio'])
+  t.type(cpu.values.findLast(Boolean), 'number')
+
+  const body = { rule: 'DiskFull', duration: '1h', comment: '<b>' }
+  const { json: silence } = await send(address, '/api/v1/alerts/silences', { method: 'POST', body })
+  t.match(silence, { rule: 'DiskFull', comment: '<b>', endsAtMs: silence.startsAtMs + 3_600_000 })
+  const { json: tested } = await send(address, '/api/v1/alerts/test', { method: 'POST', body: {} })
+  t.same(tested.webhooks.map(({ broker, error }: any) => `${broker} ${error}`).sort(), [
+    'b0 null',
+    'b1 null',
+    'b2 null'
+  ])
+
+  const ids = new Map((await brokers.status(other)).brokers.map(({ name, nodeId }) => [name, nodeId]))
+  const memoryOf = async (index: number): Promise<any> =>
+    await get(`history?series=broker.memory&broker=${ids.get(`b${index}`)}`)
+
+  await brokers.stop(down)
+  const stoppedMs = Date.now()
+  const name = { broker: `b${down}` }
+  const fired = await receiver.sees('firing', 'BrokerDown', name)
+  await receiver.sees('firing', 'UnderReplicated', name)
+  await receiver.sees('firing', 'OfflinePartitions')
+  // The next controller can resolve the alert only if one of its own samples has shown the broker as down.
+  await until(async () => (await brokers.status(other)).brokers.some(({ state }) => state === 'fenced'))
+  const fencedMs = Date.now()
+  await until(async () => (await memoryOf(other)).times?.at(-1) > fencedMs + 250)
+  const listed = await get('alerts')
+  t.equal(listed.firing.filter(({ rule }: any) => rule === 'BrokerDown').length, 1)
+  t.match(listed, { silences: [silence], incomplete: [{ code: 'BROKER_NOT_AVAILABLE' }] })
+
+  // Without the controller, no majority is left.
+  await brokers.stop(first)
+  const survivor = { broker: `b${other}` }
+  await receiver.sees('firing', 'NoController', survivor)
+  const client = await openClient(t, brokers.running.get(other)!)
+  await client.call(orderedSlots, 0, { name: 'copied', slots: [1] })
+  await receiver.sees('resolved', 'RoutingFailures', survivor)
+  t.ok((await get('history?series=broker.cpu')).series[0].values.some(Boolean), 'the history needs no majority')
+  const states = (): string[] =>
+    receiver.alerts('BrokerDown').filter(({ fingerprint }) => fingerprint === fired.fingerprint).map(one => one.status)
+  const sentBefore = states().length
+  t.equal(states().at(-1), 'firing', 'the loss of the controller resolves nothing')
+
+  // The broker that sent the alert stays away, so the resolution must come from another.
+  const startingMs = Date.now()
+  await brokers.start(down)
+  await receiver.sees('resolved', 'NoController', survivor)
+  await receiver.sees('firing', 'BrokerDown', { broker: `b${first}` })
+  await receiver.sees('resolved', 'BrokerDown', name)
+  t.ok(states().length <= sentBefore + 4, 'a new controller does not keep repeating the alert')
+  await brokers.start(first)
+  for (const rule of ['UnderReplicated', 'OfflinePartitions']) await receiver.sees('resolved', rule)
+  await until(async () => (await get('alerts')).firing?.length === 0)
+
+  const memory = await memoryOf(down)
+  const sampledMs: number[] = memory.times.filter((_: number, at: number) => memory.series[0].values[at] !== null)
+  t.same(sampledMs.filter(ms => ms > stoppedMs + 250 && ms < startingMs), [], 'the downtime is a gap')
+  t.ok(sampledMs.at(-1)! > startingMs)
+  t.equal((await send(address, `/api/v1/alerts/silences/${silence.id}`, { method: 'DELETE' })).status, 204)
+  t.equal((await send(address, `/api/v1/alerts/silences/${silence.id}`, { method: 'DELETE' })).status, 404)
+})
