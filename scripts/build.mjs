@@ -10,14 +10,16 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { digestFile, dist, filesIn, hasBuildTools, root, sourcesDigest } from './build/current.mjs'
+import { filesReachedFrom } from './build/imports.mjs'
 
 // An installation without development tools runs from its sources; only packing needs dist.
 if (!hasBuildTools() && ['ci', 'install'].includes(process.env.npm_command ?? '')) process.exit()
-const [{ bundlePage }, { bundlePrograms }] = await Promise.all([
+const [{ bundlePage }, { bundleLibrary, bundlePrograms }] = await Promise.all([
   import('./build/page.mjs'),
   import('./build/bundles.mjs')
 ])
 
+const entries = { index: 'index', client: 'client/index', jobs: 'jobs/index' }
 const mode = process.argv[2]
 if (mode === '--maps') {
   await buildCode(process.argv[3], { hasMaps: true })
@@ -40,10 +42,14 @@ try {
 
 async function buildCode (folder, { hasMaps }) {
   await bundlePrograms(root, folder, { hasMaps })
+  await bundleLibrary(root, folder, entries, { hasMaps })
   chmodSync(join(folder, 'cli/main.js'), 0o755)
   const compiler = ['node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noCheck']
   const flags = ['--outDir', folder, ...hasMaps ? ['--sourceMap'] : []]
   execFileSync(process.execPath, [...compiler, ...flags], { cwd: root, stdio: 'inherit' })
+  // The compiler declares every module, but a program can see only what the entry points' declarations import.
+  const visible = filesReachedFrom(folder, Object.values(entries), '.d.ts')
+  for (const path of filesIn(folder)) if (path.endsWith('.d.ts') && !visible.has(path)) rmSync(join(folder, path))
 }
 
 /** Renames the changed files into place, so that no running broker or second build sees half of a file. */

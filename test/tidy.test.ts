@@ -506,6 +506,17 @@ t.test('the job library loads no package but croner, and nothing that speaks to 
   )
 })
 
+t.test('the SDK and the job library import only the packages that ringmq-client declares', async t => {
+  const reached = new Set(['src/client/index.ts', 'src/jobs/index.ts'])
+  for (const path of reached) {
+    for (const { target } of text.has(path) ? importsOf(path) : []) {
+      if (!isBuiltin(target)) reached.add(target.startsWith('.') ? resolved(path, target) : packageOf(target))
+    }
+  }
+  const lists = readFileSync('scripts/pack-client.mjs', 'utf8').match(/^const (required|optional) = .*/gm)!
+  t.same([...reached].filter(name => !text.has(name)).sort(), lists.join().match(/(?<=')[\w@/-]+(?=')/g)!.sort())
+})
+
 t.test("the SDK and the console do not load the broker's codecs, which use a private interface", async t => {
   const users = sources.filter(path => isAt(path, ['src/client/', 'src/jobs/', 'src/console/']))
   t.equal(loadedWith(users).get('src/protocol/record/codecs/zlib-handle.ts'), undefined)

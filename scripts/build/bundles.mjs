@@ -36,52 +36,62 @@ const programs = {
 const startPackages = /^(@msgpack\/msgpack|commander|pino|valibot)(\/|$)/
 const isPackage = name => !name.startsWith('.') && !isAbsolute(name)
 
+const sourceIn = root => name => join(root, 'src', `${name}.ts`)
+
 /** Every file lies two folders below the package's root, which src/base/package-files.ts relies on. */
+const bundle = (root, options, output) =>
+  build({
+    cwd: root,
+    platform: 'node',
+    // Unused code can be left out only of ES modules.
+    resolve: { mainFields: ['module', 'main'] },
+    transform: { target: 'node22.15' },
+    checks: { ineffectiveDynamicImport: false, pluginTimings: false },
+    ...options,
+    output: {
+      minify: false,
+      minifyInternalExports: false,
+      comments: false,
+      // Each thread keeps the text, and one character beyond Latin-1 would double its size.
+      charset: 'ascii',
+      ...output
+    }
+  })
+
 export async function bundlePrograms (root, folder, { hasMaps }) {
-  const source = name => join(root, 'src', `${name}.ts`)
+  const source = sourceIn(root)
   const staysOutside = (name, importer) =>
     isBuiltin(name) || (isPackage(name) && !startPackages.test(name) && importer.startsWith(join(root, 'src')))
-  const bundle = (input, output) =>
-    build({
-      cwd: root,
-      input,
-      preserveEntrySignatures: output.format === 'cjs' ? 'strict' : false,
-      platform: 'node',
-      external: output.format === 'cjs' ? isPackage : staysOutside,
-      // Unused code can be left out only of ES modules.
-      resolve: { mainFields: ['module', 'main'] },
-      transform: { target: 'node22.15' },
-      checks: { ineffectiveDynamicImport: false, pluginTimings: false },
-      output: {
-        dir: folder,
-        sourcemap: hasMaps && 'hidden',
-        minify: false,
-        minifyInternalExports: false,
-        comments: false,
-        // Each thread keeps the text, and one character beyond Latin-1 would double its size.
-        charset: 'ascii',
-        ...output
-      }
-    })
-
   const bundled = []
   for (const [entry, sets] of Object.entries(programs)) {
-    const { output } = await bundle(
-      { [entry]: source(entry) },
-      {
-        // With the hash, a running broker can never load a file of another build.
-        chunkFileNames: `bundles/${entry.split('/')[0]}-[name]-[hash].js`,
-        codeSplitting: { groups: [{ name: chunkNamer(sets, source), includeDependenciesRecursively: false }] }
-      }
-    )
+    const options = { input: { [entry]: source(entry) }, preserveEntrySignatures: false, external: staysOutside }
+    const { output } = await bundle(root, options, {
+      dir: folder,
+      sourcemap: hasMaps && 'hidden',
+      // With the hash, a running broker can never load a file of another build.
+      chunkFileNames: `bundles/${entry.split('/')[0]}-[name]-[hash].js`,
+      codeSplitting: { groups: [{ name: chunkNamer(sets, source), includeDependenciesRecursively: false }] }
+    })
     bundled.push(...output.flatMap(file => file.moduleIds ?? []))
   }
   writeLicenses(root, bundled, join(folder, 'bundles'))
-  // Jest cannot load ES modules without a flag. Node.js itself never uses these files.
+}
+
+/**
+ * Writes the library as CommonJS, because Jest cannot load ES modules without a flag. Node.js itself never uses these
+ * files.
+ * @param entries  maps the name of each file to its module
+ */
+export async function bundleLibrary (root, folder, entries, { hasMaps = false } = {}) {
+  const input = Object.fromEntries(Object.entries(entries).map(([name, module]) => [name, sourceIn(root)(module)]))
   await bundle(
-    { index: source('index'), client: source('client/index'), jobs: source('jobs/index') },
+    root,
+    { input, preserveEntrySignatures: 'strict', external: isPackage },
     {
-      ...outsideJest,
+      // Only the embedded broker uses those packages.
+      ...'index' in entries && outsideJest,
+      dir: folder,
+      sourcemap: hasMaps && 'hidden',
       format: 'cjs',
       dynamicImportInCjs: false,
       entryFileNames: 'cjs/[name].cjs',
