@@ -9,7 +9,7 @@ import { limitGarbage } from '../runtime/threads/start-garbage.ts'
 import { Openings } from '../storage/maintenance/openings.ts'
 import { stoppedBeforeStart } from '../runtime/actors/actor-lifecycle.ts'
 import { isInternal } from '../protocol/domain/internal-topics.ts'
-import { type BrokerLeft, noNode } from '../actors/controller/messages.ts'
+import type { BrokerLeft } from '../actors/controller/messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
 import type { GroupsInMemory } from '../actors/coordinator/groups/groups-in-memory.ts'
 import { groupCodecs } from '../actors/coordinator/groups/codec.ts'
@@ -50,7 +50,6 @@ import { moveOptions } from './reactor/move-options.ts'
 import { openListener } from './reactor/open-listener.ts'
 import type { OpenMonitor, openMonitor } from './reactor/open-monitor.ts'
 import type { ClientTls } from './security/open-tls.ts'
-import { LostLeaders } from './watchdogs/lost-leaders.ts'
 import { PartitionFactory } from './partitions/partition-factory.ts'
 import { controllerId, groupsId, peersId, type ReactorInit, type ReactorSpec } from './actor-specs.ts'
 import { ReactorLogs } from './partitions/reactor-logs.ts'
@@ -62,15 +61,14 @@ import { type ActorContext, Unstartable } from '../runtime/actors/cell.ts'
 import { Credits } from '../runtime/credit.ts'
 import type { Program, RunningProgram, ThreadContext } from '../runtime/program.ts'
 import { SharedBuckets } from '../runtime/threads/shared-buckets.ts'
-import { logRuntimeEvents } from './watchdogs/runtime-events.ts'
 import type { MainRequest } from './main-request.ts'
 import { ReplicaFactory } from './partitions/replica-factory.ts'
 import { GuardedClock } from './clock/guarded-clock.ts'
 import { type OpenClockKeeper, openClockKeeper } from './reactor/open-clock-keeper.ts'
-import { CrashWatch } from './watchdogs/crash-watch.ts'
 import { DiskWatch } from './watchdogs/disk-watch.ts'
 import { StalledReads } from './watchdogs/stalled-reads.ts'
 import { BulkWatch } from '../runtime/linux/bulk-watch.ts'
+import { ThreadReports } from './reactor/thread-reports.ts'
 import { followMemory } from './reactor/thread-memory.ts'
 import { CleanerQueue } from '../storage/maintenance/cleaner-queue.ts'
 import { SharedSlots } from '../runtime/threads/shared-slots.ts'
@@ -91,8 +89,6 @@ const manyPartitions = 200
 const listenPollMs = 5
 /** A start that waits longer than this logs what it is waiting for. */
 const logWaitMs = 1000
-/** How often leaderless partitions are logged. It is well above the second that an ordinary election takes. */
-const leaderlessEveryS = 10
 /**
  * How long a stopping broker keeps connections open after handing over leadership, so clients can find the new leaders
  * and finish requests.
@@ -144,7 +140,7 @@ class Reactor {
   /** Undefined if security is off. TLS is separate, because a broker may offer it even then. */
   readonly #security: ReactorSecurity | undefined
   readonly #tls: ClientTls | undefined
-  readonly #leaders: LostLeaders
+  readonly #report: ThreadReports
   readonly #reader: SegmentReader
   readonly #throttle: ReadThrottle | undefined
   readonly #keptOpenMax: number
@@ -202,7 +198,7 @@ class Reactor {
     this.#diskWatch = new DiskWatch({ disk, dataDir: config.dataDir, row: this.#metrics, rows, logger: this.#logger })
     this.#security = security
     this.#tls = tls
-    this.#leaders = new LostLeaders(this.#logger)
+    this.#report = new ThreadReports({ context, row: this.#metrics, total: this.#total, logger: this.#logger })
     this.#reader = openReader(context, ports, coldFolderOf(config.dataDir))
     const { askMain } = context
     this.#scans = new Scans({
@@ -213,7 +209,7 @@ class Reactor {
       wallMs: () => clock.wallMs(),
       every: ports.every,
       logger: this.#logger,
-      onDamage: () => this.#metrics.add(metrics.damagedSegments)
+      onDamage: () => this.#report.segmentDamaged()
     })
     this.#cleaners = new CleanerQueue({
       ports,
@@ -236,12 +232,8 @@ class Reactor {
       copiesOnWrite: ports.copiesOnWrite,
       markUse: askMain && (async () => await askMain({ kind: 'mark-journal-use' } satisfies MainRequest)),
       findGroups: askMain && (async ticket => await askMain({ kind: 'find-groups', ticket } satisfies MainRequest)),
-      onRecord: groups => {
-        this.#metrics.add(metrics.journalWrites)
-        this.#metrics.add(metrics.journalGroups, groups)
-      },
-      onFailure: error =>
-        this.#logger.warn({ error }, 'journal failed; partitions sync separately until it is replaced')
+      onRecord: groups => this.#report.journalWritten(groups),
+      onFailure: error => this.#report.journalFailed(error)
     })
     this.#logs = new ReactorLogs({
       dataDir: config.dataDir,
@@ -310,7 +302,7 @@ class Reactor {
       scans: this.#scans,
       metrics: this.#metrics,
       topics: this.#topicMetrics,
-      leaders: this.#leaders,
+      leaders: this.#report.leaders,
       logger: this.#logger,
       every: ports.every,
       coordinators: ports.coordinators,
@@ -330,9 +322,7 @@ class Reactor {
   program (monitor: typeof openMonitor | undefined): RunningProgram {
     const { clock, disk } = this.#ports
     this.#monitor = monitor?.({ init: this.#context.init, clock, disk, gateway: () => this.#gateway }, this.#logger)
-    const crashes = new CrashWatch()
-    const logEvent = logRuntimeEvents(this.#logger, this.#metrics)
-    const holders = { logs: this.#logs, partitions: this.#partitions }
+    const holders = { logs: this.#logs, partitions: this.#partitions.gauges }
     const memory = followMemory(this.#context.init, this.#ports, this.#metrics, holders)
     this.#context.system.onLongTurn.set('memory', this.#ports.memory.measure)
     let seconds = 0
@@ -349,24 +339,24 @@ class Reactor {
       this.#logs.trimCache()
       this.#reader.trim()
       this.#ports.descriptors?.spares.trim()
-      if (this.#partitions.count >= manyPartitions && this.#context.init.ownsProcess === true) limitGarbage()
-      this.#metrics.set(metrics.openFiles, this.#reader.openFiles)
+      if (this.#partitions.gauges.count >= manyPartitions && this.#context.init.ownsProcess === true) limitGarbage()
       this.#journals?.tick()
       this.#bulk.tick()
       this.#diskWatch.check()
       this.#stalledReads.check(this.#gateway?.metadata.unfitCauses.get(this.#context.init.membership.member) === 'disk')
-      this.#metrics.set(metrics.crashingActors, crashes.check())
       this.#keeping?.tick(this.#featureLevel())
-      this.#partitions.measure()
+      this.#partitions.tick()
       this.#archive.tick()
       memory.tick()
-      this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)
-      this.#metrics.set(metrics.groupMembers, (this.#groups?.memberCount ?? 0) + this.#partitions.groupMembers)
-      this.#leaders.writeLost()
-      // Only thread 0 logs the leaderless partitions, because all threads have the same metadata.
-      if (++seconds % leaderlessEveryS === 0 && this.#context.thread === 0 && !this.#draining) {
-        this.#logLeaderless()
-      }
+      this.#report.measure({
+        openFiles: this.#reader.openFiles,
+        wheelEntries: this.#wheel?.entries ?? 0,
+        groupMembers: (this.#groups?.memberCount ?? 0) + this.#partitions.gauges.groupMembers,
+        isOverloaded: this.#load.isOverloaded
+      })
+      seconds++
+      // The network actor, which has the pages, does not exist until the slowest thread has started.
+      if (this.#pages !== undefined && !this.#draining) this.#report.leaderless(seconds, this.#pages, this.#gateway!)
     })
     return {
       factories: {
@@ -393,16 +383,13 @@ class Reactor {
             return await this.#partitions.make(context, spec, config)
           }).catch((error: unknown) => {
             // The next measurement would come too late, because a broker that has been ready once stays ready.
-            if (isDiskFull(error) && !wasPostponed) this.#partitions.countPostponed(1)
+            if (isDiskFull(error) && !wasPostponed) this.#partitions.gauges.countPostponed(1)
             return this.#logs.postponeIfFull(spec, error)
           })
         }
       },
-      onEvent: event => {
-        logEvent(event)
-        crashes.observe(event)
-      },
-      stats: () => ({ partitions: this.#partitions.count, connections: this.#metrics.at(metrics.connections) }),
+      onEvent: event => this.#report.runtimeEvent(event),
+      stats: () => ({ partitions: this.#partitions.gauges.count, connections: this.#metrics.at(metrics.connections) }),
       update: ({ securityFiles = {} }: ReactorInit) => this.#ports.securityFiles.update(securityFiles),
       acceptPort: port => {
         const moves = this.#kafka?.connections.moves
@@ -434,18 +421,9 @@ class Reactor {
     const { init, thread } = this.#context
     const { activeThreads } = this.#balancer
     this.#load.measure(sample, this.#kafka?.connections.moves?.guests ?? 0, isPacking(init) ? activeThreads : 0)
-    this.#metrics.set(metrics.overloaded, Number(this.#load.isOverloaded))
     if (this.#draining) return
     this.#balancer.measure(sample.utilization, this.#load.shouldShed, this.#load.spareCores)
     if (thread === 0) reportActiveThreads(activeThreads, init, this.#metrics, this.#logger)
-  }
-
-  #logLeaderless (): void {
-    // `#pages` is created with the network actor, which does not exist until the slowest thread has started.
-    if (this.#pages === undefined) return
-    const count = Math.max(0, this.#pages.ownPartitions().leaderless - this.#total(metrics.openingPartitions))
-    const isClustered = this.#context.init.raftAddress !== undefined
-    this.#leaders.writeLeaderless(count, isClustered && this.#gateway!.metadata.cluster.controller === noNode)
   }
 
   #makeWheel (): TimingWheelActor {
@@ -518,7 +496,7 @@ class Reactor {
     gateway.attach(this.#kafka)
     gateway.monitor = this.#monitor
     gateway.tlsWarnings = this.#tls?.warnings
-    gateway.scheduleWarnings = secured && (() => firstWarnings(this.#partitions.scheduleWarnings(), 'schedules'))
+    gateway.scheduleWarnings = secured && (() => firstWarnings(this.#partitions.gauges.scheduleWarnings(), 'schedules'))
     this.#jobs = undefined
     return gateway
   }
@@ -527,9 +505,8 @@ class Reactor {
     import('./reactor/open-quotas.ts').then(({ openQuotas }) => {
       if (gateway !== this.#gateway || gateway.quotas !== undefined || this.#draining) return
       openQuotas(this.#context, gateway, this.#ports.clock, this.#metrics)
-      if (this.#context.thread !== 0) return
-      this.#logger.warn({}, 'stored quotas apply although security is off; ringmq quota list shows them')
-    }, (error: unknown) => this.#logger.error({ error }, 'quotas do not apply, because their code cannot be loaded'))
+      this.#report.quotasApply()
+    }, (error: unknown) => this.#report.quotasNotLoaded(error))
   }
 
   readonly #acceptDelegated = (handle: PreparedHandle): void =>
@@ -580,7 +557,7 @@ class Reactor {
     while (this.#gateway?.isReady !== true) {
       if (clock.monotonicMs() >= logAt) {
         logAt = Infinity
-        this.#logger.info({}, 'waiting for the metadata of the cluster before clients are served')
+        this.#report.awaitingMetadata()
       }
       if (this.#unfit !== undefined) throw this.#unfit
       if (this.#draining) throw new Error('the broker was stopped before it could listen')
@@ -593,7 +570,7 @@ class Reactor {
     const accept = this.#tls?.before(config, serve) ?? serve
     const listener = await openListener(spec, { config, ports: this.#ports, logger: this.#logger, accept, isStart })
     if (listener === undefined) return { receive: () => {} }
-    if (config.protocol === 'jobs' && spec.isFirst === true) this.#metrics.set(metrics.jobListeners, 1)
+    if (config.protocol === 'jobs' && spec.isFirst === true) this.#report.listeningForJobs()
     this.#listeners.push(listener)
     return { receive: () => {}, close: async () => listener.close() }
   }
@@ -670,7 +647,7 @@ class Reactor {
     const usedBytes = (): number => this.#total(metrics.logBytes)
     try {
       const parts = { ...this.#parts, logs: this.#logs, replicas: this.#replicas, clock: this.#keeping!.keeper }
-      const { limits } = this.#partitions
+      const { limits } = this.#partitions.gauges
       return await openController({ ...parts, disk, usedBytes, limits, archive: this.#archive.forController() })
     } catch (error) {
       if (error instanceof Unstartable) this.#unfit = error

@@ -78,7 +78,7 @@ async function made (
   const factory = new PartitionFactory({
     context: {
       thread: 0,
-      init: { membership: { member: 1 }, config: { logFlush: 'always' }, amnesia: true, metrics: createMetrics(2) }
+      init: { membership: { member: 1 }, config: { logFlush: 'always' }, amnesia: true, threadPorts: [], metrics: createMetrics(2) }
     },
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     logs,

@@ -27,6 +27,7 @@ import {
   undeliverable
 } from '../../runtime/actor.ts'
 import { CoordinatorCuts, TransactionCuts } from '../common/backup/coordinator-cuts.ts'
+import type { ReplicaLifecycle } from '../common/replica-lifecycle.ts'
 import { isBackupMessage } from '../common/backup/messages.ts'
 import { expectsReply, type PartitionConfigured, type PartitionRequest, rejection } from '../partition/messages.ts'
 
@@ -90,6 +91,7 @@ export interface CoordinatorShardOptions<Entry, Machine extends Table<Entry>, Co
    */
   readonly restartedAtMs?: number
   readonly snapshotTurn?: SnapshotTurn
+  readonly lifecycle?: ReplicaLifecycle
   /** Whether a message is for the coordinator. Such requests are rejected on a replica that has no coordinator. */
   readonly takes: (message: Message) => boolean
   /** Whether the coordinator can serve a request even while the log rejects writes. */
@@ -195,9 +197,11 @@ export class CoordinatorShard<Entry, Machine extends Table<Entry>, Coordinator e
   }
 
   async close (): Promise<void> {
+    this.#options.lifecycle?.closing()
     if (this.#isRejecting) this.#options.metrics.accepting()
     this.#placed.close()
     await this.#host.close()
+    await this.#options.lifecycle?.closed()
   }
 
   /**

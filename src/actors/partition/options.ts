@@ -8,6 +8,7 @@ import type { RaftHandover } from '../../replication/raft/options.ts'
 import type { PartitionAssigned, PlacementMessage } from '../../replication/replica/placement-messages.ts'
 import type { Replica, ReplicaMessage } from '../../replication/replica/replica.ts'
 import type { LoadArchive, TieringMessage } from './archive/tiering.ts'
+import type { ReplicaLifecycle } from '../common/replica-lifecycle.ts'
 import type { Hold } from '../common/backup/cuts.ts'
 import type { BackupMessage } from '../common/backup/messages.ts'
 import type { JobSettings } from './jobs/job-queue.ts'
@@ -56,6 +57,8 @@ export interface PartitionHandover {
   /** The log would otherwise forget it, and each backup would have to read the last batch. */
   readonly lastCrc: number
   readonly holds: ReadonlyMap<number, Hold> | undefined
+  /** See {@link ReplicaLifecycle.handOver}. */
+  readonly ofThread: unknown
 }
 
 export interface PartitionOptions extends JobSettings, Omit<PendingMessagesOptions, 'limits' | 'holdsJobs'> {
@@ -66,6 +69,7 @@ export interface PartitionOptions extends JobSettings, Omit<PendingMessagesOptio
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly replica: Replica
+  readonly lifecycle?: ReplicaLifecycle
   readonly config: PartitionConfig
   readonly checkpoints?: CheckpointPace
   readonly tableMemory?: TableMemory

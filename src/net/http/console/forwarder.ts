@@ -48,11 +48,15 @@ const unreachable: Problem = {
 export class Forwarder {
   readonly #socket: LocalSocket
   /** Pools connections to the console. Only this side closes idle ones, so a request never races with a close. */
-  readonly #agent = new http.Agent({ keepAlive: true, maxFreeSockets: 16, timeout: spareMs })
+  readonly #agent: http.Agent
 
   constructor (socket: LocalSocket) {
     this.#socket = socket
-    this.#agent.createConnection = () => net.connect(socket.address).setNoDelay(true)
+    this.#agent = new class extends http.Agent {
+      override createConnection (): net.Socket {
+        return net.connect(socket.address).setNoDelay(true)
+      }
+    }({ keepAlive: true, maxFreeSockets: 16, timeout: spareMs })
   }
 
   /**

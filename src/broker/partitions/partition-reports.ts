@@ -1,0 +1,186 @@
+/** Turns what happens to the partitions of a reactor thread into counters and log lines. */
+import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
+import type { ScheduleSupport } from '../../actors/partition/pending/pending.ts'
+import { SignalAction } from '../../protocol/domain/conditions.ts'
+import { debouncedKickText } from '../../protocol/domain/debounced-kicks.ts'
+import { PendingStatus } from '../../protocol/domain/pending-status.ts'
+import type { PartitionMetrics } from '../../actors/partition/partition.ts'
+import type { GuardedClock } from '../clock/guarded-clock.ts'
+import type { LostLeaders } from '../watchdogs/lost-leaders.ts'
+import type { BulkWatch } from '../../runtime/linux/bulk-watch.ts'
+import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { topicMetrics, type TopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
+import { RetentionReport, type RetentionReportOptions } from '../../storage/maintenance/retention-lines.ts'
+import type { RoundOutcome } from '../../storage/log/compaction/round.ts'
+
+/** The shortest time between two log lines about kicks, because a client may kick thousands of jobs one by one. */
+const kickLogPauseMs = 1000
+
+export interface PartitionReportsOptions extends RetentionReportOptions {
+  readonly clock: GuardedClock
+  readonly bulk: BulkWatch
+  readonly topics: TopicMetrics
+  readonly leaders: LostLeaders
+}
+
+export class PartitionReports {
+  readonly retention: RetentionReport
+  /** The monotonic time at which a schedule last skipped runs because they were too late. */
+  missedAt = 0
+  readonly #options: PartitionReportsOptions
+  #kickLoggedAt = -Infinity
+
+  constructor (options: PartitionReportsOptions) {
+    this.#options = options
+    this.retention = new RetentionReport(options)
+  }
+
+  logMissing ({ topic, partition }: PartitionSpec): void {
+    this.#options.logger.error(
+      { topic, partition },
+      'log is missing; fetching it again from the other replicas, and not voting until it is complete'
+    )
+  }
+
+  logDiscarded ({ topic, partition }: PartitionSpec, damage: object): void {
+    const { logger } = this.#options
+    logger.error({ topic, partition, ...damage }, 'log is damaged; fetching it again from the other replicas')
+  }
+
+  /** Counts the partition as quarantined, until the returned function is called. */
+  quarantined ({ topic, partition }: PartitionSpec, damage: object): () => void {
+    const { logger, metrics: row } = this.#options
+    row.add(metrics.quarantinedPartitions)
+    logger.error({ topic, partition, ...damage }, 'partition quarantined: its log is damaged')
+    return () => row.add(metrics.quarantinedPartitions, -1)
+  }
+
+  logTruncated ({ topic, partition }: PartitionSpec, bytes: number): void {
+    this.#options.logger.info(
+      { topic, partition, bytes },
+      'truncated the log after its last complete batch (the rest was an interrupted write)'
+    )
+  }
+
+  /** @param kept  the folder in which a damaged log is preserved, if there is one */
+  recordsLost ({ topic, partition }: PartitionSpec, kept: string | undefined): void {
+    const outcome = kept === undefined ? 'it continues without them' : 'it has no leader while its damaged log is kept'
+    this.#options.logger.error(
+      { topic, partition, kept },
+      `the only replica of a partition has lost records: ${outcome}`
+    )
+  }
+
+  memoryRefused (): void {
+    this.#options.metrics.add(metrics.memoryRefusals)
+  }
+
+  /** @param closes  returns whether the partition is closing, which is not logged as a loss of leadership */
+  metricsOf ({ topic, topicId, partition }: PartitionSpec, closes: () => boolean): PartitionMetrics {
+    const { clock, leaders, logger, metrics: row, topics } = this.#options
+    const counts = topics.of(topicId)
+    return {
+      appended: (batches, records, bytes) => {
+        row.add(metrics.appendedBatches, batches)
+        row.add(metrics.appendedRecords, records)
+        row.add(metrics.appendedBytes, bytes)
+        counts.add(topicMetrics.appendedRecords, records)
+        counts.add(topicMetrics.appendedBytes, bytes)
+        this.#options.bulk.stored(batches, bytes)
+      },
+      replicated: (records, bytes) => {
+        row.add(metrics.replicatedRecords, records)
+        row.add(metrics.replicatedBytes, bytes)
+        this.#options.bulk.stored(1, bytes)
+      },
+      leading: leads => {
+        row.add(metrics.leaderPartitions, leads ? 1 : -1)
+        if (!leads && !closes()) leaders.lost(`${topic}-${partition}`)
+      },
+      duplicate: () => row.add(metrics.duplicateBatches),
+      repeated: records => row.add(metrics.repeatedRecords, records),
+      delivered: lateMs => {
+        row.add(metrics.pendingDelivered)
+        row.observe(metrics.pendingLateSeconds, lateMs / 1000)
+      },
+      compacted: outcome => countRound(row, outcome, clock.wallMs()),
+      cancelled: outcome => {
+        if (outcome === PendingStatus.replaced) row.add(metrics.pendingReplaced)
+        else row.add(outcome === PendingStatus.expired ? metrics.pendingExpired : metrics.pendingCancelled)
+      },
+      signalled: (action, hasTarget) => {
+        row.add(metrics.signals)
+        if (!hasTarget && action !== SignalAction.replace) row.add(metrics.signalsUnmatched)
+      },
+      undelivered: count => row.add(metrics.pendingRetried, count),
+      abortedLost: (producerId, epoch) =>
+        logger.warn(
+          { topic, partition, producerId, epoch },
+          'aborted a transaction: its coordinator no longer knows how it ended'
+        ),
+      rejectingTransactions: (open, aborted) =>
+        logger.error(
+          { topic, partition, open, aborted },
+          'partition rejects new transactions: too many are open or were aborted'
+        ),
+      rejecting: (reason, error) => {
+        row.add(metrics.refusingPartitions)
+        logger.error({ topic, partition, reason, error }, 'partition rejects writes; reads still work')
+      },
+      accepting: () => {
+        row.add(metrics.refusingPartitions, -1)
+        if (!closes()) logger.info({ topic, partition }, 'partition accepts writes again')
+      }
+    }
+  }
+
+  replayBehind ({ topic, partition }: PartitionSpec, isBehind: boolean): void {
+    const { logger } = this.#options
+    if (!isBehind) return logger.info({ topic, partition }, 'the replica no longer waits for memory')
+    logger.warn(
+      { topic, partition },
+      'the replica lacks the memory for its backlog, and lets others lead; drain the backlog, or raise the memory limit'
+    )
+  }
+
+  debouncedKick (tube: string, count: number): void {
+    const { clock, logger } = this.#options
+    if (clock.monotonicMs() < this.#kickLoggedAt + kickLogPauseMs) return
+    this.#kickLoggedAt = clock.monotonicMs()
+    logger.warn({ tube, problem: debouncedKickText(tube, count) }, 'kicked jobs may be outdated')
+  }
+
+  schedulerNotLoaded ({ topic, partition }: PartitionSpec, error: unknown): void {
+    this.#options.logger.error({ topic, partition, error }, 'cannot load the code that runs schedules; trying again')
+  }
+
+  scheduleEventsOf ({ topic, partition }: PartitionSpec): ScheduleSupport['events'] {
+    const { clock, logger, metrics: row } = this.#options
+    return {
+      ticked: (runs, droppedTicks) => {
+        row.add(metrics.scheduleRuns, runs)
+        row.add(metrics.scheduleDroppedTicks, droppedTicks)
+      },
+      missed: ticks => {
+        row.add(metrics.scheduleMissedTicks, ticks)
+        this.missedAt = clock.monotonicMs()
+      },
+      warn: ({ name: schedule, tube }, problem) =>
+        logger.warn(
+          { topic, partition, ...tube !== '' && { tube }, schedule, problem },
+          'schedule drops ticks or may run at wrong times'
+        )
+    }
+  }
+}
+
+function countRound (row: MetricRow, outcome: RoundOutcome, wallMs: number): void {
+  if (outcome.state === 'stopped') return
+  if (outcome.state !== 'done') return row.add(metrics.compactionFailedRounds)
+  row.add(metrics.compactionRounds)
+  row.add(metrics.compactionSeconds, outcome.tookMs / 1000)
+  // Compaction can enlarge a log, because a removed batch leaves a placeholder that may be larger than the batch. Count
+  // that as 0, because a counter must never decrease.
+  row.add(metrics.compactionRemovedBytes, Math.max(0, outcome.bytesBefore - outcome.bytesAfter))
+  row.set(metrics.compactionLastRound, wallMs / 1000)
+}
