@@ -6,7 +6,7 @@
  * `--bytes N` sets the size of a value, which is 100 by default. `--split N` reports the turns of each round as N
  * rounds. That saves starting and warming processes, but such rounds share the luck of their processes.
  *
- * Each program has a broker of its own commit, whose CPU is measured too. The row `puts` has 100 puts in flight, and
+ * Each program has a broker of its own commit, whose CPU is measured too. The case `puts` has 100 puts in flight, and
  * `tasks` both puts its jobs and runs them.
  */
 import { RingMQ } from '../src/index.ts'
@@ -33,7 +33,7 @@ const roots = [earlier, earlier, projectRoot]
 const [warmupTurns, turns] = options.smoke ? [0, 1] : [10, givenTurns]
 const written = { topic: 'written', messages: 20_000, turns }
 const read = { ...written, topic: 'read' }
-const rows: Record<Work, typeof written> = {
+const cases: Record<Work, typeof written> = {
   send: written,
   sendBatch: written,
   // A keyed turn takes several times as long as the others, so fewer of them cover the same time.
@@ -47,7 +47,7 @@ const rows: Record<Work, typeof written> = {
   puts: { topic: 'jobs', messages: 1500, turns },
   'single-puts': { topic: 'jobs', messages: 200, turns }
 }
-const works = (Object.keys(rows) as Work[]).filter(work => wants(options.rows, work))
+const works = (Object.keys(cases) as Work[]).filter(work => wants(options.rows, work))
 
 const mean = (values: number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length
 const measures = {
@@ -67,7 +67,7 @@ async function startBroker (root: string, name: string): Promise<Subject> {
 
 /** Returns the costs of each process's turns. */
 async function runRound (brokers: readonly Subject[], work: Work, round: number): Promise<Cost[][]> {
-  const { topic, messages, turns } = rows[work]
+  const { topic, messages, turns } = cases[work]
   const children = await Promise.all(roots.map(async (root, index) => {
     const load: SdkTurns = { root, broker: `127.0.0.1:${brokers[index]!.port}`, work, topic, messages, valueBytes }
     return await startTurns<TurnCost>('sdk-turns.ts', load)
@@ -104,12 +104,12 @@ async function prepareTopic ({ port }: Subject, { topic, messages }: typeof writ
   }
 }
 
-async function runRow (work: Work): Promise<void> {
-  const hasJobs = rows[work].topic === 'jobs'
+async function runCase (work: Work): Promise<void> {
+  const hasJobs = cases[work].topic === 'jobs'
   const brokers = await Promise.all(roots.map(async (root, i) => await startBroker(root, `${work}-${i}`)))
   const runs: Cost[][][] = []
   try {
-    await Promise.all(brokers.map(async broker => await prepareTopic(broker, rows[work])))
+    await Promise.all(brokers.map(async broker => await prepareTopic(broker, cases[work])))
     for (let round = 0; round < options.rounds; round++) runs.push(...split(await runRound(brokers, work, round)))
   } finally {
     await Promise.all(brokers.map(async broker => await broker.stop('SIGKILL')))
@@ -128,5 +128,5 @@ async function runRow (work: Work): Promise<void> {
 
 // A build blocks this process, so it must not fall into the wait for another broker.
 for (const root of roots) builtCommand(root)
-for (const work of works) await runRow(work)
+for (const work of works) await runCase(work)
 process.exit(0)

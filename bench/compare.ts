@@ -1,17 +1,17 @@
 /**
  * `npm run bench compare -- [COMMIT… --rounds N --rows R,… --servers S,… --threads N,… --starts N --smoke]`: the CPU
- * that the rows of `compare/rows.ts` and the files that it imports cost this checkout, divided by what they cost an
+ * that the cases of `compare/cases.ts` and the files that it imports cost this checkout, divided by what they cost an
  * earlier commit (by default the newest) and, for bulk work and clusters, Apache Kafka. Further commits run beside
- * them. Brokers have their default threads, or run once for each number in `--threads`. A row can name its servers and
+ * them. Brokers have their default threads, or run once for each number in `--threads`. A case can name its servers and
  * their threads, as `flood/this/kafka` and `flood/1` do. At most three clusters run at once.
  *
  *   --node VERSION  also runs this checkout on that Node.js. The server of 22.15.0 is named `node22`
- *   --warm-up N  limits the turns in which Kafka warms up for clusters and everyday rows, which takes it minutes
+ *   --warm-up N  limits the turns in which Kafka warms up for clusters and everyday cases, which takes it minutes
  *   --warm-up-seconds S  limits the time of each warm-up
- *   --row-warm-up-seconds S  sets another limit for the warm-up that each row has of its own
- *   --share X    multiplies the length of the turns in `compare/everyday-rows.ts`
- *   --idle S     the seconds for which the brokers of a burst row idle first; 600 by default. They start at once, and
- *                their rows come last
+ *   --row-warm-up-seconds S  sets another limit for the warm-up that each case has of its own
+ *   --share X    multiplies the length of the turns in `compare/everyday-cases.ts`
+ *   --idle S     the seconds for which the brokers of a burst case idle first; 600 by default. They start at once, and
+ *                their cases come last
  *   --hold FILE  starts and warms the first servers, but measures nothing while this file exists
  *
  * - All servers run at the same time and take turns under load, so each has the same good and bad moments. A ratio
@@ -20,13 +20,13 @@
  * - V8 compiles the same source differently from process to process, which is worth a few percent. So the rounds are
  *   divided among `--starts` sets of processes: five, or one for bulk work, which takes long to warm up. The server
  *   `control` is the earlier commit again, and shows the noise that remains.
- * - A row that fails prints its error instead of its table. The other rows still run, and the exit code is 1.
+ * - A case that fails prints its error instead of its table. The other cases still run, and the exit code is 1.
  */
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startIdlers } from './compare/idlers.ts'
-import type { Group, Row, Target, Turn, Work } from './compare/row.ts'
-import { allGroups } from './compare/rows.ts'
+import type { Group, BenchCase, Target, Turn, Work } from './compare/case.ts'
+import { allGroups } from './compare/cases.ts'
 import { costOf, labelOf, type Outcome, rateOf, tableOf } from './compare/table.ts'
 import { type Contestant, firstRestMs, startTarget } from './compare/targets.ts'
 import { type WarmUp, warmUp } from './compare/warm-up.ts'
@@ -50,7 +50,7 @@ const threadCounts = takeOption('--threads')?.split(',').map(Number) ?? [undefin
 const givenStarts = takeCount('--starts')
 const warmUpTurnsMax = takeCount('--warm-up') ?? 30
 const warmUpSeconds = takeCount('--warm-up-seconds')
-const rowWarmUpSeconds = takeCount('--row-warm-up-seconds') ?? warmUpSeconds
+const caseWarmUpSeconds = takeCount('--row-warm-up-seconds') ?? warmUpSeconds
 const share = takeShare()
 const idleSeconds = takeCount('--idle')
 const holdFile = takeOption('--hold')
@@ -64,8 +64,8 @@ if (nodeVersion !== undefined) {
   const { installNode } = await import('../test/system/platforms/tools.ts')
   commits.push({ name: `node${parseInt(nodeVersion)}`, root: projectRoot, node: await installNode(nodeVersion) })
 }
-const namedRows = options.rows.map(row => row.split('/'))
-const rowNames = namedRows.map(([name]) => name!)
+const namedCases = options.rows.map(name => name.split('/'))
+const caseNames = namedCases.map(([name]) => name!)
 const others: readonly Contestant[] = [
   { name: 'this', root: projectRoot },
   { ...earlier, name: 'control' },
@@ -85,19 +85,19 @@ const warmUps = {
   bulk: { min: 5, max: 24 },
   group: { min: Math.min(4, warmUpTurnsMax), max: warmUpTurnsMax, isConcurrent: true },
   // A new kind of load makes the JVM compile much of its code again.
-  clusterRow: { min: 1, max: warmUpTurnsMax, isConcurrent: true, keepsAll: true }
+  clusterCase: { min: 1, max: warmUpTurnsMax, isConcurrent: true, keepsAll: true }
 } satisfies Record<string, WarmUp>
 
 const isCount = (word: string): boolean => /^\d+$/.test(word)
 
-function contestantsOf (group: Group, row: Row): Contestant[] {
+function contestantsOf (group: Group, benchCase: BenchCase): Contestant[] {
   const { kind, isBulk, roundTripMs } = group
-  const words = namedRows.flatMap(([name, ...words]) => name === row.name ? words : [])
+  const words = namedCases.flatMap(([name, ...words]) => name === benchCase.name ? words : [])
   const [ownCounts, ownServers] = [words.filter(isCount), words.filter(word => !isCount(word))]
   const named = options.servers.length > 0 ? options.servers : ['this', isBulk ? 'kafka' : 'control']
   const possible = ['this', 'control', 'spread']
   if (!isBulk) possible.push('unchecked', 'delay')
-  else if (roundTripMs === undefined && row.beforeIdling === undefined) possible.push('kafka')
+  else if (roundTripMs === undefined && benchCase.beforeIdling === undefined) possible.push('kafka')
   if (kind === 'cluster') possible.push('tls')
   const all = [...commits, ...others.filter(({ name }) => possible.includes(name))]
   return all
@@ -113,29 +113,29 @@ function contestantsOf (group: Group, row: Row): Contestant[] {
     )
 }
 
-/** A row's servers, each with its rounds so far. */
+/** A case's servers, each with its rounds so far. */
 interface Entry extends Outcome, Contestant {
-  /** This replaces the row's work on a running server. */
+  /** This replaces the case's work on a running server. */
   idlers?: Work
 }
 
 interface Plan {
   readonly group: Group
-  readonly entries: ReadonlyMap<Row, readonly Entry[]>
+  readonly entries: ReadonlyMap<BenchCase, readonly Entry[]>
 }
 
 const report = (text: string): void => console.error(`${process.uptime().toFixed(0)} s, ${text}`)
 
-async function warm (row: Row, works: readonly Work[], plan: WarmUp, secondsMax?: number): Promise<void> {
-  const own = { min: row.warmUpTurns ?? plan.min, secondsMax }
-  if (!options.smoke) await warmUp(works, { ...plan, ...own }, text => report(`${row.name}, ${text}`))
+async function warm (benchCase: BenchCase, works: readonly Work[], plan: WarmUp, secondsMax?: number): Promise<void> {
+  const own = { min: benchCase.warmUpTurns ?? plan.min, secondsMax }
+  if (!options.smoke) await warmUp(works, { ...plan, ...own }, text => report(`${benchCase.name}, ${text}`))
 }
 
-/** Long-lived clients open a row at the same time, because they wait for paced messages, groups and restarts. */
-async function open (group: Group, row: Row, targets: readonly Target[]): Promise<Work[]> {
+/** Long-lived clients open a case at the same time, because they wait for paced messages, groups and restarts. */
+async function open (group: Group, benchCase: BenchCase, targets: readonly Target[]): Promise<Work[]> {
   const isConcurrent = group.kind === 'cluster' || group.warmUp !== undefined
-  if (isConcurrent) return await allEnded(targets.map(async target => await row.open(target)))
-  return await Array.fromAsync(targets, async target => await row.open(target))
+  if (isConcurrent) return await allEnded(targets.map(async target => await benchCase.open(target)))
+  return await Array.fromAsync(targets, async target => await benchCase.open(target))
 }
 
 async function close (works: readonly Work[]): Promise<void> {
@@ -143,9 +143,14 @@ async function close (works: readonly Work[]): Promise<void> {
 }
 
 /** Returns the turn that counts for each server. */
-async function runRound ({ flush, isBulk }: Group, row: Row, works: readonly Work[], round: number): Promise<Turn[]> {
+async function runRound (
+  { flush, isBulk }: Group,
+  benchCase: BenchCase,
+  works: readonly Work[],
+  round: number
+): Promise<Turn[]> {
   const count = isBulk || options.smoke ? 1 : 12
-  const bytes = options.smoke ? 0 : 1.3 * (row.bytes ?? 0)
+  const bytes = options.smoke ? 0 : 1.3 * (benchCase.bytes ?? 0)
   const turns = works.map((): Turn[] => [])
   if (!isBulk) warmMemory(bytes * count * works.length)
   for (let turn = 0; turn < count; turn++) {
@@ -162,42 +167,42 @@ async function runRound ({ flush, isBulk }: Group, row: Row, works: readonly Wor
 }
 
 /** Adds rounds to each entry until it has `rounds` of them, and prints the table after the last. */
-async function runRow (
+async function runCase (
   group: Group,
-  row: Row,
+  benchCase: BenchCase,
   entries: readonly Entry[],
   targets: Target[],
   rounds: number
 ): Promise<void> {
   await Promise.all(entries.map(async ({ idlers }) => await idlers?.ready))
-  const opened = await open(group, row, targets)
+  const opened = await open(group, benchCase, targets)
   await warm(
-    row,
+    benchCase,
     opened,
-    warmUps[group.kind === 'cluster' ? 'clusterRow' : group.isBulk ? 'bulk' : 'short'],
-    rowWarmUpSeconds
+    warmUps[group.kind === 'cluster' ? 'clusterCase' : group.isBulk ? 'bulk' : 'short'],
+    caseWarmUpSeconds
   )
   const left = [...opened]
   const works = entries.map(({ idlers }) => idlers ?? left.shift()!)
-  const countsBytes = group.isBulk && row.countsMessages !== true
+  const countsBytes = group.isBulk && benchCase.countsMessages !== true
   for (let round = entries[0]!.rounds.length; round < rounds; round++) {
-    const turns = await runRound(group, row, works, round)
+    const turns = await runRound(group, benchCase, works, round)
     for (const [index, turn] of turns.entries()) {
       entries[index]!.rounds.push(turn)
       const figures = { cpu: costOf(turn, countsBytes), rate: rateOf(turn), compiling: turn.compilingShare }
-      recordRound(row.name, labelOf(entries[index]!), { ...figures, ...turn.details })
+      recordRound(benchCase.name, labelOf(entries[index]!), { ...figures, ...turn.details })
     }
     const costs = turns.map((turn, index) =>
       `${labelOf(entries[index]!)} ${figure(costOf(turn, countsBytes))} at ${figure(rateOf(turn))}/s`
     )
-    report(`${row.name}, round ${round + 1}: ${costs.join(', ')}`)
+    report(`${benchCase.name}, round ${round + 1}: ${costs.join(', ')}`)
   }
   await close(works)
-  if (rounds === options.rounds) console.log(`\n${tableOf(row.name, countsBytes, entries)}`)
+  if (rounds === options.rounds) console.log(`\n${tableOf(benchCase.name, countsBytes, entries)}`)
 }
 
 const runningOf = (entries: Iterable<Entry>): Entry[] => [...entries].filter(({ idlers }) => idlers === undefined)
-/** Returns the servers that the rows of a group share, by their labels. */
+/** Returns the servers that the cases of a group share, by their labels. */
 const serversOf = ({ entries }: Plan): Map<string, Entry> =>
   new Map(runningOf(entries.values().flatMap(own => own)).map(entry => [labelOf(entry), entry]))
 
@@ -207,8 +212,8 @@ async function startRested (contestant: Contestant, group: Group): Promise<Targe
   return target
 }
 
-function reportFailure (rows: readonly Row[], error: unknown): void {
-  console.log(`\n${namesOf(rows).join(', ')} FAILED:`, error)
+function reportFailure (cases: readonly BenchCase[], error: unknown): void {
+  console.log(`\n${namesOf(cases).join(', ')} FAILED:`, error)
   process.exitCode = 1
   // This ends the clients that are left, which would go on loading the servers.
   stopWarmTools()
@@ -216,7 +221,7 @@ function reportFailure (rows: readonly Row[], error: unknown): void {
 
 async function runGroup (plan: Plan): Promise<void> {
   const { group } = plan
-  const [servers, rows] = [serversOf(plan), new Map(plan.entries)]
+  const [servers, cases] = [serversOf(plan), new Map(plan.entries)]
   const starts = Math.min(options.rounds, givenStarts ?? (group.isBulk ? 1 : 5))
   for (let start = 1; start <= starts; start++) {
     const starting = new Map(Array.from(servers, ([label, entry]) => [label, startRested(entry, group)]))
@@ -230,7 +235,7 @@ async function runGroup (plan: Plan): Promise<void> {
       }
       if (holdFile !== undefined && existsSync(holdFile)) report(`waiting until ${holdFile} is removed`)
       while (existsSync(holdFile ?? '')) await sleep(250)
-      for (const [row, entries] of rows) {
+      for (const [benchCase, entries] of cases) {
         for (const [label, entry] of servers) {
           const { pids, stop } = await starting.get(label)!
           if (pids.every(pid => existsSync(`/proc/${pid}`))) continue
@@ -238,11 +243,13 @@ async function runGroup (plan: Plan): Promise<void> {
           starting.set(label, stop().then(async () => await startRested(entry, group)))
         }
         const own = await Promise.all(runningOf(entries).map(async entry => await starting.get(labelOf(entry))!))
-        await runRow(group, row, entries, own, Math.round(options.rounds * start / starts)).catch(async error => {
-          rows.delete(row)
-          reportFailure([row], error)
-          await sleep(exitMs)
-        })
+        await runCase(group, benchCase, entries, own, Math.round(options.rounds * start / starts)).catch(
+          async error => {
+            cases.delete(benchCase)
+            reportFailure([benchCase], error)
+            await sleep(exitMs)
+          }
+        )
       }
     } finally {
       await Promise.allSettled(starting.values().map(async target => await (await target).stop()))
@@ -251,17 +258,17 @@ async function runGroup (plan: Plan): Promise<void> {
 }
 
 function planOf (group: Group): Plan {
-  // Bulk rows take minutes and need Java and Go, so they run only when they are named.
-  const rows = group.rows.filter(({ name }) => group.isBulk ? rowNames.includes(name) : wants(rowNames, name))
+  // Bulk cases take minutes and need Java and Go, so they run only when they are named.
+  const cases = group.cases.filter(({ name }) => group.isBulk ? caseNames.includes(name) : wants(caseNames, name))
   const entries = new Map(
-    rows.map(row => [row, contestantsOf(group, row).map((one): Entry => ({ ...one, rounds: [] }))])
+    cases.map(benchCase => [benchCase, contestantsOf(group, benchCase).map((one): Entry => ({ ...one, rounds: [] }))])
   )
   for (const [{ name }, own] of entries) if (own.length === 0) throw new Error(`none of these servers can run ${name}`)
   const labels = [...serversOf({ group, entries }).keys()]
   if (group.kind === 'cluster' && labels.length > clustersMax) {
     throw new Error(
       `at most ${clustersMax} clusters run at once, not ${labels.join(', ')}; choose among them as in --rows ${
-        rows[0]!.name
+        cases[0]!.name
       }/this/kafka`
     )
   }
@@ -274,8 +281,8 @@ function checkNames (named: readonly string[], names: readonly string[]): void {
 
 const namesOf = (all: ReadonlyArray<{ readonly name: string }>): string[] => all.map(({ name }) => name)
 const groups = allGroups(options.smoke, share)
-checkNames(rowNames, namesOf(groups.flatMap(({ rows }) => rows)))
-checkNames(namedRows.flatMap(words => words.slice(1)), [
+checkNames(caseNames, namesOf(groups.flatMap(({ cases }) => cases)))
+checkNames(namedCases.flatMap(words => words.slice(1)), [
   ...namesOf([...commits, ...others]),
   ...threadCounts.flatMap(count => count?.toString() ?? [])
 ])
@@ -284,10 +291,10 @@ const plans = groups.map(planOf).filter(({ entries }) => entries.size > 0)
 console.log(`earlier commit: ${revision}, threads: ${threadCounts.join() || 'default'}, rounds: ${options.rounds}`)
 console.log('Figures are medians. A ratio is followed by its quartiles and its extremes.')
 for (const { group, entries } of plans) {
-  for (const [row, own] of entries) {
-    for (const entry of row.beforeIdling === undefined ? [] : own) {
-      entry.idlers = await startIdlers(entry, group, row, { rounds: options.rounds, idleMs })
-      report(`${row.name}: the brokers idle for ${idleMs / 1000} s`)
+  for (const [benchCase, own] of entries) {
+    for (const entry of benchCase.beforeIdling === undefined ? [] : own) {
+      entry.idlers = await startIdlers(entry, group, benchCase, { rounds: options.rounds, idleMs })
+      report(`${benchCase.name}: the brokers idle for ${idleMs / 1000} s`)
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
  * `npm run bench console [-- --rows list,producer,memory --smoke]`: how fast the console shows a long list, and what it
- * costs a producer and an idle broker. Each row starts its own brokers as `npm start` does, without fsync.
+ * costs a producer and an idle broker. Each case starts its own brokers as `npm start` does, without fsync.
  */
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'

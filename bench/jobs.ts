@@ -28,7 +28,7 @@ const valueBytes = 100
 /** A server that syncs for each command needs long. */
 const cycleSecondsMax = 15 * share
 
-interface Row {
+interface BenchCase {
   readonly flush: Flush
   readonly jobs: number
   /** Not measured: it warms the server up, or puts what is taken. */
@@ -36,7 +36,7 @@ interface Row {
 }
 
 const warmUp = { work: 'cycle', jobs: 20_000 } as const
-const rows: Record<JobWork, Row> = {
+const cases: Record<JobWork, BenchCase> = {
   put: { flush: 'os', jobs: 100_000, before: [warmUp] },
   take: { flush: 'os', jobs: 100_000, before: [warmUp, { work: 'put', jobs: Math.ceil(100_000 * share) }] },
   cycle: { flush: 'always', jobs: 50_000, before: [warmUp] }
@@ -50,9 +50,9 @@ const starters: Record<string, (flush: Flush) => Promise<Subject>> = {
 
 const results = new Results('jobs', options)
 const medians: Result[] = []
-for (const work of Object.keys(rows) as JobWork[]) {
+for (const work of Object.keys(cases) as JobWork[]) {
   if (!wants(options.rows, work)) continue
-  const { flush, jobs, before } = rows[work]
+  const { flush, jobs, before } = cases[work]
   const lines: Result[] = []
   for (let round = 0; round < options.rounds; round++) {
     for (const [server, start] of Object.entries(starters)) {

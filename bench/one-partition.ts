@@ -6,8 +6,8 @@
  * nothing yet, which says little about a broker that has been running for a minute.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { appendRow } from './compare/append-turns.ts'
-import type { Target } from './compare/row.ts'
+import { appendCase } from './compare/append-turns.ts'
+import type { Target } from './compare/case.ts'
 import { benchOptions, figure, median, wants, warmMemory } from './harness.ts'
 import { dataFolder, startRingmq } from '../test/support/programs/subjects.ts'
 
@@ -31,8 +31,8 @@ async function whileRunning<T> ({ pids }: Target, act: () => T | Promise<T>): Pr
 console.log(`| row | ${threadCounts.map(n => `messages/s, ${n} threads`).join(' | ')} | ratio | of each round |`)
 console.log('|---|---|---|---|---|')
 for (const flush of flushes) {
-  const rows = Object.entries(works).filter(([work]) => wants(options.rows, `${work}-${flush}`))
-  if (rows.length === 0) continue
+  const cases = Object.entries(works).filter(([work]) => wants(options.rows, `${work}-${flush}`))
+  if (cases.length === 0) continue
   await using stack = new AsyncDisposableStack()
   const targets: Target[] = []
   for (const threads of threadCounts) {
@@ -51,16 +51,20 @@ for (const flush of flushes) {
     targets.push(target)
   }
   await Promise.all(targets.map(async target => await whileRunning(target, async () => await sleep(restMs))))
-  for (const [name, load] of rows) {
-    const row = appendRow(`${name}-${flush}`, { ...load, inFlight: 5, requests: messages / load.recordsPerBatch })
+  for (const [name, load] of cases) {
+    const benchCase = appendCase(`${name}-${flush}`, {
+      ...load,
+      inFlight: 5,
+      requests: messages / load.recordsPerBatch
+    })
     const brokers = await Promise.all(targets.map(async target => ({
       target,
-      work: await whileRunning(target, async () => await row.open(target)),
+      work: await whileRunning(target, async () => await benchCase.open(target)),
       rates: [] as number[]
     })))
     for (let round = -warmUpRounds; round < options.rounds; round++) {
       for (const { target, work, rates } of brokers) {
-        if (round >= 0) warmMemory(2 * row.bytes!)
+        if (round >= 0) warmMemory(2 * benchCase.bytes!)
         const { count, seconds } = await whileRunning(target, work.turn)
         if (round >= 0) rates.push(count * load.recordsPerBatch / seconds)
       }
@@ -69,7 +73,7 @@ for (const flush of flushes) {
     const [few, many] = brokers.map(({ rates }) => rates) as [number[], number[]]
     const ratios = many.map((rate, round) => rate / few[round]!)
     const medians = [few, many, ratios].map(values => figure(median(values)))
-    console.log(`| ${row.name} | ${medians.join(' | ')} | ${ratios.map(ratio => ratio.toFixed(2)).join(' ')} |`)
+    console.log(`| ${benchCase.name} | ${medians.join(' | ')} | ${ratios.map(ratio => ratio.toFixed(2)).join(' ')} |`)
   }
 }
 process.exit(0)

@@ -17,7 +17,7 @@ interface Way extends Pick<ProducerLoad, 'by' | 'hasIds'> {
   readonly dedup?: string
 }
 
-interface Row {
+interface BenchCase {
   readonly batch: number
   readonly messages: number
   /** The first one is what the others are compared with. */
@@ -25,7 +25,7 @@ interface Row {
 }
 
 const order = { 'by key': { by: 'key', hasIds: false }, ordered: { by: 'group', hasIds: false } } as const
-const rows: Readonly<Record<string, Row>> = {
+const cases: Readonly<Record<string, BenchCase>> = {
   'order-singles': { batch: 1, messages: 100_000, ways: order },
   'order-batches': { batch: 100, messages: 200_000, ways: order },
   deduplication: {
@@ -60,7 +60,7 @@ const table = ['| messages | CPU µs a message | messages/s | speed by CPU time 
 const { port, server, stop } = await startRingmq({ flush: 'os' })
 try {
   const client = await Client.connect(port)
-  for (const [name, { batch, messages: usual, ways }] of Object.entries(rows)) {
+  for (const [name, { batch, messages: usual, ways }] of Object.entries(cases)) {
     if (!wants(options.rows, name)) continue
     const messages = options.smoke ? 500 : usual
     const rounds: Result[][] = []

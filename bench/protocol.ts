@@ -17,7 +17,7 @@ import { Reader } from '../src/protocol/reader.ts'
 import { Writer } from '../src/protocol/writer.ts'
 import { benchOptions, Checksum, figure, type Measurement, median, Results, total } from './harness.ts'
 
-interface Row<A extends AnyApi> {
+interface BenchCase<A extends AnyApi> {
   readonly api: A
   readonly version: number
   readonly request: RequestToWrite<A>
@@ -30,7 +30,7 @@ const topicId = '0123456789abcdef0123456789abcdef'
 /** As large as a batch with one record of 100 bytes. */
 const records = new Uint8Array(168)
 
-const produce = (version: number): Row<typeof apis.produce> => ({
+const produce = (version: number): BenchCase<typeof apis.produce> => ({
   api: apis.produce,
   version,
   request: { acks: -1, timeoutMs: 30_000, topics: [{ name, topicId, partitions: [{ index: 0, records }] }] },
@@ -39,7 +39,7 @@ const produce = (version: number): Row<typeof apis.produce> => ({
   })
 })
 
-const fetch = (version: number): Row<typeof apis.fetch> => ({
+const fetch = (version: number): BenchCase<typeof apis.fetch> => ({
   api: apis.fetch,
   version,
   request: {
@@ -65,7 +65,7 @@ const fetch = (version: number): Row<typeof apis.fetch> => ({
 })
 
 function part<A extends AnyApi> (
-  { api, version, request, response }: Row<A>,
+  { api, version, request, response }: BenchCase<A>,
   name: string,
   rounds: number
 ): () => number {
@@ -109,7 +109,7 @@ function part<A extends AnyApi> (
 const options = benchOptions()
 const results = new Results('protocol', options)
 const perRun = options.smoke ? 100 : 500_000
-for (const [name, row] of Object.entries({
+for (const [name, benchCase] of Object.entries({
   'produce 7': produce(7),
   'produce 13': produce(13),
   'fetch 11': fetch(11),
@@ -118,7 +118,7 @@ for (const [name, row] of Object.entries({
   for (const direction of ['read request', 'write response', 'write request', 'read response']) {
     const label = `${name} ${direction}`
     if (options.rows.length > 0 && !options.rows.some(wanted => label.startsWith(wanted))) continue
-    const run = part(row as Row<AnyApi>, direction, perRun)
+    const run = part(benchCase as BenchCase<AnyApi>, direction, perRun)
     run()
     const cpuSeconds: number[] = []
     for (let round = 0; round < options.rounds; round++) {

@@ -1,7 +1,7 @@
 /**
  * `npm run bench sdk`: what a message costs the process of a program that sends or reads it with our SDK,
  * @platformatic/kafka and kafkajs. All of them wait for all replicas, and use one broker, whose own cost does not
- * count. The row `keyed` spreads each call over 64 partitions, one call at a time, which makes the smallest batches.
+ * count. The case `keyed` spreads each call over 64 partitions, one call at a time, which makes the smallest batches.
  * In `keyed-16`, sixteen callers share the producer.
  */
 import { RingMQ } from '../src/index.ts'
@@ -45,7 +45,7 @@ const medians: Result[] = []
 async function compare (load: Omit<SdkLoad, 'client'>, more: Result['settings'] = {}): Promise<void> {
   const { work, valueBytes, batch, messages } = load
   const lines: Result[] = []
-  // The keyed row needs a long warm-up, so each client keeps its process for all rounds.
+  // The keyed case needs a long warm-up, so each client keeps its process for all rounds.
   const kept = new Map<string, TurnProcess<SdkCost>>()
   for (let round = 0; round < options.rounds; round++) {
     for (const client of sdkClients) {
@@ -100,8 +100,8 @@ async function keyed (port: number, flush: string, topic: string, callers: numbe
 for (const flush of values(options, ['always', 'os'] as const)) {
   const { port, stop } = await startRingmq({ flush })
   try {
-    for (const [row, callers] of values(options, [['keyed', 1], ['keyed-16', 16]] as const)) {
-      if (wants(options.rows, row)) await keyed(port, flush, row, callers)
+    for (const [benchCase, callers] of values(options, [['keyed', 1], ['keyed-16', 16]] as const)) {
+      if (wants(options.rows, benchCase)) await keyed(port, flush, benchCase, callers)
     }
     for (const work of ['produce', 'consume'] as const) {
       if (flush === 'os' && wants(options.rows, work)) await onePartition(port, work)

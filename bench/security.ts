@@ -70,7 +70,7 @@ const cases = [
   batches(250, 1500),
   fetches(2 ** 16),
   fetches(2 ** 20)
-].filter(({ row }) => wants(options.rows, row))
+].filter(({ row: benchCase }) => wants(options.rows, benchCase))
 if (cases.length === 0) throw new Error('the rows are one-record, batches and fetches')
 
 await initSecurity(dataFolder('security'), ['127.0.0.1'])
@@ -116,12 +116,16 @@ async function admitUser ({ name, port }: Subject): Promise<void> {
 const results = new Results('security', options)
 let topics = 0
 
-async function measure ({ row, title, load }: Case, { name, port, server }: Subject, round: number): Promise<Result> {
+async function measure (
+  { row: benchCase, title, load }: Case,
+  { name, port, server }: Subject,
+  round: number
+): Promise<Result> {
   const run = async (): ReturnType<typeof runLoad> => {
     const topic = `${login.user}-${load.load === 'fetch' ? 'fetched' : topics++}`
     return await runLoad({ ...load, port, serverPid: server.pid, topic, valueBytes, login })
   }
-  return await results.measure(row, { title, server: name }, async () => {
+  return await results.measure(benchCase, { title, server: name }, async () => {
     for (let left = round === 0 ? warmUpRuns : 0; left > 0; left--) await run()
     if (!options.smoke && load.load === 'produce') {
       settleDisk()

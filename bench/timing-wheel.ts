@@ -39,17 +39,17 @@ function steps (spanMs: number): Record<string, () => Measurement> {
   const wheel = new TimingWheel(start)
   return {
     insert: () => measured(() => {
-      for (let row = 0; row < count; row++) handles[row] = wheel.insert(0, row, due[row]!)
+      for (let item = 0; item < count; item++) handles[item] = wheel.insert(0, item, due[item]!)
       return count
     }),
     cancel: () => measured(checksum => {
-      for (let row = 0; row < count; row += 2) wheel.cancel(handles[row]!, 0, row)
+      for (let item = 0; item < count; item += 2) wheel.cancel(handles[item]!, 0, item)
       checksum.add(wheel.count)
       return count / 2
     }),
     'hand out': () => measured(checksum => {
-      const visit = (_owner: number, row: number): void => {
-        checksum.add(row)
+      const visit = (_owner: number, item: number): void => {
+        checksum.add(item)
       }
       for (let now = start; wheel.count > 0; now = Math.max(now, wheel.nextDue)) wheel.advance(now, visit, turnMax)
       return count / 2

@@ -433,7 +433,7 @@ const bench: Choices = {
   'one-partition': { about: 'one busy partition on 2 and on 32 threads', command: 'bench/one-partition.ts' },
   addresses: { about: 'the effect of an address for each thread', command: 'bench/addresses.ts' },
   growth: { about: 'the cost of each operation at ten times the usual size', command: 'bench/growth/run.ts' },
-  'archive-growth': { about: 'what the rows of a tiered partition cost', command: 'bench/archive/growth.ts' },
+  'archive-growth': { about: 'what the extents of a tiered partition cost', command: 'bench/archive/growth.ts' },
   startup: { about: "a broker's time to start, and its idle memory", command: 'bench/startup.ts' },
   backup: { about: 'a backup beside cp, and its restore', command: 'bench/backup.ts' },
   'import-speed': {

@@ -247,7 +247,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/net/tls/',
     'src/net/peers/link-security.ts',
     'src/broker/credentials/tls-identity.ts',
-    'src/broker/credentials/token-keys-watch.ts',
+    'src/broker/credentials/token-keys-reloader.ts',
     'src/broker/credentials/tls-state.ts',
     'src/broker/credentials/tls-trust.ts',
     'src/security/sasl/scram-keys.ts',

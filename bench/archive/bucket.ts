@@ -127,7 +127,7 @@ async function measure (root: string): Promise<Record<string, number>> {
   const address = `127.0.0.1:${broker.port}`
   const [raw, client] = [await RawClient.connect(address), new RingMQ({ brokers: address })]
   try {
-    // Segments whose dates lie this far apart each get a row of their own.
+    // Segments whose dates lie this far apart each get an extent of their own.
     const dates = Array.from({ length: smallSegments }, (_, at) => Date.now() - (smallSegments - at) * 40 * dayMs)
     const quiet = await prepare(raw, client, 'quiet', 1, dates.map(date => [batchOf(40, date)]))
     await quiet.upload()

@@ -1,6 +1,6 @@
 /**
- * `npm run bench archive-growth -- [UPLOADS…]`: what the rows of one tiered partition cost after 10, 1,000 and 10,000
- * uploads: the size of its snapshot, and the medians of five starts for the broker's CPU time and memory.
+ * `npm run bench archive-growth -- [UPLOADS…]`: what the extents of one tiered partition cost after 10, 1,000 and
+ * 10,000 uploads: the size of its snapshot, and the medians of five starts for the broker's CPU time and memory.
  */
 import { globSync, statSync } from 'node:fs'
 import { basename } from 'node:path'

@@ -74,9 +74,11 @@ export class Figures {
   }
 }
 
-function keyOf ({ row, server, version, machine, settings, round }: Omit<FigureLine, 'time' | 'values'>): string {
+function keyOf (
+  { row: benchCase, server, version, machine, settings, round }: Omit<FigureLine, 'time' | 'values'>
+): string {
   return JSON.stringify([
-    row,
+    benchCase,
     server,
     version,
     machine,
@@ -86,13 +88,13 @@ function keyOf ({ row, server, version, machine, settings, round }: Omit<FigureL
 }
 
 /**
- * A line for each row and figure, a column for each server and flush; the middle of the rounds, and how far they lie
+ * A line for each case and figure, a column for each server and flush; the middle of the rounds, and how far they lie
  * apart.
  */
 export function markdownTable (lines: readonly FigureLine[]): string {
   const columns = [...new Set(lines.map(columnOf))].toSorted()
   const table = [`| row | figure | ${columns.join(' | ')} |`, `|${'---|'.repeat(columns.length + 2)}`]
-  for (const [row, own] of Map.groupBy(lines, ({ row }) => row)) {
+  for (const [benchCase, own] of Map.groupBy(lines, ({ row: benchCase }) => benchCase)) {
     for (const name of new Set(own.flatMap(({ values }) => Object.keys(values)))) {
       const cells = columns.map(column => {
         const values = own.filter(line => columnOf(line) === column).map(({ values }) => values[name]).filter(value =>
@@ -105,7 +107,7 @@ export function markdownTable (lines: readonly FigureLine[]): string {
             figure(Math.max(...values))
           }, ${values.length})`
       })
-      table.push(`| ${row} | ${name} | ${cells.join(' | ')} |`)
+      table.push(`| ${benchCase} | ${name} | ${cells.join(' | ')} |`)
     }
   }
   return table.join('\n')

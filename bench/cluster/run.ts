@@ -2,7 +2,7 @@
  * `npm run bench cluster [-- --rows R,… --servers S,… --rounds N --threads N --again --smoke --root DIR]`: three
  * servers on one machine, RingMQ beside Kafka and, for throughput, NATS. Servers are measured one after the other, each
  * warmed first; figures of the others are kept for the machine (bench/cluster/figures.ts). `--partitions N` and
- * `--seconds N` size the rows `thousands` and `distant-…`, and `--failures N` the rows `failover-…`.
+ * `--seconds N` size the cases `thousands` and `distant-…`, and `--failures N` the cases `failover-…`.
  */
 import { fileURLToPath } from 'node:url'
 import { enterNamespaces, isInside } from '../../test/support/namespaces.ts'
@@ -24,7 +24,7 @@ interface Contestant {
   readonly flush: Flush
 }
 
-interface Row {
+interface BenchCase {
   readonly name: string
   readonly contestants: readonly Contestant[]
   readonly settings: Settings
@@ -52,7 +52,7 @@ const ours: Contestant = { server: 'ringmq', flush: 'always' }
 const oursAndKafka: readonly Contestant[] = [ours, { server: 'kafka', flush: 'os' }]
 const roundsOf = (count: number): number => smoke ? 1 : process.argv.includes('--rounds') ? options.rounds : count
 
-function failoverRow (failure: Failure, contestants: readonly Contestant[]): Row {
+function failoverCase (failure: Failure, contestants: readonly Contestant[]): BenchCase {
   const times = failures ?? size(20, 1)
   return {
     name: `failover-${failure}`,
@@ -64,7 +64,7 @@ function failoverRow (failure: Failure, contestants: readonly Contestant[]): Row
   }
 }
 
-function distantRow (roundTripMs: number): Row {
+function distantCase (roundTripMs: number): BenchCase {
   const settings = { roundTripMs, seconds: seconds ?? size(600, 1) }
   return {
     name: `distant-${roundTripMs}`,
@@ -79,7 +79,7 @@ function distantRow (roundTripMs: number): Row {
 const thousandsSettings = { partitions: partitions ?? size(3000, 20), seconds: seconds ?? size(300, 1) }
 const warmMessages = { ringmq: 3_000_000, kafka: 10_000_000, nats: 300_000 }
 const produceSettings = { partitions: 6, valueBytes: 1024, messages: size(1_000_000, 2000) }
-const rows: readonly Row[] = [
+const cases: readonly BenchCase[] = [
   {
     name: 'produce',
     contestants: [
@@ -96,10 +96,10 @@ const rows: readonly Row[] = [
       await produceOnce(subject, { ...produceSettings, messages: size(warmMessages[subject.name], 2000) }, false),
     run: async subject => await produceOnce(subject, produceSettings, !smoke)
   },
-  failoverRow('kill', oursAndKafka),
-  failoverRow('pause', oursAndKafka),
-  failoverRow('drop', oursAndKafka),
-  failoverRow('graceful', oursAndKafka),
+  failoverCase('kill', oursAndKafka),
+  failoverCase('pause', oursAndKafka),
+  failoverCase('drop', oursAndKafka),
+  failoverCase('graceful', oursAndKafka),
   {
     name: 'idle',
     contestants: oursAndKafka,
@@ -121,8 +121,8 @@ const rows: readonly Row[] = [
     rounds: 1,
     run: async subject => await thousands(subject, thousandsSettings.partitions, thousandsSettings.seconds)
   },
-  distantRow(2),
-  distantRow(60),
+  distantCase(2),
+  distantCase(60),
   {
     name: 'steady',
     contestants: [ours],
@@ -153,8 +153,8 @@ const rows: readonly Row[] = [
   }
 ]
 for (const name of options.rows) {
-  if (!rows.some(row => row.name === name)) {
-    throw new Error(`row ${name} is none of ${rows.map(({ name }) => name).join(', ')}`)
+  if (!cases.some(benchCase => benchCase.name === name)) {
+    throw new Error(`row ${name} is none of ${cases.map(({ name }) => name).join(', ')}`)
   }
 }
 
@@ -162,7 +162,7 @@ const figures = new Figures(options)
 
 const network = isInside() ? 'namespaces' : 'plain'
 
-async function start ({ server, flush }: Contestant, { shape }: Row): Promise<ClusterSubject> {
+async function start ({ server, flush }: Contestant, { shape }: BenchCase): Promise<ClusterSubject> {
   switch (server) {
     case 'ringmq':
       return await startRingmqCluster({ flush, network, root, threads, shape })
@@ -173,25 +173,30 @@ async function start ({ server, flush }: Contestant, { shape }: Row): Promise<Cl
   }
 }
 
-/** All rounds of one row on one kind of cluster, which is started only if something is to be measured. */
-async function measure (row: Row, contestant: Contestant): Promise<void> {
+/** All rounds of one case on one kind of cluster, which is started only if something is to be measured. */
+async function measure (benchCase: BenchCase, contestant: Contestant): Promise<void> {
   let subject: ClusterSubject | undefined
   const settings = {
-    ...row.settings,
+    ...benchCase.settings,
     flush: contestant.flush,
     ...contestant.server === 'ringmq' ? { threads: threads ?? 'default' } : {}
   }
   try {
-    for (let round = 0; round < row.rounds; round++) {
-      const line = await figures.measure({ row: row.name, server: contestant.server, settings, round }, async () => {
-        if (subject === undefined) {
-          subject = await start(contestant, row)
-          await row.warm?.(subject)
+    for (let round = 0; round < benchCase.rounds; round++) {
+      const line = await figures.measure(
+        { row: benchCase.name, server: contestant.server, settings, round },
+        async () => {
+          if (subject === undefined) {
+            subject = await start(contestant, benchCase)
+            await benchCase.warm?.(subject)
+          }
+          return await benchCase.run(subject)
         }
-        return await row.run(subject)
-      })
+      )
       process.stderr.write(
-        `${row.name}: ${contestant.server} ${contestant.flush}, round ${round + 1}: ${JSON.stringify(line.values)}\n`
+        `${benchCase.name}: ${contestant.server} ${contestant.flush}, round ${round + 1}: ${
+          JSON.stringify(line.values)
+        }\n`
       )
     }
   } finally {
@@ -200,27 +205,27 @@ async function measure (row: Row, contestant: Contestant): Promise<void> {
 }
 
 let failed = 0
-for (const row of rows) {
-  if (!wants(options.rows, row.name) || (isInside() && row.inNamespaces !== true)) continue
-  if (row.inNamespaces === true && !isInside()) {
+for (const benchCase of cases) {
+  if (!wants(options.rows, benchCase.name) || (isInside() && benchCase.inNamespaces !== true)) continue
+  if (benchCase.inNamespaces === true && !isInside()) {
     const result = await enterNamespaces([
       fileURLToPath(import.meta.url),
       ...given.slice(1).filter((_, i, all) => all[i] !== '--rows' && all[i - 1] !== '--rows'),
       '--rows',
-      row.name
+      benchCase.name
     ])
     if (typeof result === 'string') {
-      process.stderr.write(`${row.name}: left out, namespaces are not permitted here (${result})\n`)
+      process.stderr.write(`${benchCase.name}: left out, namespaces are not permitted here (${result})\n`)
     } else if (result !== 0) failed++
     continue
   }
-  for (const contestant of row.contestants) {
+  for (const contestant of benchCase.contestants) {
     if (!wants(options.servers, contestant.server)) continue
     try {
-      await measure(row, contestant)
+      await measure(benchCase, contestant)
     } catch (error) {
       failed++
-      process.stderr.write(`${row.name}: ${contestant.server} ${contestant.flush}: ${(error as Error).stack}\n`)
+      process.stderr.write(`${benchCase.name}: ${contestant.server} ${contestant.flush}: ${(error as Error).stack}\n`)
     }
   }
 }

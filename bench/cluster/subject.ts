@@ -1,4 +1,4 @@
-/** Three servers that form one cluster, as the rows see them: addresses, processes, and what can be done to each. */
+/** Three servers that form one cluster, as the cases see them: addresses, processes, and what can be done to each. */
 import { rmSync } from 'node:fs'
 import { Cluster } from '../../test/support/cluster.ts'
 import { type Network, openNetwork, type NetworkKind } from '../../test/support/network.ts'

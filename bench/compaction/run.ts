@@ -2,7 +2,7 @@
  * `npm run bench compaction [-- --rows cost,latency,many-keys --servers ringmq,kafka --rounds N --smoke]`: fills a
  * topic, changes its policy to `compact`, watches the broker until the topic is clean, and verifies what is left.
  *
- * | row | work |
+ * | case | work |
  * |---|---|
  * | `cost` | five million records of 1 KiB with 500,000 keys, on a broker that does nothing else |
  * | `latency` | the same, while two other topics, one without syncs, get 100 writes a second |
@@ -22,7 +22,7 @@ import { brokers, type CompactingBroker } from './brokers.ts'
 import { keyBytes, KeyedTopic, type Shape } from './keyed-topic.ts'
 import { Probe } from './probe.ts'
 
-interface Row {
+interface BenchCase {
   readonly shape: () => Shape
   readonly mapBytes?: number
   readonly hasProbe?: boolean
@@ -48,7 +48,7 @@ const pollMs = 50
 const smallMapBytes = 32 << 20
 
 const usual = (): Shape => ({ records: 5_000_000 * share, keys: 500_000 * share, valueBytes: 1024 })
-const rows: Record<string, Row> = {
+const cases: Record<string, BenchCase> = {
   cost: { shape: usual },
   latency: { shape: usual, hasProbe: true },
   'many-keys': {
@@ -126,7 +126,11 @@ async function compactWithProbes (broker: CompactingBroker, topic: KeyedTopic): 
   return compacted
 }
 
-async function run (name: string, { shape: shapeOf, mapBytes, hasProbe = false }: Row, server: string): Promise<void> {
+async function run (
+  name: string,
+  { shape: shapeOf, mapBytes, hasProbe = false }: BenchCase,
+  server: string
+): Promise<void> {
   const shape = shapeOf()
   console.log(`${name}, ${server}: ${figure(shape.records)} records with ${figure(shape.keys)} keys`)
   await using broker = await brokers[server]!(mapBytes)
@@ -150,9 +154,9 @@ async function run (name: string, { shape: shapeOf, mapBytes, hasProbe = false }
 }
 
 for (let round = 0; round < options.rounds; round++) {
-  for (const [name, row] of Object.entries(rows)) {
+  for (const [name, benchCase] of Object.entries(cases)) {
     for (const server of Object.keys(brokers)) {
-      if (wants(options.rows, name) && wants(options.servers, server)) await run(name, row, server)
+      if (wants(options.rows, name) && wants(options.servers, server)) await run(name, benchCase, server)
     }
   }
 }

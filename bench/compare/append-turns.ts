@@ -5,7 +5,7 @@ import { openAppends } from '../loads/append.ts'
 import { Client } from '../../test/support/wire/client.ts'
 import { KafkaAppend, OffsetLedger, sharesOf } from '../loads/kafka-append.ts'
 import { batchField, recordBatch, sealBatch } from '../../test/support/wire/wire.ts'
-import type { Row, Turn } from './row.ts'
+import type { BenchCase, Turn } from './case.ts'
 
 interface Load {
   readonly connections: number
@@ -19,7 +19,7 @@ interface Load {
 const turnsMax = 2000
 
 /** The connections last through all turns, so that logins and moves between threads fall into the warm-up. */
-export function appendRow (name: string, load: Load): Row {
+export function appendCase (name: string, load: Load): BenchCase {
   const { connections, inFlight, partitions = 1, recordsPerBatch, requests } = load
   const batch = batchOf(load)
   return {

@@ -7,7 +7,7 @@ import { fill, newGroup, randomKeys } from '../share/backlog.ts'
 import { readShared } from '../share/cpu.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
 import { cpuOf } from './cpu.ts'
-import type { Row, Target, Turn } from './row.ts'
+import type { BenchCase, Target, Turn } from './case.ts'
 
 const partitions = 8
 const valueBytes = 1024
@@ -44,7 +44,7 @@ async function turnOf (
 
 const warmed = new WeakSet<Target>()
 
-export function batchesRow (name: string, driver: Driver, messages: number): Row {
+export function batchesCase (name: string, driver: Driver, messages: number): BenchCase {
   return {
     name,
     bytes: messages * valueBytes,
@@ -58,8 +58,8 @@ export function batchesRow (name: string, driver: Driver, messages: number): Row
 
 const filled = new WeakSet<Target>()
 
-/** All of these rows read one topic, which the first of them writes. */
-export function fetchesRow (name: string, driver: Driver, messages: number): Row {
+/** All of these cases read one topic, which the first of them writes. */
+export function fetchesCase (name: string, driver: Driver, messages: number): BenchCase {
   const run = { topic: 'fetched', messages }
   return {
     name,
@@ -76,7 +76,7 @@ export function fetchesRow (name: string, driver: Driver, messages: number): Row
 }
 
 /** The load is that of `share/cpu.ts`: in each turn, a new share group reads the same backlog. */
-export function shareRow (topic: string, records: number): Row {
+export function shareCase (topic: string, records: number): BenchCase {
   return {
     name: topic,
     countsMessages: true,

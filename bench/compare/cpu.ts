@@ -1,6 +1,6 @@
 /** The CPU time of a turn. A JVM goes on compiling for many minutes, which one in production has long finished. */
 import type { Usage } from '../usage.ts'
-import type { Target, Turn } from './row.ts'
+import type { Target, Turn } from './case.ts'
 
 /** Leaves out the compilers of a JVM, but not those of V8. */
 export function cpuOf ({ root }: Target, usage: Usage): Omit<Turn, 'count' | 'seconds'> {

@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from '../../test/support/wire/client.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
-import type { Row } from './row.ts'
+import type { BenchCase } from './case.ts'
 
 /** @param tailMs  how long the measurement goes on, to include what new partitions do at their first tick */
-export function creationRow (name: string, partitions: number, tailMs: number): Row {
+export function creationCase (name: string, partitions: number, tailMs: number): BenchCase {
   let topics = 0
   return {
     name,

@@ -1,9 +1,9 @@
-/** Turns of long-lived Java clients on one broker. A row's topic and clients last through all of its turns. */
+/** Turns of long-lived Java clients on one broker. A case's topic and clients last through all of its turns. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type JavaClients, openJavaClients, type TopicLoad, valueBytesOf } from '../peers/topic-load.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
 import { cpuOf } from './cpu.ts'
-import type { Row, Target, Turn, Work } from './row.ts'
+import type { BenchCase, Target, Turn, Work } from './case.ts'
 import { withClient } from './saturated-turns.ts'
 import { costOf } from './table.ts'
 
@@ -69,15 +69,15 @@ async function openSends (target: Target, load: EverydayLoad): Promise<Required<
   }
 }
 
-export function sendsRow (name: string, load: EverydayLoad): Row {
+export function sendsCase (name: string, load: EverydayLoad): BenchCase {
   const bytes = load.messages * valueBytesOf(load)
   return { name, ...counted, bytes, open: async target => await openSends(target, load) }
 }
 
 /** @param warmUp  runs once before the turns, because RingMQ's secured broker and Kafka's TLS are still cold */
-export function securedRow (name: string, load: EverydayLoad, warmUp: EverydayLoad, restMs: number): Row {
+export function securedCase (name: string, load: EverydayLoad, warmUp: EverydayLoad, restMs: number): BenchCase {
   return {
-    ...sendsRow(name, load),
+    ...sendsCase(name, load),
     warmUpTurns: Math.ceil(securedWarmUpMessages / load.messages),
     open: async plain => {
       const target = await plain.secured!()
@@ -91,8 +91,8 @@ export function securedRow (name: string, load: EverydayLoad, warmUp: EverydayLo
   }
 }
 
-/** Each turn runs all loads, so that the compilers meet every codec before the first row is measured. */
-export function mixedRow (name: string, loads: readonly EverydayLoad[]): Row {
+/** Each turn runs all loads, so that the compilers meet every codec before the first case is measured. */
+export function mixedCase (name: string, loads: readonly EverydayLoad[]): BenchCase {
   const count = loads.reduce((sum, { messages }) => sum + messages, 0)
   return {
     name,
@@ -113,7 +113,7 @@ export function mixedRow (name: string, loads: readonly EverydayLoad[]): Row {
   }
 }
 
-export function backlogRow (name: string, { passes, restart, ...load }: Backlog): Row {
+export function backlogCase (name: string, { passes, restart, ...load }: Backlog): BenchCase {
   return {
     name,
     ...counted,

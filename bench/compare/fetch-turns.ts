@@ -3,7 +3,7 @@ import { fetchRequest, produceRequest, recordBatch } from '../../test/support/wi
 import { Client } from '../../test/support/wire/client.ts'
 import { Fetcher, forRecords, walkBatches } from '../loads/fetch.ts'
 import { observe } from '../loads/observe.ts'
-import type { Target, Turn } from './row.ts'
+import type { Target, Turn } from './case.ts'
 
 const connections = 8
 

@@ -3,12 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ } from '../../src/client/index.ts'
 import { startSends } from '../cluster/paced-sends.ts'
 import { watchUsage } from '../usage.ts'
-import type { Row } from './row.ts'
+import type { BenchCase } from './case.ts'
 
 const partitions = 30
 const value = Buffer.alloc(1000, 1)
 
-export function pacedRow (topic: string, turnMs: number): Row {
+export function pacedCase (topic: string, turnMs: number): BenchCase {
   return {
     name: topic,
     open: async ({ addresses, pids }) => {

@@ -6,7 +6,7 @@ import { produceRequest } from '../../test/support/wire/wire.ts'
 import { Client } from '../../test/support/wire/client.ts'
 import { type JobWork, runJobs } from '../loads/jobs.ts'
 import { observe } from '../loads/observe.ts'
-import type { Target, Turn } from './row.ts'
+import type { Target, Turn } from './case.ts'
 
 const valueBytes = 100
 

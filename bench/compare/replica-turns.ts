@@ -18,19 +18,19 @@ import { startTurns } from '../turn-process.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
 import { watchCounts } from './counts.ts'
 import { cpuOf } from './cpu.ts'
-import type { Row, Target, Turn, Work } from './row.ts'
+import type { BenchCase, Target, Turn, Work } from './case.ts'
 
 export interface ReplicaLoad extends TopicLoad {
   readonly partitions: number
   /** The size of a turn. */
   readonly messages: number
-  /** The messages in which compilers adapt to a paced load. A cluster gets them before its first such row. */
+  /** The messages in which compilers adapt to a paced load. A cluster gets them before its first such case. */
   readonly firstMessages?: number
   /** RingMQ syncs by default. Kafka never does. */
   readonly flush?: Flush
   /** The clients are those of the target's own SDK. The load must be serial. */
   readonly usesSdk?: boolean
-  /** A topic that stays for later rows, because it takes long to create. */
+  /** A topic that stays for later cases, because it takes long to create. */
   readonly sharedTopic?: string
   /** How long the measurement goes on after the last message, to include the syncs that brokers put off. */
   readonly tailMs?: number
@@ -41,12 +41,12 @@ const paced = new WeakSet<Target>()
 const bytesOf = (load: ReplicaLoad): number => load.messages * valueBytesOf(load)
 
 /** The topic and the clients last through all turns. */
-export function messagesRow (name: string, load: ReplicaLoad): Row {
+export function messagesCase (name: string, load: ReplicaLoad): BenchCase {
   return { name, countsMessages: true, bytes: 3 * bytesOf(load), open: async target => await openWork(target, load) }
 }
 
 /** Each turn has a topic of its own, which is gone before the kernel writes it back during another server's turn. */
-export function megabytesRow (name: string, load: ReplicaLoad): Row {
+export function megabytesCase (name: string, load: ReplicaLoad): BenchCase {
   return {
     name,
     bytes: 3 * bytesOf(load),
@@ -61,8 +61,8 @@ export function megabytesRow (name: string, load: ReplicaLoad): Row {
   }
 }
 
-/** This row warms the memory itself, because the proxies between the brokers run in this process. */
-export function distantRow (roundTripMs: number, load: ReplicaLoad): Row {
+/** This case warms the memory itself, because the proxies between the brokers run in this process. */
+export function distantCase (roundTripMs: number, load: ReplicaLoad): BenchCase {
   const count = bytesOf(load) / 1e6
   return {
     name: `distant-${roundTripMs}`,

@@ -6,7 +6,7 @@ import { Client } from '../../test/support/wire/client.ts'
 import { KafkaAppend, OffsetLedger, sharesOf } from '../loads/kafka-append.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
 import { recordBatch } from '../../test/support/wire/wire.ts'
-import type { Row, Target, Turn } from './row.ts'
+import type { BenchCase, Target, Turn } from './case.ts'
 import { costOf, rateOf } from './table.ts'
 
 interface Load {
@@ -75,7 +75,7 @@ async function onNewTopic (target: Target, load: Load, length: Length): Promise<
 }
 
 /** The figures are those of 64 partitions. Each load lasts for seconds, so that it pays for its own checkpoints. */
-export function partitionsRow (name: string, smoke: boolean): Row {
+export function partitionsCase (name: string, smoke: boolean): BenchCase {
   const load = { connections: 64, inFlight: 1, valueBytes: 1024 }
   const lengthOf = (seconds: number): Length => smoke ? { seconds: 1, counted: 1 } : { seconds, counted: 2 }
   return {
@@ -100,7 +100,7 @@ export function partitionsRow (name: string, smoke: boolean): Row {
 }
 
 /** The load is that of `ringmq bench scaling`. Each broker meets it once after its idle time; seconds 10 to 15 count. */
-export function burstRow (name: string, smoke: boolean): Row {
+export function burstCase (name: string, smoke: boolean): BenchCase {
   const threads = availableParallelism()
   const load = { partitions: 2 * threads, connections: 32 * threads, inFlight: 5, valueBytes: 100 }
   return {

@@ -1,10 +1,10 @@
-/** The table of one row: each server's CPU and rate, and ratios that pair the figures of the same round. */
+/** The table of one case: each server's CPU and rate, and ratios that pair the figures of the same round. */
 import type { Values } from '../cluster/figures.ts'
 import { figure, median } from '../harness.ts'
-import type { Turn } from './row.ts'
+import type { Turn } from './case.ts'
 import { compilingShareMax } from './warm-up.ts'
 
-/** What a row measured on one server. */
+/** What a case measured on one server. */
 export interface Outcome {
   readonly name: string
   readonly rounds: Turn[]

@@ -12,7 +12,7 @@ import { answersKafka, dataFolder, startRingmq, type Subject } from '../../test/
 import type { Login } from '../../test/support/wire/login.ts'
 import { kafkaShareSettings } from '../share/cpu.ts'
 import { countingEnv } from './counts.ts'
-import type { Group, Target } from './row.ts'
+import type { Group, Target } from './case.ts'
 
 export interface Contestant {
   readonly name: string
@@ -65,7 +65,7 @@ export async function startTarget (contestant: Contestant, group: Group): Promis
   if (root === undefined) {
     if (!group.hasTls) return single(await startKafka(folder, { answers: answersKafka, settings }))
     const security = await securityIn(folder)
-    // An authorizer would also cost the rows without TLS.
+    // An authorizer would also cost the cases without TLS.
     const kafka = await startSecuredKafka(folder, security, { settings: [...settings, 'authorizer.class.name='] })
     const secured = { ...withLogin(single(kafka), security), stop: async () => {} }
     return { ...single({ ...kafka, port: kafka.plainPort }), secured: async () => secured }

@@ -1,6 +1,6 @@
-/** The unmeasured turns before a row's rounds. */
+/** The unmeasured turns before a case's rounds. */
 import { allEnded, figure } from '../harness.ts'
-import type { Turn } from './row.ts'
+import type { Turn } from './case.ts'
 
 /** A server is warm when its compilers take less than this share of its CPU. */
 export const compilingShareMax = 0.05

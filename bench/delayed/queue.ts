@@ -1,5 +1,5 @@
 /**
- * A server that delays messages, as the rows see it. Messages are known by their marks: whole numbers that stand in
+ * A server that delays messages, as the cases see it. Messages are known by their marks: whole numbers that stand in
  * their values.
  */
 import type { Server } from '../../test/support/process-stats.ts'

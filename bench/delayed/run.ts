@@ -1,7 +1,7 @@
 /**
  * `npm run bench delayed [-- --rows R,… --servers S,… --rounds N --share 0.1 --partitions N --node-options O --smoke]`:
- * delayed messages in RingMQ beside beanstalkd and BullMQ, each started for its row, on the loopback and one disk. None
- * of them syncs. One JSON line for each row and server.
+ * delayed messages in RingMQ beside beanstalkd and BullMQ, each started for its case, on the loopback and one disk.
+ * None of them syncs. One JSON line for each case and server.
  */
 import { benchOptions, currentCommit, machine, takeCount, takeOption, takeShare, wants } from '../harness.ts'
 import { recordRound } from '../published/rounds.ts'
@@ -9,7 +9,7 @@ import { openBeanstalkd } from './beanstalkd.ts'
 import { openBullmq } from './bullmq.ts'
 import { type DelayedQueue, type QueueOptions, type ServerName, serverNames } from './queue.ts'
 import { openRingmq } from './ringmq.ts'
-import { type Row, rows } from './rows.ts'
+import { type BenchCase, cases } from './cases.ts'
 
 const share = takeShare()
 const partitions = takeCount('--partitions') ?? 16
@@ -17,8 +17,8 @@ const partitions = takeCount('--partitions') ?? 16
 const nodeOptions = takeOption('--node-options')
 const options = benchOptions([...process.argv.slice(2), ...process.argv.includes('--rounds') ? [] : ['--rounds', '1']])
 for (const name of options.rows) {
-  if (!rows.some(row => row.name === name)) {
-    throw new Error(`row ${name} is none of ${rows.map(({ name }) => name).join(', ')}`)
+  if (!cases.some(benchCase => benchCase.name === name)) {
+    throw new Error(`row ${name} is none of ${cases.map(({ name }) => name).join(', ')}`)
   }
 }
 
@@ -34,20 +34,20 @@ async function open (server: ServerName): Promise<DelayedQueue> {
   }
 }
 
-/** The servers that the current row keeps between its rounds. */
+/** The servers that the current case keeps between its rounds. */
 const kept = new Map<ServerName, DelayedQueue>()
 
-async function measure (row: Row, server: ServerName, round: number): Promise<void> {
-  const messages = options.smoke ? 1000 : Math.ceil((row.fewer?.[server] ?? row.messages) * share)
+async function measure (benchCase: BenchCase, server: ServerName, round: number): Promise<void> {
+  const messages = options.smoke ? 1000 : Math.ceil((benchCase.fewer?.[server] ?? benchCase.messages) * share)
   const queue = kept.get(server) ?? await open(server)
   kept.delete(server)
   try {
-    const values = await row.run(queue, messages)
-    if (row.keepsServer && round + 1 < options.rounds) kept.set(server, queue)
-    recordRound(row.name, server, values)
+    const values = await benchCase.run(queue, messages)
+    if (benchCase.keepsServer && round + 1 < options.rounds) kept.set(server, queue)
+    recordRound(benchCase.name, server, values)
     console.log(
       JSON.stringify({
-        row: row.name,
+        row: benchCase.name,
         server,
         messages,
         ...server === 'ringmq' ? { partitions } : {},
@@ -64,16 +64,16 @@ async function measure (row: Row, server: ServerName, round: number): Promise<vo
 }
 
 let failed = 0
-for (const row of rows) {
-  if (!wants(options.rows, row.name)) continue
+for (const benchCase of cases) {
+  if (!wants(options.rows, benchCase.name)) continue
   for (let round = 0; round < options.rounds; round++) {
     for (const server of serverNames) {
       if (!wants(options.servers, server)) continue
       try {
-        await measure(row, server, round)
+        await measure(benchCase, server, round)
       } catch (error) {
         failed++
-        process.stderr.write(`${row.name}: ${server}: ${(error as Error).stack}\n`)
+        process.stderr.write(`${benchCase.name}: ${server}: ${(error as Error).stack}\n`)
       }
     }
   }

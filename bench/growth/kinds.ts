@@ -1,6 +1,6 @@
 /** The things of which a broker can hold many, each with its usual number and the operations that are measured. */
 import assert from 'node:assert/strict'
-import { spacingMs } from '../../src/actors/partition/checkpoint-pace.ts'
+import { spacingMs } from '../../src/actors/partition/checkpoint-throttle.ts'
 import { forEach } from '../../src/base/overlap.ts'
 import { RingMQ } from '../../src/client/ringmq.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'

@@ -8,8 +8,8 @@ import type { Rounds } from './rounds.ts'
 export const resultsFile = join(projectRoot, 'docs/reference/performance.json')
 export const roundsMin = 5
 
-/** The published rows of `npm run bench compare` that compress, flood one broker, or read old data. */
-export const everydayRows = [
+/** The published cases of `npm run bench compare` that compress, flood one broker, or read old data. */
+export const everydayCases = [
   ...['lz4', 'snappy', 'zstd', 'gzip'].map(codec => `keyed-${codec}`),
   ...['changelog-lz4', 'changelog-zstd', 'write', 'tls-write'],
   ...['read-wide', 'restart', 'restart-small', 'kill', 'kill-small']

@@ -7,14 +7,19 @@ export const roundsVariable = 'BENCH_ROUNDS_FILE'
 /** The values of all rounds, by {@link keyOf}. */
 export type Rounds = Record<string, number[]>
 
-export const keyOf = (row: string, figure: string, server: string): string => `${row} | ${figure} | ${server}`
+export const keyOf = (benchCase: string, figure: string, server: string): string =>
+  `${benchCase} | ${figure} | ${server}`
 
 /** Does nothing in a benchmark that runs by itself. */
-export function recordRound (row: string, server: string, figures: Readonly<Record<string, number | undefined>>): void {
+export function recordRound (
+  benchCase: string,
+  server: string,
+  figures: Readonly<Record<string, number | undefined>>
+): void {
   const file = process.env[roundsVariable]
   if (file === undefined) return
   for (const [figure, value] of Object.entries(figures)) {
-    if (Number.isFinite(value)) appendFileSync(file, `${keyOf(row, figure, server)}\t${value!.toPrecision(5)}\n`)
+    if (Number.isFinite(value)) appendFileSync(file, `${keyOf(benchCase, figure, server)}\t${value!.toPrecision(5)}\n`)
   }
 }
 

@@ -11,10 +11,10 @@ import { availableParallelism } from 'node:os'
 import { basename, join } from 'node:path'
 import { projectRoot } from '../../test/support/folders.ts'
 import { benchOptions, currentCommit, machine, settleDisk } from '../harness.ts'
-import { everydayRows, resultsFile, roundsMin, savePart } from './results.ts'
+import { everydayCases, resultsFile, roundsMin, savePart } from './results.ts'
 import { readRounds, roundsVariable } from './rounds.ts'
 
-const besideKafka = everydayRows.map(row => `${row}/this/kafka`).join()
+const besideKafka = everydayCases.map(benchCase => `${benchCase}/this/kafka`).join()
 
 /** The arguments of `npm run bench` for each part. */
 const commands: Readonly<Record<string, string>> = {

@@ -1,7 +1,7 @@
 /**
  * The broker's CPU time for each record that Kafka's share performance tool reads with four threads. Neither server
  * syncs. They take turns, and in each turn a new group reads the same backlog of 10,000 keys. Five turns warm them
- * up, and one more for each further row. The time of Kafka's compiler threads is not counted.
+ * up, and one more for each further case. The time of Kafka's compiler threads is not counted.
  */
 import { RingMQ } from '../../src/client/index.ts'
 import { type BenchOptions, figure, median, settleDisk, wants } from '../harness.ts'
@@ -12,7 +12,7 @@ import { answersKafka, dataFolder, startRingmq } from '../../test/support/progra
 import { watchUsage } from '../usage.ts'
 import { type Backlog, fill, newGroup, randomKeys } from './backlog.ts'
 
-const rows: ReadonlyArray<Omit<Backlog, 'keyOf'>> = [
+const cases: ReadonlyArray<Omit<Backlog, 'keyOf'>> = [
   { topic: '100B', records: 2_000_000 },
   { topic: '100B-lz4', records: 1_000_000, compression: 'lz4' },
   { topic: '1KiB', records: 400_000, valueBytes: 1024 }
@@ -44,25 +44,27 @@ export async function measureCpu (options: BenchOptions): Promise<void> {
   const contestants = [...servers, { ...own, name: 'RingMQ, ordered', isOrdered: true }]
   console.log('| records | server | CPU µs per record | ÷ RingMQ |\n|---|---|---|---|')
   let warmUps = 5
-  for (const row of rows.filter(({ topic }) => wants(options.rows, topic))) {
-    const records = options.smoke ? 2000 : row.records
-    for (const { client } of servers) await fill(client, { ...row, records, keyOf: randomKeys(10_000) })
+  for (const benchCase of cases.filter(({ topic }) => wants(options.rows, topic))) {
+    const records = options.smoke ? 2000 : benchCase.records
+    for (const { client } of servers) await fill(client, { ...benchCase, records, keyOf: randomKeys(10_000) })
     if (!options.smoke) settleDisk()
     const rounds: number[][] = []
     for (let round = options.smoke ? 0 : -warmUps; round < options.rounds; round++) {
       const costs: number[] = []
       for (const one of contestants) {
-        costs.push(await turn(one, await newGroup(one.client, one.isOrdered, round), row.topic, records))
+        costs.push(await turn(one, await newGroup(one.client, one.isOrdered, round), benchCase.topic, records))
       }
-      console.error(`${row.topic}, ${round < 0 ? 'warm-up' : `round ${round + 1}`}: ${costs.map(figure).join(', ')}`)
+      console.error(
+        `${benchCase.topic}, ${round < 0 ? 'warm-up' : `round ${round + 1}`}: ${costs.map(figure).join(', ')}`
+      )
       if (round >= 0) rounds.push(costs)
     }
     warmUps = 1
     for (const [index, { name }] of contestants.entries()) {
-      for (const costs of rounds) recordRound(`share ${row.topic}`, name, { cpu: costs[index] })
+      for (const costs of rounds) recordRound(`share ${benchCase.topic}`, name, { cpu: costs[index] })
       const cost = median(rounds.map(costs => costs[index]!))
       const ratio = median(rounds.map(costs => costs[index]! / costs[0]!))
-      console.log(`| ${row.topic} | ${name} | ${figure(cost)} | ${figure(ratio)} |`)
+      console.log(`| ${benchCase.topic} | ${name} | ${figure(cost)} | ${figure(ratio)} |`)
     }
   }
   for (const { client, server } of servers) {

@@ -2,7 +2,7 @@
  * What slow failures cost the healthy keys of an ordered group. Of 10,000 keys, 500 always time out after 2 s, and the
  * others take 20 ms. The log begins with 25 records of each failing key, which is more than one window holds. Once each
  * of those keys has failed, a second group without failures starts, and both are counted at the same time. Each has one
- * consumer of the SDK with 20 handlers. The rows `1` and `12` are the numbers of partitions, and also run together.
+ * consumer of the SDK with 20 handlers. The cases `1` and `12` are the numbers of partitions, and also run together.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RingMQ } from '../../src/client/index.ts'
@@ -19,8 +19,8 @@ const concurrency = 20
 export async function measureTimeouts (options: BenchOptions): Promise<void> {
   const { port, stop } = await startRingmq({ flush: 'always' })
   console.log('| partitions | records/s without failures | with them | ratio | retries/s |\n|---|---|---|---|---|')
-  const rows = [1, 12].filter(partitions => wants(options.rows, String(partitions)))
-  await Promise.all(rows.map(async partitions => await measure(port, partitions, options.smoke ? smoke : full)))
+  const cases = [1, 12].filter(partitions => wants(options.rows, String(partitions)))
+  await Promise.all(cases.map(async partitions => await measure(port, partitions, options.smoke ? smoke : full)))
   await stop()
 }
 

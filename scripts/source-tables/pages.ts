@@ -66,10 +66,10 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
     'src/storage/disk/checked-file.ts',
     'src/storage/disk/hard-state-store.ts',
     'src/storage/pending/entries.ts',
-    'src/storage/pending/entry-notes.ts',
+    'src/storage/pending/extension-fields.ts',
     'src/storage/pending/body.ts',
     'src/storage/pending/packs.ts',
-    'src/storage/pending/rows-file.ts',
+    'src/storage/pending/store-snapshot.ts',
     'src/protocol/record/transaction-marker.ts',
     'src/protocol/record/control-record.ts',
     'src/storage/log/journal/journal-format.ts'

@@ -1,5 +1,5 @@
 /** The tables of the page on performance and of the README, from the rounds that `npm run bench published` saved. */
-import { cellOf, everydayRows, readParts, resultsFile } from '../../bench/published/results.ts'
+import { cellOf, everydayCases, readParts, resultsFile } from '../../bench/published/results.ts'
 import { keyOf } from '../../bench/published/rounds.ts'
 import { markdownTable, type Tables } from '../marked-tables.ts'
 
@@ -56,7 +56,7 @@ export const performanceTables: Tables = {
   ),
   everyday: table(
     ['RingMQ', 'Kafka'],
-    ...[...everydayRows, 'production'].map(row =>
+    ...[...everydayCases, 'production'].map(row =>
       compared(`\`${row}\``, row, row.endsWith('write') ? messages : { cpu: messages.cpu })
     )
   ),

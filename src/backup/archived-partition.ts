@@ -2,13 +2,13 @@
 import {
   type ArchiveChunk,
   type ArchiveIndex,
-  type ArchiveRow,
+  type ArchiveExtent,
   generationFolder,
   partitionFolder,
   partsOfName
 } from '../protocol/domain/archive.ts'
 import { getIndex } from '../storage/objects/archive-index.ts'
-import { readArchiveNotes } from '../storage/objects/archive-notes.ts'
+import { readArchiveManifests } from '../storage/objects/archive-manifests.ts'
 import { ifDamaged } from '../storage/objects/backup-error.ts'
 import { getObject } from '../storage/objects/objects.ts'
 import { type Candidate, chainOf, describeChunk } from '../storage/objects/rebuilt-index.ts'
@@ -22,15 +22,17 @@ export type ReadChunk = ArchiveChunk & { readonly batches: Uint8Array }
 
 const absent = ifDamaged(() => undefined)
 
-/** Takes the place of the random part in the name of a row that stands for offsets which a salvage has not found. */
+/**
+ * Takes the place of the random part in the name of an extent that stands for offsets which a salvage has not found.
+ */
 export const unknownMark = 'unknown'
-export const isLostRow = ({ row }: Pick<ArchiveIndex, 'row'>): boolean => row.index.includes(unknownMark)
+export const isLostExtent = ({ row: extent }: Pick<ArchiveIndex, 'row'>): boolean => extent.index.includes(unknownMark)
 
 export class ArchivedPartition {
   readonly #store: Store
   readonly #cluster: string
   readonly #folder: string
-  readonly #noted: readonly string[]
+  readonly #folders: readonly string[]
   #objects: Promise<ArchivedObject[]> | undefined
 
   constructor (store: Store, clusterId: string, { topicId, partition }: PartitionName, generation: number) {
@@ -38,7 +40,7 @@ export class ArchivedPartition {
     this.#store = store
     this.#cluster = `${clusterId}/`
     this.#folder = this.#cluster + folder
-    this.#noted = [folder, `${generationFolder(topicId, generation)}all/`]
+    this.#folders = [folder, `${generationFolder(topicId, generation)}all/`]
   }
 
   /** Returns the chunks and indexes, the newest first. The folder is listed only once. */
@@ -54,12 +56,13 @@ export class ArchivedPartition {
     return await getIndex(this.#store, this.#folder, name).catch(absent)
   }
 
-  /** Returns a row's chunks in order. If its index is lost, some may be missing. */
-  async chunksOf (row: ArchiveRow): Promise<readonly FoundChunk[]> {
-    if (isLostRow({ row })) return []
-    const isInRow = ({ isIndex, end }: ArchivedObject): boolean => !isIndex && end > row.start && end <= row.end
-    return (await this.index(row.index))?.chunks ??
-      chainOf(row, row.start, (await this.objects()).filter(isInRow)).chain
+  /** Returns an extent's chunks in order. If its index is lost, some may be missing. */
+  async chunksOf (extent: ArchiveExtent): Promise<readonly FoundChunk[]> {
+    if (isLostExtent({ row: extent })) return []
+    const isInExtent = ({ isIndex, end }: ArchivedObject): boolean =>
+      !isIndex && end > extent.start && end <= extent.end
+    return (await this.index(extent.index))?.chunks ??
+      chainOf(extent, extent.start, (await this.objects()).filter(isInExtent)).chain
   }
 
   /** The result's `aborting` is valid only if the chunk comes from an index. */
@@ -72,14 +75,18 @@ export class ArchivedPartition {
   }
 
   /**
-   * Returns the offset below which the store's notes call the messages deleted. A note does not count if one of the
-   * rows that it covers is newer, because a rollback has then undone that deletion.
-   * @param sinceMs  older notes do not count either
+   * Returns the offset below which the manifests call the messages deleted. A manifest does not count if one of the
+   * extents that it covers is newer, because a rollback has then undone that deletion.
+   * @param sinceMs  older manifests do not count either
    */
-  async deletedEnd (rows: readonly ArchiveIndex[], sinceMs = 0): Promise<number> {
-    const notes = await Promise.all(this.#noted.map(only => readArchiveNotes(this.#store, this.#cluster, only)))
-    return notes.flat().flatMap(({ ended, deletions }) => [ended ?? [], ...deletions.values()].flat())
-      .filter(({ end, atMs }) => atMs >= sinceMs && !rows.some(({ row }) => row.end <= end && row.newestMs > atMs))
+  async deletedEnd (extents: readonly ArchiveIndex[], sinceMs = 0): Promise<number> {
+    const manifests = await Promise.all(
+      this.#folders.map(only => readArchiveManifests(this.#store, this.#cluster, only))
+    )
+    return manifests.flat().flatMap(({ ended, deletions }) => [ended ?? [], ...deletions.values()].flat())
+      .filter(({ end, atMs }) =>
+        atMs >= sinceMs && !extents.some(({ row: extent }) => extent.end <= end && extent.newestMs > atMs)
+      )
       .reduce((max, { end }) => Math.max(max, end), 0)
   }
 }

@@ -1,4 +1,4 @@
-/** Keeps a port's connections by key, and opens each again once it has closed or has failed to open. */
+/** Keeps connections by key, and opens each again once it has closed or has failed to open. */
 import type { Connection } from '../client/cluster/connection.ts'
 
 export class ConnectionCache {

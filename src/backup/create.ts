@@ -54,12 +54,12 @@ export interface CreatedBackup extends Pick<Cut, 'pauseMs'> {
 
 /** A run that fails or is aborted leaves a draft, from which the next one resumes. */
 export async function createBackup (options: BackupOptions): Promise<CreatedBackup> {
-  const { source, store, port, full, excluded = [], archiveOf = noArchive } = options
+  const { source, store, io, full, excluded = [], archiveOf = noArchive } = options
   const isFinal = source.kafka?.isFinal === true
   const cluster = await source.describe()
   const { clusterId, partitions, notes } = cluster
   for await (const text of warningsAbout(cluster, options)) options.onWarning?.(text)
-  const draft = await Draft.open({ store, clusterId, port, full, notes })
+  const draft = await Draft.open({ store, clusterId, io, full, notes })
   const copier = new Copier(draft, { ...options, isFinal })
   const histories = new HistoryCopier(
     draft,
@@ -118,9 +118,9 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
     // Kafka is idle during a final import, so the pass during the cut is enough.
     if (isFinal) return
     for (let pass = 0, previousMs = Infinity; pass < passesMax; pass++) {
-      const startMs = port.clock.monotonicMs()
+      const startMs = io.clock.monotonicMs()
       await copier.map(included, async partition => await unlessDeleted(advance(partition)))
-      const tookMs = port.clock.monotonicMs() - startMs
+      const tookMs = io.clock.monotonicMs() - startMs
       if (tookMs < longPassMs) return
       // Another pass would only leave even more to be copied during the cut.
       if (tookMs >= previousMs) {
@@ -150,7 +150,7 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
       )
     }
     const manifest: Manifest = {
-      id: nextBackupId(earlier, createdMs, port.random),
+      id: nextBackupId(earlier, createdMs, io.random),
       clusterId,
       origin: source.kafka === undefined ? 'cluster' : 'kafka',
       ...source.kafka,
@@ -181,9 +181,9 @@ async function predecessorsIn (store: Store, { clusterId, notes }: DescribedClus
 }
 
 async function* warningsAbout (cluster: DescribedCluster, options: BackupOptions): AsyncGenerator<string> {
-  const { source, store, port, excluded = [] } = options
-  if (Math.abs(cluster.wallMs - port.clock.wallMs()) > skewMsMax) {
-    const [own, theirs] = [port.clock.wallMs(), cluster.wallMs].map(ms => new Date(ms).toISOString())
+  const { source, store, io, excluded = [] } = options
+  if (Math.abs(cluster.wallMs - io.clock.wallMs()) > skewMsMax) {
+    const [own, theirs] = [io.clock.wallMs(), cluster.wallMs].map(ms => new Date(ms).toISOString())
     yield `this machine's clock shows ${own}, and the broker's ${theirs}; the backup gets the broker's time`
   }
   const ofStore = cluster.notes.findLast(note => note.store === hashOf(store))

@@ -6,7 +6,7 @@ import { isMarker, markerOf } from '../protocol/record/transaction-marker.ts'
 import { batchesOf, type Range } from '../storage/objects/batches.ts'
 import { getObject } from '../storage/objects/objects.ts'
 import type { Store } from '../storage/objects/store.ts'
-import { ArchivedPartition, isLostRow, type ReadChunk } from './archived-partition.ts'
+import { ArchivedPartition, isLostExtent, type ReadChunk } from './archived-partition.ts'
 import { overlap, without } from './assembly/holdings.ts'
 import { lostHistory, lostMark, type Span, spansOf } from './history.ts'
 import type { Loss } from './losses.ts'
@@ -36,8 +36,8 @@ interface PlannedPart extends Range {
 /** A read holds four full chunks at a time, or more small ones in the same memory. */
 export const readAhead = { bytes: 32 << 20, chunksMin: 4, chunksMax: 16 }
 
-export function chunksAtOnce (rows: ReadonlyArray<{ readonly bytes: number }>): number {
-  const largest = rows.reduce((max, { bytes }) => Math.max(max, bytes), 1)
+export function chunksAtOnce (extents: ReadonlyArray<{ readonly bytes: number }>): number {
+  const largest = extents.reduce((max, { bytes }) => Math.max(max, bytes), 1)
   return Math.max(readAhead.chunksMin, Math.min(readAhead.chunksMax, Math.floor(readAhead.bytes / largest)))
 }
 
@@ -58,7 +58,7 @@ export class HistoryReader {
 
   /** Yields parts that cover the spans, in order. The first and the last chunk of a span may reach beyond it. */
   async *read (spans = this.spans): AsyncGenerator<readonly [HistoryPart, Span]> {
-    const count = chunksAtOnce(spans.map(({ row }) => row))
+    const count = chunksAtOnce(spans.map(({ row: extent }) => extent))
     const downloads = inOrder(this.#plan(spans, count), count, async part => ({ ...part, chunk: await part.read?.() }))
     for await (const { start, end, lacksIndex, chunk, span } of downloads) {
       if (chunk === undefined) yield [{ start: Math.max(start, span.start), end: Math.min(end, span.end) }, span]
@@ -81,7 +81,7 @@ export class HistoryReader {
         [{ start: 0, end: this.#deletedEnd }],
         'have been deleted; during their grace, a replay still finds them'
       ),
-      ...explain(this.spans.filter(isLostRow), 'are not in any row that was found'),
+      ...explain(this.spans.filter(isLostExtent), 'are not in any row that was found'),
       ...explain(lost, copy.history?.store === undefined ? unnamed : missing),
       ...lostHistory(
         copy,
@@ -107,7 +107,7 @@ export class HistoryReader {
     for await (const parts of plans) yield* parts
   }
 
-  /** Prefers the store that has the row's index, because another may hold an interrupted copy. */
+  /** Prefers the store that has the extent's index, because another may hold an interrupted copy. */
   async #planArchived (span: Span): Promise<PlannedPart[]> {
     let most: PlannedPart[] = []
     for await (const store of this.#sources.archives(this.#copy.history!.store)) {
@@ -123,9 +123,9 @@ export class HistoryReader {
   }
 
   async #open (store: Store): Promise<ArchivedPartition> {
-    const [{ clusterId, deletedSinceMs }, { generation, rows }] = [this.#sources, this.#copy.history!]
+    const [{ clusterId, deletedSinceMs }, { generation, rows: extents }] = [this.#sources, this.#copy.history!]
     const archive = new ArchivedPartition(store, clusterId, this.#copy, generation)
-    const end = deletedSinceMs === undefined ? 0 : await archive.deletedEnd(rows, deletedSinceMs)
+    const end = deletedSinceMs === undefined ? 0 : await archive.deletedEnd(extents, deletedSinceMs)
     this.#deletedEnd = Math.max(this.#deletedEnd, end)
     return archive
   }

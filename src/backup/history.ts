@@ -1,4 +1,4 @@
-/** Describes the history of a tiered partition in a backup: its rows, their transactions and their losses. */
+/** Describes the history of a tiered partition in a backup: its extents, their transactions and their losses. */
 import { type ArchiveChunk, type ArchiveIndex, partitionFolder } from '../protocol/domain/archive.ts'
 import { baseOffsetOf, isTransactional, producerIdOf } from '../protocol/record/record-batch.ts'
 import { isMarker, markerOf } from '../protocol/record/transaction-marker.ts'
@@ -7,19 +7,22 @@ import { batchesOf, type Range } from '../storage/objects/batches.ts'
 import type { Loss } from './losses.ts'
 import type { PartitionCopy, PartitionName } from './manifest.ts'
 
-/** The offsets that one row supplies. */
+/** The offsets that one extent supplies. */
 export type Span = ArchiveIndex & Range
 
 /** Takes the place of the random part in the name of a chunk whose gaps a restore has made for lost offsets. */
 export const lostMark = 'lost'
 
-/** Returns the offsets between the partition's start and its log, row by row. The rows of a salvage may overlap. */
+/**
+ * Returns the offsets between the partition's start and its log, extent by extent. The extents of a salvage may
+ * overlap.
+ */
 export function spansOf ({ history, visibleStart }: Pick<PartitionCopy, 'history' | 'visibleStart'>): Span[] {
-  return (history?.rows ?? []).map(({ row, chunks }, index, rows) => ({
-    row,
+  return (history?.rows ?? []).map(({ row: extent, chunks }, index, extents) => ({
+    row: extent,
     chunks,
-    start: Math.max(history!.start, row.start, rows[index - 1]?.row.end ?? 0),
-    end: Math.min(visibleStart, row.end)
+    start: Math.max(history!.start, extent.start, extents[index - 1]?.row.end ?? 0),
+    end: Math.min(visibleStart, extent.end)
   })).filter(({ start, end }) => start < end)
 }
 

@@ -47,7 +47,7 @@ export interface ArchivedHistory {
   /** The archive's path or URL, if it is known. */
   readonly store?: string | undefined
   readonly start: number
-  /** Each row with those of its chunks that the backup holds, under their names in the backup. */
+  /** Each extent with those of its chunks that the backup holds, under their names in the backup. */
   readonly rows: readonly ArchiveIndex[]
 }
 
@@ -60,7 +60,7 @@ export interface PartitionCopy extends PartitionName, LogBounds {
   readonly state: StoredObject
   /** Contiguous and in order. The first may begin below `firstOffset`, and the last ends at `end`. */
   readonly chunks: readonly Chunk[]
-  /** A restore takes the rows from here, and ignores those in the snapshot and the log. */
+  /** A restore takes the extents from here, and ignores those in the snapshot and the log. */
   readonly history?: ArchivedHistory | undefined
   /** The lowest offset up to which a replica had compacted its log when any of the chunks was read from it. */
   readonly cleanEnd: number

@@ -103,7 +103,7 @@ async function returnChunk (
   return 1
 }
 
-/** Stores chunks from which a broker can rebuild the index. That broker compares them with the row. */
+/** Stores chunks from which a broker can rebuild the index. That broker compares them with the extent. */
 async function fillHole (
   backups: Store,
   archive: Store,

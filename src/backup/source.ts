@@ -52,7 +52,7 @@ export interface LogSource {
   suspect?(): boolean
   /**
    * Returns undefined if the log had all of the partition's messages at its last status.
-   * @param earlier  saves the listing of the rows if they are still the same
+   * @param earlier  saves the listing of the extents if they are still the same
    */
   history?(earlier?: ArchivedHistory): Promise<HistorySource | undefined>
 }
@@ -128,7 +128,7 @@ export interface ClusterSource {
 }
 
 /** All that a {@link ClusterSource} needs from its surroundings, so that the simulator can run it. */
-export interface ClusterPort {
+export interface ClusterIo {
   /** Returns the ids of the brokers. @throws like {@link request} */
   brokers(): Promise<readonly number[]>
   /**
@@ -136,7 +136,7 @@ export interface ClusterPort {
    * @throws BackupError  `unreachable` if a retry may help. Any other error ends the backup.
    */
   request<A extends AnyApi>(broker: number, api: A, request: RequestToWrite<A>): Promise<ResponseToRead<A>>
-  /** Takes back the bytes of a response that is no longer needed, so that the port can use their memory again. */
+  /** Takes back the bytes of a response that is no longer needed, so that their memory can be used again. */
   recycle?(bytes: Uint8Array): void
   /** Resolves once the event loop has served its sockets and files. */
   readonly nextTurn?: () => Promise<void>

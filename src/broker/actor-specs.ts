@@ -98,7 +98,7 @@ export interface ReactorInit {
   readonly linkWindows: SharedArrayBuffer
   /** The memory that the broker may use, if it is known. */
   readonly memoryBytes?: number
-  /** The measurement and the claims of the memory budget; see runtime/memory-board.ts. */
+  /** The measurement and the allocations of the memory budget; see runtime/memory-board.ts. */
   readonly memoryBoard: SharedArrayBuffer
   /** The private interfaces of Node.js that no thread may use, each with the reason. */
   readonly avoidedInterfaces?: ReadonlyMap<PrivateInterface, string>
@@ -123,7 +123,7 @@ export interface ReactorInit {
   /** A random number that identifies this run of the broker, so that a restart can be recognized. */
   readonly incarnation: number
   /** Whether the machine went down without a clean stop, so that writes that were not synced may be lost. */
-  readonly amnesia: boolean
+  readonly mayHaveLogLoss: boolean
   /** Whether the last run ended without a clean stop, for any reason. */
   readonly wasUnclean?: boolean
   /** Whether the process runs nothing but this broker. */

@@ -18,7 +18,7 @@ import { formatAddress } from '../base/address.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { loggerOptions, openLog, type Logger, type LoggerOptions } from '../base/logging/logger.ts'
 import { createSharedLevel } from '../base/logging/shared-level.ts'
-import { createMetrics, MetricRow, metricRows, metrics } from '../runtime/metrics/metrics.ts'
+import { createMetrics, ThreadCounters, countersByThread, metrics } from '../runtime/metrics/metrics.ts'
 import { realTimers } from '../base/host/real-timers.ts'
 import { cryptoRandom } from '../base/prng.ts'
 import { createTopicMetrics } from '../runtime/metrics/topic-metrics.ts'
@@ -34,7 +34,7 @@ import { findMembership } from '../net/discovery/find-membership.ts'
 import type { Membership } from '../net/discovery/membership.ts'
 import { raftAddresses } from '../net/discovery/newcomer.ts'
 import type { PeerCalls } from '../net/discovery/peer-calls.ts'
-import { watchFolder } from './watchdogs/folder-watch.ts'
+import { watchFolder } from './watchdogs/folder-watchdog.ts'
 import type { DataDirectory } from '../storage/disk/data-directory.ts'
 import { Descriptors } from '../storage/disk/descriptors.ts'
 import { advertisedAddresses, HeldPorts, type ReservedListener, reserveListeners } from './main/listener-ports.ts'
@@ -45,7 +45,7 @@ import { systemLookUp } from '../net/peers/system-lookup.ts'
 import { nodeScheduler } from '../runtime/actors/scheduler.ts'
 import { batchedSendsProblem } from './reactor/batched-sends.ts'
 import { createShares } from '../base/fair-share.ts'
-import { createMemoryBoard, shareHostMemory, watchMemory } from './main/memory-watch.ts'
+import { createMemoryBoard, shareHostMemory, watchMemory } from './main/memory-watchdog.ts'
 import { meshSizesFor } from '../runtime/rings/ring-mesh.ts'
 import { createLoadBoard } from '../runtime/threads/load-board.ts'
 import { avoidedInterfaces } from '../base/private-interfaces.ts'
@@ -182,11 +182,13 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const startMs = systemClock.monotonicMs()
   const inMemory = config.dataDir === 'memory'
   const [words, clockWords] = [createMetrics(1 + threads), createClockWords()]
-  const logEvent = logRuntimeEvents(log.logger, new MetricRow(words, 0))
+  const logEvent = logRuntimeEvents(log.logger, new ThreadCounters(words, 0))
   const onEvent: OnRuntimeEvent = event => {
     logEvent(event)
     if (event.kind === 'thread-exited') memoryBoard.clear(event.thread)
-    if (event.kind === 'thread-silent' && new MetricRow(words, 1 + event.thread).at(metrics.diskBlockedThreads) > 0) {
+    if (
+      event.kind === 'thread-silent' && new ThreadCounters(words, 1 + event.thread).at(metrics.diskBlockedThreads) > 0
+    ) {
       log.logger.error({ thread: event.thread, path: config.dataDir }, 'the disk is stalled: it blocks a thread')
     }
     if (event.kind === 'actors-closed') hooks.onStopProgress?.()
@@ -211,12 +213,15 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const mayMissJobs = hooks.mayMissJobs === true
   // Seconds may pass between choosing a free port and listening on it, so the port is held meanwhile.
   const heldPorts = new HeldPorts()
-  const mainMetrics = new MetricRow(words, 0)
-  const watchParts = { logger: log.logger, metrics: mainMetrics, signal: stopped.signal }
-  const securityFiles = watchSecurityFiles(config, watchParts).then(async files => {
-    await watchTokenKeys(config, files, words, place, { ...watchParts, clock: new GuardedClock(clock, clockWords) })
+  const mainMetrics = new ThreadCounters(words, 0)
+  const reloadDependencies = { logger: log.logger, metrics: mainMetrics, signal: stopped.signal }
+  const securityFiles = watchSecurityFiles(config, reloadDependencies).then(async files => {
+    await watchTokenKeys(config, files, words, place, {
+      ...reloadDependencies,
+      clock: new GuardedClock(clock, clockWords)
+    })
     await watchLogins(config, files, mainMetrics)
-    await watchSignIn(config, files, watchParts)
+    await watchSignIn(config, files, reloadDependencies)
     return files
   })
   const resolver = new Resolver(systemLookUp(log.logger, stopped.signal), nodeScheduler)
@@ -277,7 +282,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     return await (scans ??= new SharedScans(config.dataDir, threads, flags)).run(request)
   }
   const endMemory = hooks.ownsProcess === true
-    ? watchMemory(memoryBoard, { rows: metricRows(words), logger: log.logger, consoleProcess })
+    ? watchMemory(memoryBoard, { allCounters: countersByThread(words), logger: log.logger, consoleProcess })
     : shareHostMemory(memoryBoard, mainMetrics)
   try {
     const local = inMemory || hooks.runsHere === true ? await startHere(await init, clock) : undefined
@@ -304,7 +309,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     shareSecurityFiles(await securityFiles, await init, runtime)
     let discovery: Discovery
     try {
-      // A twin gets no metadata, so its listeners would wait, and then serve what the folder has.
+      // A duplicate broker gets no metadata, so its listeners would wait, and then serve what the folder has.
       const rejection = await Promise.race([placeActors(runtime, config, listeners, threads), removal.promise])
       if (rejection !== undefined) throw new Error(rejection)
       discovery = await openDiscovery({
@@ -320,11 +325,11 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       await runtime.close()
       throw error
     }
-    const firstThread = new MetricRow(words, 1)
+    const firstThread = new ThreadCounters(words, 1)
     const recording = recordSecured?.(() => firstThread.at(metrics.adminOnly) === 0, stopped.signal)
     hooks.onServing?.()
-    await awaitPartitions(metricRows(words), log.logger, hooks.signal)
-    const servesJobs = metricRows(words).some(row => row.at(metrics.jobListeners) > 0)
+    await awaitPartitions(countersByThread(words), log.logger, hooks.signal)
+    const servesJobs = countersByThread(words).some(counters => counters.at(metrics.jobListeners) > 0)
     const bound = listeners.filter(({ isOptional }) => servesJobs || !isOptional).map(boundListener)
     const { address, port, threadPorts } = bound[0]!
     let closing: Promise<void> | undefined
@@ -345,13 +350,13 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
         closing ??= (async () => {
           const stopMs = systemClock.monotonicMs()
           log.logger.info({}, 'RingMQ is stopping')
-          endWatch()
+          stopWatching()
           stopped.abort()
           await discovery.close()
           hooks.onStopProgress?.()
           const clean = raftAddress === undefined
             ? await runtime.close()
-            : await closeRuntime(runtime, metricRows(words), hooks.onStopProgress)
+            : await closeRuntime(runtime, countersByThread(words), hooks.onStopProgress)
           endMemory()
           await scans?.close()
           await archive?.close()
@@ -376,7 +381,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       },
       [Symbol.asyncDispose]: async () => await running.close()
     }
-    const endWatch = watchFolder(directory, log.logger, () => {
+    const stopWatching = watchFolder(directory, log.logger, () => {
       log.flush()
       if (hooks.onFolderLost === undefined) running.close().catch(() => {})
       else hooks.onFolderLost()
@@ -534,18 +539,18 @@ function reactorInit (
     incarnation: cryptoRandom.uint32(),
     wasUnclean: directory?.cleanStop === false,
     // True if the machine went down during the last run, so that writes that were not synced may have been lost.
-    amnesia: directory !== undefined && !directory.cleanStop && !directory.sameBoot
+    mayHaveLogLoss: directory !== undefined && !directory.cleanStop && !directory.sameBoot
   }
 }
 
 /** Runs the whole broker on the calling thread. It imports lazily, because usually only workers need these modules. */
 async function startHere (init: ReactorInit, clock: Clock): Promise<LocalRuntime> {
-  const [{ LocalRuntime }, { reactorProgram }, { nodePorts }] = await Promise.all([
+  const [{ LocalRuntime }, { reactorProgram }, { nodeIo }] = await Promise.all([
     import('../runtime/local-runtime.ts'),
     import('./reactor.ts'),
-    import('./reactor/reactor-ports.ts')
+    import('./reactor/reactor-io.ts')
   ])
-  return await LocalRuntime.start({ program: reactorProgram(context => nodePorts(context, clock)), init, gateway })
+  return await LocalRuntime.start({ program: reactorProgram(context => nodeIo(context, clock)), init, gateway })
 }
 
 /** Returns the size of libuv's thread pool, which is fixed at process start. An embedded broker may get the default. */
@@ -553,9 +558,9 @@ function poolSize (): number {
   return Number(process.env.UV_THREADPOOL_SIZE ?? 4)
 }
 
-function discoveryMetrics (row: MetricRow): DiscoveryMetrics {
+function discoveryMetrics (counters: ThreadCounters): DiscoveryMetrics {
   return {
-    registered: yes => row.set(metrics.discoveryRegistered, yes ? 1 : 0),
-    failed: () => row.add(metrics.discoveryFailures)
+    registered: yes => counters.set(metrics.discoveryRegistered, yes ? 1 : 0),
+    failed: () => counters.add(metrics.discoveryFailures)
   }
 }

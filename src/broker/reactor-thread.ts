@@ -1,6 +1,6 @@
 /** The entry point of a reactor thread. Its imports are static, so that the build can put them into one file. */
 import { serveThread } from '../runtime/threads/serve-thread.ts'
 import { reactorProgram } from './reactor.ts'
-import { nodePorts } from './reactor/reactor-ports.ts'
+import { nodeIo } from './reactor/reactor-io.ts'
 
-serveThread(reactorProgram(nodePorts))
+serveThread(reactorProgram(nodeIo))

@@ -21,7 +21,7 @@ import { peersCodecs } from '../replication/replica/link-codec.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { defaultListenerName } from '../config/listener-names.ts'
 import type { Logger } from '../base/logging/logger.ts'
-import { metricRows, MetricRow, metrics, type Metric } from '../runtime/metrics/metrics.ts'
+import { countersByThread, ThreadCounters, metrics, type Metric } from '../runtime/metrics/metrics.ts'
 import { TopicMetrics } from '../runtime/metrics/topic-metrics.ts'
 import { journalLevel, savedSpansLevel } from '../protocol/domain/versions.ts'
 import { requestSettings } from './reactor/request-settings.ts'
@@ -35,7 +35,7 @@ import { withUnpacked } from '../protocol/record/codecs/unpack.ts'
 import { ArchiveLoader } from './archive/archive-loader.ts'
 import { topicCatalog } from './partitions/topic-catalog.ts'
 import { brokerSecurity, ownerRights, tubeRights } from './security/broker-security.ts'
-import { watchLoop } from './watchdogs/loop-watch.ts'
+import { watchLoop } from './watchdogs/loop-watchdog.ts'
 import type { FetchReader } from '../net/kafka/fetch-reader.ts'
 import type { JobsServer } from '../net/beanstalk/jobs-server.ts'
 import type { PreparedHandle } from '../net/client-socket.ts'
@@ -54,8 +54,8 @@ import { PartitionFactory } from './partitions/partition-factory.ts'
 import { controllerId, groupsId, peersId, type ReactorInit, type ReactorSpec } from './actor-specs.ts'
 import { ReactorLogs } from './partitions/reactor-logs.ts'
 import type { ReactorSecurity } from './security/reactor-security.ts'
-import type { ReactorParts } from './reactor/reactor-parts.ts'
-import type { GuardedPorts, ReactorPorts } from './reactor/reactor-ports.ts'
+import type { ReactorDependencies } from './reactor/reactor-dependencies.ts'
+import type { GuardedIo, ReactorIo } from './reactor/reactor-io.ts'
 import type { Actor } from '../runtime/actor.ts'
 import { type ActorContext, Unstartable } from '../runtime/actors/cell.ts'
 import { Credits } from '../runtime/credit.ts'
@@ -65,9 +65,9 @@ import type { MainRequest } from './main-request.ts'
 import { ReplicaFactory } from './partitions/replica-factory.ts'
 import { GuardedClock } from './clock/guarded-clock.ts'
 import { type OpenClockKeeper, openClockKeeper } from './reactor/open-clock-keeper.ts'
-import { DiskWatch } from './watchdogs/disk-watch.ts'
+import { DiskWatchdog } from './watchdogs/disk-watchdog.ts'
 import { StalledReads } from './watchdogs/stalled-reads.ts'
-import { BulkWatch } from '../runtime/linux/bulk-watch.ts'
+import { BulkDetector } from '../runtime/linux/bulk-detector.ts'
 import { ThreadReports } from './reactor/thread-reports.ts'
 import { followMemory } from './reactor/thread-memory.ts'
 import { CleanerQueue } from '../storage/maintenance/cleaner-queue.ts'
@@ -103,38 +103,38 @@ const jobsReleaseMs = 250
 /** The maximum decompressed size of a batch that is searched for a timestamp. */
 const decompressedBytesMax = 64 * 1024 * 1024
 
-/** Returns the program of a reactor thread that reaches the outside world through the result of `openPorts`. */
+/** Returns the program of a reactor thread that reaches the outside world through the result of `openIo`. */
 export function reactorProgram (
-  openPorts: (context: ThreadContext<ReactorInit>) => ReactorPorts,
+  openIo: (context: ThreadContext<ReactorInit>) => ReactorIo,
   openSecurity = loadSecurity
 ): Program<ReactorInit> {
   return {
     codecs: [...partitionCodecs, ...peersCodecs, ...groupCodecs, ...jobCodecs, ...transactionCodecs, ...shareCodecs],
     open: async context => {
       // This thread may replace a crashed one, whose gauges still count connections and other things that are gone.
-      new MetricRow(context.init.metrics, 1 + context.thread).resetGauges()
-      const machine = openPorts(context)
+      new ThreadCounters(context.init.metrics, 1 + context.thread).resetGauges()
+      const machine = openIo(context)
       const keeping = context.thread === 0 ? await openClockKeeper(context.init, machine) : undefined
-      const ports = { ...machine, clock: new GuardedClock(machine.clock, context.init.clockWords) }
+      const io = { ...machine, clock: new GuardedClock(machine.clock, context.init.clockWords) }
       const isOff = context.init.config.securityMode === 'off'
-      const security = isOff ? undefined : await openSecurity(context, ports)
-      const tls = await ports.openTls?.(security?.audit ?? noAudit)
-      return new Reactor(context, ports, keeping, security, tls).program(await ports.loadMonitor?.())
+      const security = isOff ? undefined : await openSecurity(context, io)
+      const tls = await io.openTls?.(security?.audit ?? noAudit)
+      return new Reactor(context, io, keeping, security, tls).program(await io.loadMonitor?.())
     }
   }
 }
 
-async function loadSecurity (context: ThreadContext<ReactorInit>, ports: ReactorPorts): Promise<ReactorSecurity> {
-  return (await import('./security/reactor-security.ts')).openSecurity(context, ports)
+async function loadSecurity (context: ThreadContext<ReactorInit>, io: ReactorIo): Promise<ReactorSecurity> {
+  return (await import('./security/reactor-security.ts')).openSecurity(context, io)
 }
 
 class Reactor {
   readonly #context: ThreadContext<ReactorInit>
-  readonly #ports: GuardedPorts
+  readonly #io: GuardedIo
   /** Only thread 0 has it. */
   readonly #keeping: OpenClockKeeper | undefined
   readonly #config: BrokerConfig
-  readonly #metrics: MetricRow
+  readonly #metrics: ThreadCounters
   readonly #topicMetrics: TopicMetrics
   readonly #logger: Logger
   /** Undefined if security is off. TLS is separate, because a broker may offer it even then. */
@@ -151,8 +151,8 @@ class Reactor {
   readonly #replicas: ReplicaFactory
   readonly #load: ThreadLoad
   readonly #balancer: Balancer
-  readonly #bulk: BulkWatch
-  readonly #diskWatch: DiskWatch
+  readonly #bulk: BulkDetector
+  readonly #diskWatchdog: DiskWatchdog
   readonly #stalledReads = new StalledReads()
   readonly #openings = new Openings()
   readonly #archive: ArchiveLoader
@@ -177,42 +177,48 @@ class Reactor {
 
   constructor (
     context: ThreadContext<ReactorInit>,
-    ports: GuardedPorts,
+    io: GuardedIo,
     keeping: OpenClockKeeper | undefined,
     security: ReactorSecurity | undefined,
     tls: ClientTls | undefined
   ) {
     const { init, thread, threads } = context
     const { config } = init
-    const { descriptors, disk, clock } = ports
+    const { descriptors, disk, clock } = io
     this.#keptOpenMax = keptOpenMax(threads, descriptors?.max)
     this.#context = context
-    this.#ports = ports
+    this.#io = io
     this.#keeping = keeping
     this.#config = config
-    this.#metrics = new MetricRow(init.metrics, 1 + thread)
+    this.#metrics = new ThreadCounters(init.metrics, 1 + thread)
     this.#topicMetrics = new TopicMetrics(init.topicMetrics, thread, threads)
-    const rows = metricRows(init.metrics)
-    this.#total = (metric, index) => rows.reduce((sum, row) => sum + row.at(metric, index), 0)
-    this.#logger = ports.log.logger
-    this.#diskWatch = new DiskWatch({ disk, dataDir: config.dataDir, row: this.#metrics, rows, logger: this.#logger })
+    const allCounters = countersByThread(init.metrics)
+    this.#total = (metric, index) => allCounters.reduce((sum, counters) => sum + counters.at(metric, index), 0)
+    this.#logger = io.log.logger
+    this.#diskWatchdog = new DiskWatchdog({
+      disk,
+      dataDir: config.dataDir,
+      counters: this.#metrics,
+      allCounters,
+      logger: this.#logger
+    })
     this.#security = security
     this.#tls = tls
-    this.#report = new ThreadReports({ context, row: this.#metrics, total: this.#total, logger: this.#logger })
-    this.#reader = openReader(context, ports, coldFolderOf(config.dataDir))
+    this.#report = new ThreadReports({ context, counters: this.#metrics, total: this.#total, logger: this.#logger })
+    this.#reader = openReader(context, io, coldFolderOf(config.dataDir))
     const { askMain } = context
     this.#scans = new Scans({
       disk,
-      memory: ports.memory,
+      memory: io.memory,
       offload: askMain && (async request => await askMain({ kind: 'scan-segment', request } satisfies MainRequest)),
       share: () => this.#metrics.at(metrics.logBytes) / Math.max(1, this.#total(metrics.logBytes)),
       wallMs: () => clock.wallMs(),
-      every: ports.every,
+      every: io.every,
       logger: this.#logger,
       onDamage: () => this.#report.segmentDamaged()
     })
     this.#cleaners = new CleanerQueue({
-      ports,
+      io,
       slots: new SharedSlots(init.cleanerSlots, thread),
       isPrivate: config.securityMode !== 'off',
       memoryBytes: config.logCleanerMemoryBytes,
@@ -227,11 +233,12 @@ class Reactor {
       threads,
       share: fairShare(init.shares, 'journal-files', thread),
       burstFactor: burstFactor(init),
-      random: ports.random,
+      random: io.random,
       isAllowed: () => featureLevel() >= journalLevel,
-      copiesOnWrite: ports.copiesOnWrite,
+      copiesOnWrite: io.copiesOnWrite,
       markUse: askMain && (async () => await askMain({ kind: 'mark-journal-use' } satisfies MainRequest)),
-      findGroups: askMain && (async ticket => await askMain({ kind: 'find-groups', ticket } satisfies MainRequest)),
+      findGroups: askMain &&
+        (async dirtyMarker => await askMain({ kind: 'find-groups', dirtyMarker } satisfies MainRequest)),
       onRecord: groups => this.#report.journalWritten(groups),
       onFailure: error => this.#report.journalFailed(error)
     })
@@ -247,7 +254,7 @@ class Reactor {
         share: fairShare(init.shares, 'write-cache', thread),
         burstFactor: init.isWriteCacheGiven === true ? 1 : burstFactor(init)
       },
-      onCacheTurnover: () => this.#replicas.gathering.releaseAll(),
+      onCacheTurnover: () => this.#replicas.linger.releaseAll(),
       journals: this.#journals,
       spares: descriptors?.spares,
       savesSpans: () => featureLevel() >= savedSpansLevel,
@@ -258,23 +265,23 @@ class Reactor {
     })
     this.#throttle = config.replicationThrottleBytes === -1 ? undefined : new ReadThrottle({
       bucket: new SharedBuckets(init.readBuckets, clock, readBurstMs).bucket(0, config.replicationThrottleBytes),
-      every: ports.every
+      every: io.every
     })
     this.#replicas = new ReplicaFactory({
       init,
       thread,
-      random: ports.random,
+      random: io.random,
       reader: this.#reader,
       throttle: this.#throttle,
       clock,
-      every: ports.every,
+      every: io.every,
       metadata: () => this.#gateway?.metadata,
       metrics: this.#metrics,
       logger: this.#logger
     })
-    this.#load = new ThreadLoad(ports.idleCores, ports.watchStarvation?.(), ports.usableCores)
-    this.#balancer = openBalancer(context, ports, this.#logger)
-    this.#bulk = new BulkWatch(ports.openBatchPolicy)
+    this.#load = new ThreadLoad(io.idleCores, io.watchStarvation?.(), io.usableCores)
+    this.#balancer = openBalancer(context, io, this.#logger)
+    this.#bulk = new BulkDetector(io.openBatchPolicy)
     this.#archive = new ArchiveLoader({
       init,
       clock,
@@ -283,18 +290,18 @@ class Reactor {
       thread: context.thread,
       metrics: this.#metrics,
       logger: this.#logger,
-      every: ports.every,
+      every: io.every,
       metadata: () => this.#gateway?.metadata,
       total: this.#total,
       decompress: this.#decompress
-    }, ports.openArchive)
+    }, io.openArchive)
     this.#partitions = new PartitionFactory({
       archive: this.#archive,
       balancer: this.#balancer,
       bulk: this.#bulk,
       context,
       clock,
-      random: ports.random,
+      random: io.random,
       descriptors,
       logs: this.#logs,
       replicas: this.#replicas,
@@ -304,14 +311,14 @@ class Reactor {
       topics: this.#topicMetrics,
       leaders: this.#report.leaders,
       logger: this.#logger,
-      every: ports.every,
-      coordinators: ports.coordinators,
-      pendingJobs: ports.pendingJobs,
-      shareGroups: ports.shareGroups,
-      schedules: ports.schedules,
-      zones: ports.zones,
+      every: io.every,
+      coordinators: io.coordinators,
+      pendingJobs: io.pendingJobs,
+      shareGroups: io.shareGroups,
+      schedules: io.schedules,
+      zones: io.zones,
       featureLevel,
-      memory: ports.memory,
+      memory: io.memory,
       brokers: () => this.#gateway?.metadata.cluster.brokers,
       catalog: topicCatalog(() => this.#gateway),
       tubeRights: config.securityMode === 'off' ? undefined : tubeRights(() => this.#gateway),
@@ -320,29 +327,29 @@ class Reactor {
   }
 
   program (monitor: typeof openMonitor | undefined): RunningProgram {
-    const { clock, disk } = this.#ports
+    const { clock, disk } = this.#io
     this.#monitor = monitor?.({ init: this.#context.init, clock, disk, gateway: () => this.#gateway }, this.#logger)
     const holders = { logs: this.#logs, partitions: this.#partitions.gauges }
-    const memory = followMemory(this.#context.init, this.#ports, this.#metrics, holders)
-    this.#context.system.onLongTurn.set('memory', this.#ports.memory.measure)
+    const memory = followMemory(this.#context.init, this.#io, this.#metrics, holders)
+    this.#context.system.onLongTurn.set('memory', this.#io.memory.measure)
     let seconds = 0
-    const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, load => {
+    const stopWatching = watchLoop(this.#io, this.#context.system, this.#metrics, load => {
       this.#balance(load)
-      // Thawed files are removed soon, and keep their space while they are open.
+      // Downloaded files are removed soon, and keep their space while they are open.
       this.#reader.cold?.closeUnused()
       if (seconds % closeUnusedEveryS === 0) {
         this.#reader.closeUnused()
-        this.#ports.descriptors?.spares.closeUnused()
+        this.#io.descriptors?.spares.closeUnused()
       }
       disk.followTurns?.(load.turnMs)
       this.#openings.tick()
       this.#logs.trimCache()
       this.#reader.trim()
-      this.#ports.descriptors?.spares.trim()
+      this.#io.descriptors?.spares.trim()
       if (this.#partitions.gauges.count >= manyPartitions && this.#context.init.ownsProcess === true) limitGarbage()
       this.#journals?.tick()
       this.#bulk.tick()
-      this.#diskWatch.check()
+      this.#diskWatchdog.check()
       this.#stalledReads.check(this.#gateway?.metadata.unfitCauses.get(this.#context.init.membership.member) === 'disk')
       this.#keeping?.tick(this.#featureLevel())
       this.#partitions.tick()
@@ -363,11 +370,12 @@ class Reactor {
         network: async (_spec: unknown, context: ActorContext) => this.#makeNetwork(context),
         listener: async (spec: Extract<ReactorSpec, { type: 'listener' }>, { fresh }: ActorContext) =>
           await this.#makeListener(spec, fresh),
-        votes: async () => await (await this.#ports.controlActors()).openVotes(this.#parts, this.#logs.borrowingDisk),
+        votes: async () =>
+          await (await this.#io.controlActors()).openVotes(this.#dependencies, this.#logs.borrowingDisk),
         controller: async () => await this.#makeController(),
         peers: async ({ listen }: Extract<ReactorSpec, { type: 'peers' }>, context: ActorContext) =>
-          await (await this.#ports.openPeers())(this.#parts, listen, context.self, this.#acceptDelegated),
-        groups: async () => (this.#groups = (await this.#ports.controlActors()).openGroups(this.#parts)),
+          await (await this.#io.openPeers())(this.#dependencies, listen, context.self, this.#acceptDelegated),
+        groups: async () => (this.#groups = (await this.#io.controlActors()).openGroups(this.#dependencies)),
         wheel: async () => (this.#wheel = this.#makeWheel()),
         partition: async (spec: PartitionSpec, context: ActorContext) => {
           const { fresh, wasPostponed, isStopped, mustRecover } = context
@@ -390,21 +398,21 @@ class Reactor {
       },
       onEvent: event => this.#report.runtimeEvent(event),
       stats: () => ({ partitions: this.#partitions.gauges.count, connections: this.#metrics.at(metrics.connections) }),
-      update: ({ securityFiles = {} }: ReactorInit) => this.#ports.securityFiles.update(securityFiles),
+      update: ({ securityFiles = {} }: ReactorInit) => this.#io.securityFiles.update(securityFiles),
       acceptPort: port => {
         const moves = this.#kafka?.connections.moves
         if (moves === undefined) port.close()
         else moves.reserve(port)
       },
-      rested: this.#ports.trimMemory,
+      rested: this.#io.trimMemory,
       drain: async () => await this.#drain(),
       close: async () => {
-        endWatch()
+        stopWatching()
         memory.close()
         await this.#keeping?.close(this.#featureLevel())
-        await this.#diskWatch.close()
+        await this.#diskWatchdog.close()
         await this.#monitor?.close()
-        this.#ports.sockets.batch?.close()
+        this.#io.sockets.batch?.close()
         await this.#journals?.close()
         await this.#scans.close()
         await this.#archive.close()
@@ -412,7 +420,7 @@ class Reactor {
         this.#throttle?.close()
         await this.#reader.close()
         await this.#security?.close()
-        await this.#ports.log.close()
+        await this.#io.log.close()
       }
     }
   }
@@ -427,7 +435,7 @@ class Reactor {
   }
 
   #makeWheel (): TimingWheelActor {
-    return new TimingWheelActor(this.#ports.clock.dueMs, this.#ports.clock.monotonicMs())
+    return new TimingWheelActor(this.#io.clock.dueMs, this.#io.clock.monotonicMs())
   }
 
   // ---- network
@@ -442,18 +450,18 @@ class Reactor {
       groups: groupsId(threads),
       links: peersId(threads, thread),
       runtime: system,
-      writes: this.#ports.sockets.batch,
+      writes: this.#io.sockets.batch,
       openRights: this.#security?.openRights,
       loadQuotas: () => this.#loadQuotas(gateway),
       audit: this.#security?.audit ?? noAudit,
-      memory: this.#ports.memory,
+      memory: this.#io.memory,
       credits: new Credits({ countMax: creditRequests(threads), bytesMax: creditBytesMax })
     })
     const memoryBytes = requestMemoryBytes(init)
     const secured = this.#security?.secure(gateway, this.#metrics, memoryBytes)
     const jobCommands = async () => (await import('../net/beanstalk/commands.ts')).countedCommands
     const isAlone = init.raftAddress === undefined
-    const sources = { total: this.#total, down: this.#replicas.links.down, disk: this.#diskWatch, jobCommands }
+    const sources = { total: this.#total, down: this.#replicas.links.down, disk: this.#diskWatchdog, jobCommands }
     this.#pages = new BrokerPages(gateway, { ...init, isAlone, ...sources })
     this.#kafka = new KafkaServer({
       broker: init.broker,
@@ -461,7 +469,7 @@ class Reactor {
       connectionsMax: config.maxConnections,
       elsewhere: metric => this.#total(metric) - this.#metrics.at(metric),
       surplusMax: this.#keptOpenMax,
-      descriptorShortage: descriptor => this.#ports.descriptors?.shortageAt(descriptor),
+      descriptorShortage: descriptor => this.#io.descriptors?.shortageAt(descriptor),
       idleMs: config.connectionIdleTimeoutMs,
       moves: moveOptions(this.#context, this.#load),
       requestMemoryBytes: memoryBytes,
@@ -470,11 +478,11 @@ class Reactor {
         ...weightLimits(init),
         ...init.ownsProcess === true && burstFactor(init) === 1 && { onLarge: limitGarbage }
       },
-      wallMs: () => this.#ports.clock.wallMs(),
-      hasTestClock: () => this.#ports.clock.isControlledByTest,
+      wallMs: () => this.#io.clock.wallMs(),
+      hasTestClock: () => this.#io.clock.isControlledByTest,
       ...requestSettings(this.#context, this.#logger),
-      describeBroker: async () => await (await import('./reactor/broker-facts.ts')).brokerFacts(init, this.#ports.disk),
-      security: brokerSecurity(init, this.#ports.securityFiles, this.#total),
+      describeBroker: async () => await (await import('./reactor/broker-facts.ts')).brokerFacts(init, this.#io.disk),
+      security: brokerSecurity(init, this.#io.securityFiles, this.#total),
       outages: this.#replicas.links.outages,
       topicMetrics: this.#topicMetrics,
       partitionDirectory: (topicId, partition) => this.#logs.directory(topicId, partition)
@@ -482,16 +490,16 @@ class Reactor {
       gateway,
       ...secured,
       reader: this.#stalledReads.watch(this.#fetchReader()),
-      http: this.#ports.http(
+      http: this.#io.http(
         this.#pages,
         init.consoleSocket && (async () => {
           const { openConsole } = await import('./reactor/open-console.ts')
-          return await openConsole({ init, ports: this.#ports, gateway, accept: this.#acceptDelegated })
+          return await openConsole({ init, io: this.#io, gateway, accept: this.#acceptDelegated })
         })
       ),
       metrics: this.#metrics,
       logger: this.#logger,
-      sockets: this.#ports.sockets
+      sockets: this.#io.sockets
     })
     gateway.attach(this.#kafka)
     gateway.monitor = this.#monitor
@@ -504,7 +512,7 @@ class Reactor {
   #loadQuotas (gateway: Gateway): void {
     import('./reactor/open-quotas.ts').then(({ openQuotas }) => {
       if (gateway !== this.#gateway || gateway.quotas !== undefined || this.#draining) return
-      openQuotas(this.#context, gateway, this.#ports.clock, this.#metrics)
+      openQuotas(this.#context, gateway, this.#io.clock, this.#metrics)
       this.#report.quotasApply()
     }, (error: unknown) => this.#report.quotasNotLoaded(error))
   }
@@ -514,10 +522,10 @@ class Reactor {
 
   /** Loads the job server's code. Returns a getter that creates the server when a client first needs it. */
   async #loadJobs (): Promise<() => JobsServer> {
-    const openJobs = await this.#ports.openJobs()
+    const openJobs = await this.#io.openJobs()
     return () => (this.#jobs ??= openJobs({
       init: this.#context.init,
-      ports: this.#ports,
+      io: this.#io,
       gateway: this.#gateway!,
       admit: this.#security?.admitToJobs(this.#gateway!),
       metrics: this.#metrics,
@@ -527,8 +535,8 @@ class Reactor {
   }
 
   readonly #decompress: Decompress = (codec, payload, use) => {
-    this.#ports.memory.measure()
-    return withUnpacked(codec, payload, Math.min(decompressedBytesMax, this.#ports.memory.unpackedBytesMax), use)
+    this.#io.memory.measure()
+    return withUnpacked(codec, payload, Math.min(decompressedBytesMax, this.#io.memory.unpackedBytesMax), use)
   }
 
   #fetchReader (): FetchReader {
@@ -540,7 +548,7 @@ class Reactor {
       copy: bytes => reader.copy(bytes),
       forget: directory => reader.forget(directory),
       findTimestamp: (plan, done) => {
-        findTimestamp(this.#ports.disk, plan, this.#decompress)
+        findTimestamp(this.#io.disk, plan, this.#decompress)
           .then(found => done(undefined, found), error => done(error, undefined))
       }
     }
@@ -550,7 +558,7 @@ class Reactor {
   async #makeListener (spec: Extract<ReactorSpec, { type: 'listener' }>, isStart: boolean): Promise<Actor> {
     const config = this.#context.init.listenerConfigs.find(({ name }) => name === spec.name)!
     const jobs = config.protocol === 'jobs' ? await this.#loadJobs() : undefined
-    const { clock } = this.#ports
+    const { clock } = this.#io
     let logAt = this.#context.thread === 0 && spec.name === defaultListenerName
       ? clock.monotonicMs() + logWaitMs
       : Infinity
@@ -562,13 +570,13 @@ class Reactor {
       if (this.#unfit !== undefined) throw this.#unfit
       if (this.#draining) throw new Error('the broker was stopped before it could listen')
       // With more threads, each polls less often, to leave CPU time for the thread that loads the metadata.
-      await this.#ports.sleep(Math.max(listenPollMs, 2 * this.#context.threads))
+      await this.#io.sleep(Math.max(listenPollMs, 2 * this.#context.threads))
     }
     const serve = jobs !== undefined
       ? (handle: unknown, remote: string) => jobs().accept(handle, remote, config)
       : (handle: unknown, remote: string) => this.#kafka!.accept(handle, remote, config, spec.ofThread)
     const accept = this.#tls?.before(config, serve) ?? serve
-    const listener = await openListener(spec, { config, ports: this.#ports, logger: this.#logger, accept, isStart })
+    const listener = await openListener(spec, { config, io: this.#io, logger: this.#logger, accept, isStart })
     if (listener === undefined) return { receive: () => {} }
     if (config.protocol === 'jobs' && spec.isFirst === true) this.#report.listeningForJobs()
     this.#listeners.push(listener)
@@ -576,7 +584,7 @@ class Reactor {
   }
 
   async #drain (): Promise<void> {
-    const { clock } = this.#ports
+    const { clock } = this.#io
     this.#draining = true
     this.#monitor?.stop()
     const offered = await this.#leave()
@@ -587,9 +595,9 @@ class Reactor {
     this.#kafka?.quiesce()
     this.#jobs?.quiesce()
     const isBusy = (): boolean => this.#kafka?.connections.isDrained === false || (this.#jobs?.openCommands ?? 0) > 0
-    while (isBusy() && clock.monotonicMs() < end) await this.#ports.sleep(drainPollMs)
+    while (isBusy() && clock.monotonicMs() < end) await this.#io.sleep(drainPollMs)
     // Disconnecting workers releases their reserved jobs. Allow time to write that before the partitions close.
-    if (this.#jobs?.end() === true) await this.#ports.sleep(jobsReleaseMs)
+    if (this.#jobs?.end() === true) await this.#io.sleep(jobsReleaseMs)
   }
 
   /**
@@ -613,7 +621,7 @@ class Reactor {
    * requests stop. A disconnected client would assume that the broker died, and back off before finding the leader.
    */
   async #linger (): Promise<void> {
-    const { clock } = this.#ports
+    const { clock } = this.#io
     const kafka = this.#kafka!
     const end = clock.monotonicMs() + lingerMsMax
     let requests = kafka.recordRequests
@@ -623,16 +631,16 @@ class Reactor {
         requests = kafka.recordRequests
         quietSince = clock.monotonicMs()
       } else if (clock.monotonicMs() - quietSince >= quietMs) return
-      await this.#ports.sleep(drainPollMs)
+      await this.#io.sleep(drainPollMs)
     }
   }
 
   // ---- actors whose code most threads never load
 
-  get #parts (): ReactorParts {
+  get #dependencies (): ReactorDependencies {
     return {
       context: this.#context,
-      ports: this.#ports,
+      io: this.#io,
       threadLinks: this.#replicas.links,
       brokers: () => this.#gateway?.metadata.cluster.brokers ?? [],
       onBeat: this.#replicas.onBeat,
@@ -642,13 +650,18 @@ class Reactor {
   }
 
   async #makeController (): Promise<Actor> {
-    const { openController } = await this.#ports.controlActors()
-    const disk = this.#diskWatch.watchBroker()
+    const { openController } = await this.#io.controlActors()
+    const disk = this.#diskWatchdog.watchBroker()
     const usedBytes = (): number => this.#total(metrics.logBytes)
     try {
-      const parts = { ...this.#parts, logs: this.#logs, replicas: this.#replicas, clock: this.#keeping!.keeper }
+      const dependencies = {
+        ...this.#dependencies,
+        logs: this.#logs,
+        replicas: this.#replicas,
+        clock: this.#keeping!.keeper
+      }
       const { limits } = this.#partitions.gauges
-      return await openController({ ...parts, disk, usedBytes, limits, archive: this.#archive.forController() })
+      return await openController({ ...dependencies, disk, usedBytes, limits, archive: this.#archive.forController() })
     } catch (error) {
       if (error instanceof Unstartable) this.#unfit = error
       throw error

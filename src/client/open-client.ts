@@ -10,7 +10,7 @@ import { DelayedReports } from './delayed/delayed-list.ts'
 import { DelayedMessages } from './delayed/delayed-messages.ts'
 import type { DelayedParts } from './delayed/delayed-producer.ts'
 import { DelayedWriter } from './delayed/delayed-writer.ts'
-import { OutcomeWatch } from './delayed/outcome-watch.ts'
+import { OutcomePoller } from './delayed/outcome-poller.ts'
 import type { ProducerParts } from './producer/producer.ts'
 import { type ProducerSettings, producerSettings } from './producer/producer-options.ts'
 import { OrderedWriter } from './ordered/ordered-writer.ts'
@@ -67,7 +67,7 @@ export function clientOn (cluster: Cluster, handlers = new Runs('client')): Open
       messages,
       schedules: new MessageSchedules(router, admission),
       reports: new DelayedReports(router, admission),
-      outcomes: new OutcomeWatch(router, admission.closing)
+      outcomes: new OutcomePoller(router, admission.closing)
     },
     transactions: new TransactionParts(router, admission, messages, handlers),
     runTransactions: (options, settings = producerSettings()) =>

@@ -3,7 +3,7 @@
  * each broker. As in Kafka, the metadata stores them as settings of all brokers, so `retention.ms` is stored as
  * `log.retention.ms`.
  */
-import { claimSetting } from '../protocol/domain/dead-letters.ts'
+import { retrySourceKey } from '../protocol/domain/dead-letters.ts'
 import { isInternal } from '../protocol/domain/internal-topics.ts'
 import { allBrokers, type BrokerConfigs } from './replication-rates.ts'
 import { type TopicSetting, topicSettings } from './topic-config.ts'
@@ -31,7 +31,7 @@ export function inheritedValue (
 ): string | undefined {
   const value = brokerWide === undefined ? undefined : brokerConfigs?.[allBrokers]?.[brokerWide]
   if (value === undefined || isInternal({ config: own })) return undefined
-  return own[claimSetting] && notForFailures.test(name) ? undefined : value
+  return own[retrySourceKey] && notForFailures.test(name) ? undefined : value
 }
 
 /**

@@ -434,10 +434,10 @@ export const topicSettings: readonly TopicSetting[] = [
 const valueCharsMax = 32_767
 
 /** An internal setting that records who set `ringmq.retry.of`. DescribeConfigs omits it, so no tool copies it. */
-export const claimOwnerKey = 'ringmq.retry.owner'
+export const retryOwnerKey = 'ringmq.retry.owner'
 
 const byName = new Map(topicSettings.map(setting => [setting.name, setting]))
-  .set(claimOwnerKey, { name: claimOwnerKey, type: 'string', fallback: '', doc: '' })
+  .set(retryOwnerKey, { name: retryOwnerKey, type: 'string', fallback: '', doc: '' })
 
 /** Settings that Kafka 4 removed, but that old topic definitions still contain. */
 const removed = new Set(['message.format.version', 'message.timestamp.difference.max.ms'])

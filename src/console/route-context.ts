@@ -16,7 +16,7 @@ export interface Clients {
   /** The cluster's metadata and connection pool. A long poll must open its own connection with `openTo`. */
   readonly cluster: Cluster
   /** The SDK's internal components, for operations that the public `client` does not offer. */
-  readonly parts: OpenClient
+  readonly dependencies: OpenClient
   readonly jobs: JobClient
   /** Sends one request, without retries. @param broker  the id of the broker to ask; any broker by default */
   request<A extends AnyApi>(
@@ -51,7 +51,7 @@ export function clientsOn (cluster: Cluster): Clients {
   return {
     client: RingMQ.on(cluster),
     cluster,
-    parts: clientOn(cluster),
+    dependencies: clientOn(cluster),
     jobs: new JobClient(cluster),
     request: async (api, version, request, broker) =>
       await (await (broker === undefined ? cluster.any() : cluster.to(broker))).request(api, version, request)

@@ -518,8 +518,10 @@ export class Connection implements CutterOwner {
 
   /** Starts a timer that pauses reading after {@link unsentMsMax}. Release the result once the responses are sent. */
   #watchUnsent (): Lender {
-    const watch: Lender = { release: this.#sockets.later(unsentMsMax, () => (watch.release = this.#beginDrain())) }
-    return watch
+    const watchdog: Lender = {
+      release: this.#sockets.later(unsentMsMax, () => (watchdog.release = this.#beginDrain()))
+    }
+    return watchdog
   }
 
   #addToBatch (parts: readonly Uint8Array[], bytes: number): boolean {

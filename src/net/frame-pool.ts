@@ -8,7 +8,7 @@
  *
  * A share is a sub-pool with a lower limit and its own queue, so connections that exhaust it delay no others.
  *
- * The pools of clients have a {@link PoolWatch}. They shrink while the broker is short of memory, prefer small requests
+ * Clients' pools have a {@link PoolWatchdog}. They shrink while the broker is short of memory, prefer small requests
  * under overload, and lend buffers above 16 MiB one at a time, in their exact size and outside their limit.
  */
 import { assert } from '../base/assert.ts'
@@ -45,8 +45,8 @@ export interface Upload extends Required<FrameWaiter> {
   readonly isPipelined?: boolean
 }
 
-/** See upload-watch.ts. */
-export interface PoolWatch {
+/** See upload-watchdog.ts. */
+export interface PoolWatchdog {
   readonly isShort: boolean
   readonly isOverloaded: boolean
   readonly threads: number
@@ -101,7 +101,7 @@ export class FramePool {
   #whole: FramePool | undefined
   /** Lends the buffers above {@link pooledBytesMax}, if the pool is watched. */
   #large: FramePool | undefined
-  #watch: PoolWatch | undefined
+  #watchdog: PoolWatchdog | undefined
   #kept: Kept
   #idleBytes = 0
   #lentBytes = 0
@@ -123,15 +123,15 @@ export class FramePool {
     share.#whole = this
     share.#kept = this.#kept
     share.#large = this.#large
-    share.#watch = this.#watch
+    share.#watchdog = this.#watchdog
     return share
   }
 
   /** Call it before the pool is used. */
-  watchWith (watch: PoolWatch): void {
+  watchWith (watchdog: PoolWatchdog): void {
     this.#large = new FramePool(0, 0)
     this.#large.#kept = this.#kept
-    this.#watch = this.#large.#watch = watch
+    this.#watchdog = this.#large.#watchdog = watchdog
   }
 
   /** The lent and idle buffers, and what the waiting connections keep. */
@@ -159,12 +159,12 @@ export class FramePool {
     if (buffer === undefined) return undefined
     if (this.#waits.size > 0) this.#passes++
     this.#lentBytes += buffer.length
-    if (upload !== undefined) this.#watch?.lent(buffer, this, upload)
+    if (upload !== undefined) this.#watchdog?.lent(buffer, this, upload)
     return buffer
   }
 
   #allocate (bytes: number): Uint8Array | undefined {
-    if (bytes > pooledBytesMax && this.#watch !== undefined) return this.#watch.allocateLarge(bytes)
+    if (bytes > pooledBytesMax && this.#watchdog !== undefined) return this.#watchdog.allocateLarge(bytes)
     const size = classBytes(bytes)
     const idle = this.#idle.get(size)
     if (idle === undefined || idle.buffers.length === 0) return new Uint8Array(Buffer.allocUnsafeSlow(size).buffer)
@@ -229,7 +229,7 @@ export class FramePool {
   release (buffer: Uint8Array): void {
     const size = buffer.length
     if (size > pooledBytesMax && this.#large !== undefined) return this.#large.release(buffer)
-    if (this.#watch?.returned(buffer) === false) return
+    if (this.#watchdog?.returned(buffer) === false) return
     this.#lentBytes -= size
     assert(this.#lentBytes >= 0, 'a frame buffer came back twice')
     if (this.#whole !== undefined) {
@@ -293,7 +293,7 @@ export class FramePool {
     this.#countKept(user, counted)
     this.#waits.set(waiter, wait)
     kept.pools.add(this)
-    this.#watch?.awaited()
+    this.#watchdog?.awaited()
     return true
   }
 
@@ -304,7 +304,7 @@ export class FramePool {
 
   #mayKeep (addedBytes: number): boolean {
     const { bytes, bytesMax } = this.#kept
-    return this.#fits(bytes + addedBytes, bytesMax, this.#watch?.isOverloaded === true ? 2 * this.#sharers : 1)
+    return this.#fits(bytes + addedBytes, bytesMax, this.#watchdog?.isOverloaded === true ? 2 * this.#sharers : 1)
   }
 
   /** Evicts the largest requests of the users that keep most, until the other waiters keep no more than they may. */
@@ -326,7 +326,7 @@ export class FramePool {
    * requests, and spares the users that keep less. Returns false if there are too few.
    */
   #evictFor ({ user, wantedBytes, keptBytes }: Wait): boolean {
-    if (this.#watch === undefined) return false
+    if (this.#watchdog === undefined) return false
     const { byUser } = this.#kept
     const [size, ownBytes] = [classBytes(wantedBytes), byUser.get(user) ?? 0]
     const [most] = byUser.entries().reduce((a, b) => b[1] > a[1] ? b : a, [user, ownBytes + keptBytes])
@@ -394,18 +394,18 @@ export class FramePool {
   }
 
   #hasCapacity (bytes: number): boolean {
-    const factor = bytes <= smallBytesMax && this.#watch !== undefined ? 1.125 : 1
+    const factor = bytes <= smallBytesMax && this.#watchdog !== undefined ? 1.125 : 1
     return this.#lentBytes === 0 ||
       this.#fits(this.#lentBytes + classBytes(bytes), factor * this.#bytesMax, this.#sharers)
   }
 
   get #sharers (): number {
-    return Math.min(sharersMax, this.#watch?.threads ?? 1)
+    return Math.min(sharersMax, this.#watchdog?.threads ?? 1)
   }
 
   /** While the broker is short of memory, only a quarter of each limit applies, which `sharers` threads divide. */
   #fits (bytes: number, bytesMax: number, sharers = 1): boolean {
-    return bytes <= bytesMax / 4 / sharers || (bytes <= bytesMax && this.#watch?.isShort !== true)
+    return bytes <= bytesMax / 4 / sharers || (bytes <= bytesMax && this.#watchdog?.isShort !== true)
   }
 }
 

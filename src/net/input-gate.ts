@@ -11,8 +11,8 @@ export const gateLimits = {
   /** Requests that time out return their credit, so nothing else keeps work from piling up for a slow thread. */
   lagMsMax: 500,
   smallBytes: 2048,
-  /** A larger request has to claim its memory, and soon begins or is refused. Here it would only hold its buffer. */
-  claimedBytes: 8 * 2 ** 20,
+  /** A larger request has to allocate its memory, and soon begins or is refused. Here it would only hold its buffer. */
+  allocationBytes: 8 * 2 ** 20,
   /** The gate looks at the clock after this much input, in which each request counts `smallBytes` more. */
   lookBytes: 64 * 1024,
   /** A look costs a few microseconds, so they are this far apart while more than a GiB is free. */
@@ -75,12 +75,12 @@ export class InputGate {
   announce (input: GatedInput, bytes: number): void {
     const costBytes = bytes + gateLimits.smallBytes
     if (input.turn !== this.#turn) input.calmTurns = Math.min(input.calmTurns + 1, calmTurns.max)
-    const isFree = (input.turn !== this.#turn && bytes <= gateLimits.smallBytes) || bytes > gateLimits.claimedBytes
+    const isFree = (input.turn !== this.#turn && bytes <= gateLimits.smallBytes) || bytes > gateLimits.allocationBytes
     input.turn = this.#turn
     if ((this.#unseenBytes += costBytes) < this.#lookBytes && !this.#isWary) return
     const isOpen = this.#look()
     if (isFree) return
-    if (isOpen && !this.#isAwaited) return this.#pace(costBytes)
+    if (isOpen && !this.#isAwaited) return this.#throttle(costBytes)
     const queue = input.calmTurns >= calmTurns.min ? this.#calm : this.#others
     queue.add(input)
     input.calmTurns >>= 1
@@ -129,15 +129,17 @@ export class InputGate {
     const isLate = nowMs - this.#turnBeganMs >= gateLimits.turnMs
     const lagMs = this.#lagMs(nowMs)
     this.#isLagging = lagMs > gateLimits.lagMsMax
-    const isPaced = this.#isLagging || this.#isOverloaded
-    this.#isWary = isLate || isPaced || this.#isAwaited
-    this.#heldUntilMs = lagMs > 0 && isPaced && memory.isShort ? this.#heldUntilMs || nowMs + gateLimits.holdMsMax : 0
+    const isThrottled = this.#isLagging || this.#isOverloaded
+    this.#isWary = isLate || isThrottled || this.#isAwaited
+    this.#heldUntilMs = lagMs > 0 && isThrottled && memory.isShort
+      ? this.#heldUntilMs || nowMs + gateLimits.holdMsMax
+      : 0
     if (nowMs < this.#heldUntilMs) this.#pausedUntilMs = Math.max(this.#pausedUntilMs, nowMs + gateLimits.measureMs)
-    return !isLate && (!isPaced || nowMs >= this.#pausedUntilMs)
+    return !isLate && (!isThrottled || nowMs >= this.#pausedUntilMs)
   }
 
   /** The less is left, the longer the pause in which this input's garbage can go, and its state can be judged. */
-  #pace (bytes: number): void {
+  #throttle (bytes: number): void {
     if ((this.#unheldBytes += bytes) >= gateLimits.unheldBytes) this.#heldUntilMs = this.#unheldBytes = 0
     const { brinkBytes, threads } = this.#memory
     const leftBytes = this.#isLagging ? 0 : this.#leftBytes
@@ -162,7 +164,7 @@ export class InputGate {
       const isCalmNext = this.#others.size === 0 || (this.#calm.size > 0 && this.#served++ % 2 === 0)
       const input = (isCalmNext ? this.#calm : this.#others).values().next().value!
       this.#unseenBytes += input.waitingBytes
-      this.#pace(input.waitingBytes)
+      this.#throttle(input.waitingBytes)
       this.leave(input)
       input.turn = this.#turn
       input.connection.resume()

@@ -96,14 +96,14 @@ export function holdPort (host: string, port: number): Disposable | undefined {
 }
 
 /**
- * Claims the right to share a port between threads, until the result is disposed of. {@link reservePort} cannot detect
- * a broker that is starting too and does not listen yet, and the two would then split the port's connections. The claim
+ * Locks the right to share a port between threads, until the result is disposed of. {@link reservePort} cannot detect
+ * a broker that is starting too and does not listen yet, and the two would then split the port's connections. The lock
  * is an abstract Unix socket: like a port, it belongs to the network namespace and ends with its process.
  *
- * @returns undefined if another broker has the claim, or the system has no such sockets. The caller must then listen
+ * @returns undefined if another broker has the lock, or the system has no such sockets. The caller must then listen
  *   without sharing, which fails for whichever broker comes second
  */
-export async function claimSharing (port: number): Promise<Disposable | undefined> {
+export async function lockSharing (port: number): Promise<Disposable | undefined> {
   if (!canSharePort) return undefined
   const server = net.createServer(socket => socket.destroy()).unref()
   return await new Promise(resolve => {

@@ -22,7 +22,7 @@ export interface Sender {
   close(): void
 }
 
-export interface WriteBatchParts {
+export interface WriteBatchDependencies {
   /** Called the first time that several connections have responses to send in one event loop turn. May throw. */
   openSender(memoryBytes: number): Sender
   onSent(writes: number): void
@@ -33,7 +33,7 @@ export interface WriteBatchParts {
 export class WriteBatch {
   /** The current batch's number, which `add` returns. Once it has increased, the added write has been sent. */
   number = 1
-  readonly #parts: WriteBatchParts
+  readonly #dependencies: WriteBatchDependencies
   #sender: Sender | undefined
   #isClosed = false
   #isCollecting = false
@@ -43,8 +43,8 @@ export class WriteBatch {
   #count = 0
   #bytes = 0
 
-  constructor (parts: WriteBatchParts) {
-    this.#parts = parts
+  constructor (dependencies: WriteBatchDependencies) {
+    this.#dependencies = dependencies
   }
 
   /** Collects writes until {@link end}, which must be called before the event loop goes on. */
@@ -96,7 +96,7 @@ export class WriteBatch {
         if (rest < ends[i]!) sockets[i]!.write(sender.memory.slice(rest, ends[i]))
         sockets[i] = undefined
       }
-      this.#parts.onSent(count)
+      this.#dependencies.onSent(count)
     } catch (error) {
       // It is unknown how many bytes each client has received, so all connections of the batch must be closed.
       for (const socket of sockets.splice(0)) socket?.destroy(error as Error)
@@ -119,7 +119,7 @@ export class WriteBatch {
 
   #open (): void {
     try {
-      this.#sender = this.#parts.openSender(batchMemoryBytes)
+      this.#sender = this.#dependencies.openSender(batchMemoryBytes)
     } catch (error) {
       this.#giveUp((error as Error).message)
     }
@@ -127,6 +127,6 @@ export class WriteBatch {
 
   #giveUp (reason: string): void {
     this.close()
-    this.#parts.onUnavailable(reason)
+    this.#dependencies.onUnavailable(reason)
   }
 }

@@ -28,9 +28,9 @@ const facts = {
   recovering: 11
 } as const
 /** `live` is the size of a thread's heap and buffers, and `collections` the latest request that it has fulfilled. */
-const cells = { claimed: 0, expected: 1, ticket: 2, live: 3, heapPercent: 4, collections: 5, writing: 6 } as const
-/** A row fills a cache line. */
-const rowWords = 16
+const cells = { allocated: 0, expected: 1, ticket: 2, live: 3, heapPercent: 4, collections: 5, writing: 6 } as const
+/** One thread's words fill a cache line. */
+const threadWords = 16
 /** Sizes are stored in KiB, so that they fit into the words on which atomic operations need no allocation. */
 const toKib = (bytes: number): number => Math.min(Math.ceil(bytes / 1024), 2 ** 31 - 1)
 
@@ -40,7 +40,7 @@ export class MemoryBoard {
   readonly #words: Int32Array
 
   static create (threads: number, limitBytes = Infinity, budgetBytes = limitBytes): MemoryBoard {
-    const board = new MemoryBoard(new SharedArrayBuffer(4 * rowWords * (1 + threads)))
+    const board = new MemoryBoard(new SharedArrayBuffer(4 * threadWords * (1 + threads)))
     board.publishBytes('limit', limitBytes)
     board.publishBytes('budget', budgetBytes)
     board.publishBytes('early', Infinity)
@@ -50,7 +50,7 @@ export class MemoryBoard {
   constructor (buffer: SharedArrayBuffer) {
     this.buffer = buffer
     this.#words = new Int32Array(buffer)
-    this.threads = this.#words.length / rowWords - 1
+    this.threads = this.#words.length / threadWords - 1
   }
 
   fact (name: keyof typeof facts): number {
@@ -75,11 +75,11 @@ export class MemoryBoard {
   }
 
   cell (thread: number, name: keyof typeof cells): number {
-    return Atomics.load(this.#words, (1 + thread) * rowWords + cells[name])
+    return Atomics.load(this.#words, (1 + thread) * threadWords + cells[name])
   }
 
   set (thread: number, name: keyof typeof cells, value: number): void {
-    Atomics.store(this.#words, (1 + thread) * rowWords + cells[name], value)
+    Atomics.store(this.#words, (1 + thread) * threadWords + cells[name], value)
   }
 
   setBytes (thread: number, name: keyof typeof cells, bytes: number): void {
@@ -129,8 +129,8 @@ export class MemoryBoard {
     return () => (isListening = false)
   }
 
-  /** Forgets the claims and the turn of a thread that has exited. */
+  /** Forgets the allocations and the turn of a thread that has exited. */
   clear (thread: number): void {
-    this.#words.fill(0, (1 + thread) * rowWords, (2 + thread) * rowWords)
+    this.#words.fill(0, (1 + thread) * threadWords, (2 + thread) * threadWords)
   }
 }

@@ -1,6 +1,6 @@
 /**
  * One thread's access to the memory budget of its broker. Memory that stays is measured, and decides whether the broker
- * is full. Bursts outrun the measurement, so an allocation beyond the pools first claims its bytes here.
+ * is full. Bursts outrun the measurement, so work beyond the pools first allocates its bytes here.
  */
 import { assert } from '../base/assert.ts'
 import type { MemoryUse } from './metrics/memory-uses.ts'
@@ -9,39 +9,39 @@ import { type Fullness, fullnessLevels, MemoryBoard } from './memory-board.ts'
 
 export type { Fullness, MemoryUse }
 
-/** Claims get this much even on a full broker, whose clients must be able to drain it. */
+/** Allocations get this much even on a full broker, whose clients must be able to drain it. */
 export const roomBytesMin = 16 * 2 ** 20
 /** A broker with this much left is not short of memory, however large its limit. */
 const shortBytesMax = 512 * 2 ** 20
-/** Other threads do not announce their releases, so a waiting claim is tried again this often. */
-export const claimRetryMs = 10
-/** A claim that has waited this long stops new claims on the other threads. */
-export const claimOverdueMs = 1000
-/** The most waiting claims that one turn grants, because their work must not keep the thread from its sockets. */
+/** Other threads do not announce their releases, so a waiting allocation is tried again this often. */
+export const allocationRetryMs = 10
+/** An allocation that has waited this long stops new allocations on the other threads. */
+export const allocationOverdueMs = 1000
+/** The most waiting allocations that one turn grants, because their work must not keep the thread from its sockets. */
 const grantsMax = 64
 
 /** The party that takes turns with others: a user's name or, without security, the connection. */
-export type ClaimOwner = string | number | object
+export type AllocationOwner = string | number | object
 
-export interface Claim {
+export interface Allocation {
   readonly bytes: number
-  /** Corrects the claim once the real size is known. It never fails or waits, and does nothing after the release. */
+  /** Corrects the size once the real one is known. It never fails or waits, and does nothing after the release. */
   resize(bytes: number): void
   /** Further calls do nothing. */
   release(): void
 }
 
-export interface WaitingClaim {
-  /** Does nothing once the claim has been granted. */
+export interface WaitingAllocation {
+  /** Does nothing once the allocation has been granted. */
   cancel(): void
 }
 
 interface Waiter {
   readonly bytes: number
   readonly use: MemoryUse
-  readonly owner: ClaimOwner
+  readonly owner: AllocationOwner
   readonly sinceMs: number
-  readonly onGranted: (claim: Claim) => void
+  readonly onGranted: (allocation: Allocation) => void
 }
 
 export class MemoryBudget {
@@ -50,14 +50,14 @@ export class MemoryBudget {
   readonly #board: MemoryBoard
   readonly #thread: number
   readonly #scheduler: Scheduler
-  readonly #byOwner = new Map<ClaimOwner, number>()
+  readonly #byOwner = new Map<AllocationOwner, number>()
   readonly #byUse = new Map<MemoryUse, number>()
   /** The owners in the order of their turns. Each waiter stands for a request, so the limits of requests bound them. */
-  readonly #waiters = new Map<ClaimOwner, Set<Waiter>>()
+  readonly #waiters = new Map<AllocationOwner, Set<Waiter>>()
   readonly #reports = new Set<{ readonly use: MemoryUse, readonly bytes: () => number }>()
   readonly #fullnessListeners = new Set<(fullness: Fullness) => void>()
   readonly #pressureListeners = new Set<() => void>()
-  #claimedBytes = 0
+  #allocatedBytes = 0
   #expectedBytes = 0
   #writingBytes = 0
   #fullness: Fullness = 'room'
@@ -123,37 +123,42 @@ export class MemoryBudget {
     return this.limitBytes / this.#board.threads
   }
 
-  /** What the claims of all threads together may hold now. */
+  /** What the allocations of all threads together may hold now. */
   get roomBytes (): number {
     return Math.max(roomBytesMin, this.#board.spareBytes)
   }
 
-  /** The bytes of this thread's claims. */
-  get claimedBytes (): number {
-    return this.#claimedBytes
+  /** The bytes of this thread's allocations. */
+  get allocatedBytes (): number {
+    return this.#allocatedBytes
   }
 
-  /** The number of this thread's waiting claims. */
+  /** The number of this thread's waiting allocations. */
   get waiting (): number {
     return this.#waiters.values().reduce((sum, waiters) => sum + waiters.size, 0)
   }
 
-  heldBy (owner: ClaimOwner): number {
+  heldBy (owner: AllocationOwner): number {
     return this.#byOwner.get(owner) ?? 0
   }
 
-  /** Returns undefined if there is no room, or if a waiting claim comes first. A lone claim of any size has room. */
-  tryClaim (bytes: number, use: MemoryUse, owner: ClaimOwner): Claim | undefined {
+  /** Returns undefined if there is no room, or if a waiter comes first. A lone allocation of any size has room. */
+  tryAllocate (bytes: number, use: MemoryUse, owner: AllocationOwner): Allocation | undefined {
     const next = this.#nextWaiter()
     if (next !== undefined && this.heldBy(next.owner) <= this.heldBy(owner)) return undefined
-    return this.#reserve(bytes) ? this.forceClaim(bytes, use, owner) : undefined
+    return this.#reserve(bytes) ? this.forceAllocate(bytes, use, owner) : undefined
   }
 
   /**
-   * Waits for room. `onGranted` is never called within this or another call, so try {@link tryClaim} first. The caller
-   * must hold neither credit nor a claim that it can release only after this one.
+   * Waits for room. `onGranted` never runs within this or another call, so try {@link tryAllocate} first. The caller
+   * must hold neither credit nor an allocation that it can release only after this one.
    */
-  claim (bytes: number, use: MemoryUse, owner: ClaimOwner, onGranted: (claim: Claim) => void): WaitingClaim {
+  allocate (
+    bytes: number,
+    use: MemoryUse,
+    owner: AllocationOwner,
+    onGranted: (allocation: Allocation) => void
+  ): WaitingAllocation {
     const waiter = { bytes, use, owner, onGranted, sinceMs: this.#scheduler.clock.monotonicMs() }
     this.#waiters.set(owner, (this.#waiters.get(owner) ?? new Set<Waiter>()).add(waiter))
     this.#serveSoon()
@@ -166,23 +171,23 @@ export class MemoryBudget {
     }
   }
 
-  /** Claims whether or not there is room, for memory that exists already or that progress needs. */
-  forceClaim (bytes: number, use: MemoryUse, owner: ClaimOwner): Claim {
+  /** Allocates whether or not there is room, for memory that exists already or that progress needs. */
+  forceAllocate (bytes: number, use: MemoryUse, owner: AllocationOwner): Allocation {
     let isReleased = false
-    const claim = {
+    const allocation = {
       bytes: 0,
       resize: (wanted: number) => {
         if (isReleased) return
-        this.#add(Math.ceil(wanted) - claim.bytes, use, owner)
-        claim.bytes = Math.ceil(wanted)
+        this.#add(Math.ceil(wanted) - allocation.bytes, use, owner)
+        allocation.bytes = Math.ceil(wanted)
       },
       release: () => {
-        claim.resize(0)
+        allocation.resize(0)
         isReleased = true
       }
     }
-    claim.resize(bytes)
-    return claim
+    allocation.resize(bytes)
+    return allocation
   }
 
   /** Counts a coming step of growth as if it had been measured. A negative number takes it back. */
@@ -210,12 +215,12 @@ export class MemoryBudget {
     return enlist(this.#pressureListeners, shrink)
   }
 
-  /** Adds unclaimed memory to the gauge of a use, until the returned function is called. `bytes` must be cheap. */
+  /** Adds other memory to the gauge of a use, until the returned function is called. `bytes` must be cheap. */
   report (use: MemoryUse, bytes: () => number): () => void {
     return enlist(this.#reports, { use, bytes })
   }
 
-  /** Returns this thread's claimed and reported bytes. */
+  /** Returns this thread's allocated and reported bytes. */
   uses (): Map<MemoryUse, number> {
     const uses = new Map(this.#byUse)
     for (const { use, bytes } of this.#reports) addTo(uses, use, bytes())
@@ -235,15 +240,15 @@ export class MemoryBudget {
 
   checkInvariants (): void {
     for (const parts of [this.#byOwner, this.#byUse]) {
-      assert(parts.values().reduce((sum, bytes) => sum + bytes, 0) === this.#claimedBytes, 'the claims add up')
+      assert(parts.values().reduce((sum, bytes) => sum + bytes, 0) === this.#allocatedBytes, 'the claims add up')
     }
     assert(this.#expectedBytes >= 0, 'only expected growth is taken back')
     assert(this.#waiters.values().every(waiters => waiters.size > 0), 'only waiting owners have a turn')
   }
 
-  #add (bytes: number, use: MemoryUse, owner: ClaimOwner): void {
-    this.#claimedBytes += bytes
-    this.#board.setBytes(this.#thread, 'claimed', this.#claimedBytes)
+  #add (bytes: number, use: MemoryUse, owner: AllocationOwner): void {
+    this.#allocatedBytes += bytes
+    this.#board.setBytes(this.#thread, 'allocated', this.#allocatedBytes)
     addTo(this.#byOwner, owner, bytes)
     addTo(this.#byUse, use, bytes)
     if (bytes < 0) this.#serveSoon()
@@ -252,16 +257,16 @@ export class MemoryBudget {
   /** Writes before it reads, so that of two threads that want the same room at least one sees the other. */
   #reserve (bytes: number): boolean {
     if (!this.#hasTurn()) return false
-    this.#board.setBytes(this.#thread, 'claimed', this.#claimedBytes + bytes)
-    const total = this.#board.totalBytes('claimed')
-    if (total <= this.roomBytes || (this.#claimedBytes === 0 && total < bytes + 1024)) return true
-    // A claim that needs all the room would otherwise stop all others for as long as one slow client holds a little.
+    this.#board.setBytes(this.#thread, 'allocated', this.#allocatedBytes + bytes)
+    const total = this.#board.totalBytes('allocated')
+    if (total <= this.roomBytes || (this.#allocatedBytes === 0 && total < bytes + 1024)) return true
+    // An allocation that needs all the room would otherwise stop all others while one slow client holds a little.
     if (this.#board.cell(this.#thread, 'ticket') > 0 && total - bytes <= roomBytesMin / 2) return true
-    this.#board.setBytes(this.#thread, 'claimed', this.#claimedBytes)
+    this.#board.setBytes(this.#thread, 'allocated', this.#allocatedBytes)
     return false
   }
 
-  /** Threads with an overdue claim draw tickets, and only the one with the lowest may claim. */
+  /** Threads with an overdue allocation draw tickets, and only the one with the lowest may allocate. */
   #hasTurn (): boolean {
     const own = this.#board.cell(this.#thread, 'ticket') || Infinity
     for (let thread = 0; thread < this.#board.threads; thread++) {
@@ -300,12 +305,12 @@ export class MemoryBudget {
       this.#waiters.delete(next.owner)
       if (waiters.size > 0) this.#waiters.set(next.owner, waiters)
       ticket = 0
-      next.onGranted(this.forceClaim(next.bytes, next.use, next.owner))
+      next.onGranted(this.forceAllocate(next.bytes, next.use, next.owner))
       next = this.#nextWaiter()
     }
-    const isOverdue = next !== undefined && this.#scheduler.clock.monotonicMs() - next.sinceMs >= claimOverdueMs
+    const isOverdue = next !== undefined && this.#scheduler.clock.monotonicMs() - next.sinceMs >= allocationOverdueMs
     this.#board.set(this.#thread, 'ticket', isOverdue ? ticket || this.#board.count('tickets') : 0)
-    this.#cancelRetry = next && this.#scheduler.later(claimRetryMs, () => this.#serve())
+    this.#cancelRetry = next && this.#scheduler.later(allocationRetryMs, () => this.#serve())
   }
 }
 

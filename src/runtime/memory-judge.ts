@@ -75,12 +75,12 @@ export class MemoryJudge {
     board.publish('fullness', fullnessLevels.indexOf(this.fullness))
   }
 
-  /** The excuse for claims is bounded, or state could grow into the memory that stalled clients hold. */
+  /** The excuse for allocations is bounded, or state could grow into the memory that stalled clients hold. */
   #passingBytes (socketBytes: number): number {
     // With so little state, the memory is held by the console or the allocator, and no drain could end the refusals.
     if (this.#board.totalBytes('live') < this.#budgetBytes / 4) return this.#reserveBytes * 3 / 4
-    // A claim covers the peak of its work, so most of it is not in the least measurement.
-    return Math.min(this.#board.totalBytes('claimed') / 4 + socketBytes, this.#reserveBytes / 8)
+    // An allocation covers the peak of its work, so most of it is not in the least measurement.
+    return Math.min(this.#board.totalBytes('allocated') / 4 + socketBytes, this.#reserveBytes / 8)
   }
 
   #levelOf ({ usedBytes, keptBytes, heapPercent }: Reading): Fullness {

@@ -1,6 +1,6 @@
 /**
  * A hierarchical timing wheel for millions of timers. Each entry is a due time and two numbers that identify it to the
- * caller, `owner` and `row`. The cost of an insert, a cancel and a time step does not depend on the entry count.
+ * caller, `owner` and `item`. The cost of an insert, a cancel and a time step does not depend on the entry count.
  *
  * Each level is a ring of 512 slots, and each slot is a list of entries. 256 slots of one level, called a turn, cover
  * as much time as one slot of the next level. A ring holds two turns: the present one and the next.
@@ -47,7 +47,7 @@ const free = -1
 const ownerMax = 0xffff
 
 /** Called for each due timer, after it was removed from the wheel. The callback may insert and cancel other timers. */
-export type Visit = (owner: number, row: number) => void
+export type Visit = (owner: number, item: number) => void
 
 export interface TimingWheelStats {
   readonly tasks: number
@@ -63,7 +63,7 @@ export class TimingWheel {
   #next = new Int32Array(0)
   #previous = new Int32Array(0)
   #due = new Float64Array(0)
-  #rows = new Uint32Array(0)
+  #items = new Uint32Array(0)
   #owners = new Uint16Array(0)
   #firstFree = free
   /** Array elements from this index on were never used. */
@@ -104,17 +104,17 @@ export class TimingWheel {
 
   /**
    * @param owner the first of two numbers that the caller chooses to identify the timer; 0 to 65,535
-   * @param row the second of those numbers; a uint32
+   * @param item the second of those numbers; a uint32
    * @param due when the timer fires, in whole milliseconds. If that is now or earlier, the next {@link advance}
    *   delivers the timer, even if the time has not changed
    * @returns a handle for {@link cancel}, below 2^31
    */
-  insert (owner: number, row: number, due: number): number {
+  insert (owner: number, item: number, due: number): number {
     assert(Number.isSafeInteger(due), 'times are whole milliseconds')
     assert(owner >= 0 && owner <= ownerMax, 'owner out of range')
     const entry = this.#take()
     this.#owners[entry] = owner
-    this.#rows[entry] = row
+    this.#items[entry] = item
     this.#due[entry] = due
     if (due > this.#now) this.#place(entry)
     else this.#link(entry, loose)
@@ -122,12 +122,12 @@ export class TimingWheel {
   }
 
   /**
-   * Cancels a timer. Handles are reused, so `owner` and `row` must also match the values given to {@link insert}.
+   * Cancels a timer. Handles are reused, so `owner` and `item` must also match the values given to {@link insert}.
    * @returns false if the timer has already fired or been cancelled
    */
-  cancel (handle: number, owner: number, row: number): boolean {
+  cancel (handle: number, owner: number, item: number): boolean {
     const isEntry = handle > loose && handle < this.#used && this.#previous[handle] !== free
-    if (!isEntry || this.#owners[handle] !== owner || this.#rows[handle] !== row) return false
+    if (!isEntry || this.#owners[handle] !== owner || this.#items[handle] !== item) return false
     this.#unlink(handle)
     this.#release(handle)
     return true
@@ -157,14 +157,14 @@ export class TimingWheel {
    */
   shrink (max: number): void {
     if (this.#count > max || this.#next.length <= sparseRatio * (loose + this.#count)) return
-    const [next, due, rows, owners] = [this.#next, this.#due, this.#rows, this.#owners]
+    const [next, due, items, owners] = [this.#next, this.#due, this.#items, this.#owners]
     this.#count = 0
     this.#clear()
     for (let list = 0; list <= loose; list++) {
       for (let old = next[list]!; old !== list; old = next[old]!) {
         const entry = this.#take()
         this.#owners[entry] = owners[old]!
-        this.#rows[entry] = rows[old]!
+        this.#items[entry] = items[old]!
         this.#due[entry] = due[old]!
         this.#link(entry, list)
       }
@@ -261,10 +261,10 @@ export class TimingWheel {
     let left = max
     for (let entry; left > 0 && (entry = this.#next[slot]!) !== slot; left--) {
       const owner = this.#owners[entry]!
-      const row = this.#rows[entry]!
+      const item = this.#items[entry]!
       this.#unlink(entry)
       this.#release(entry)
-      visit(owner, row)
+      visit(owner, item)
     }
     return left
   }
@@ -368,7 +368,7 @@ export class TimingWheel {
     this.#next = copy(new Int32Array(places), this.#next)
     this.#previous = copy(new Int32Array(places), this.#previous)
     this.#due = copy(new Float64Array(places), this.#due)
-    this.#rows = copy(new Uint32Array(places), this.#rows)
+    this.#items = copy(new Uint32Array(places), this.#items)
     this.#owners = copy(new Uint16Array(places), this.#owners)
   }
 }

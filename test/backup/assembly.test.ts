@@ -65,7 +65,7 @@ class Scene extends World {
     }])
     const copy = await log!.winner!.build(async ({ start, end }, bytes) =>
       ({
-        ...await putObject(store, chunkName(this.clusterId, name, start, end, this.port.random), [bytes]),
+        ...await putObject(store, chunkName(this.clusterId, name, start, end, this.io.random), [bytes]),
         start,
         end
       }) as Chunk

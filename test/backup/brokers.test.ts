@@ -7,7 +7,7 @@ t.test('a backup stays with a broker that responds, in whatever order the broker
   const [ids, asked] = [[1, 2, 3], [] as number[]]
   const brokers = new Brokers(
     {
-      ...new World().port,
+      ...new World().io,
       brokers: async () => ids.reverse(),
       async request (broker) {
         asked.push(broker)

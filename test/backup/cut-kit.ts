@@ -1,10 +1,10 @@
 /** Takes cuts of real brokers, and lets a test act between the steps. */
 import type { Test } from 'tap'
 import { clusterWaits } from '../../src/backup/cluster/brokers.ts'
-import { clusterPort } from '../../src/backup/cluster/cluster-port.ts'
+import { clusterIo } from '../../src/backup/cluster/cluster-io.ts'
 import { RunningCluster } from '../../src/backup/cluster/running-cluster.ts'
 import { batchesOf } from '../../src/storage/objects/batches.ts'
-import type { ClusterPort, LogSource } from '../../src/backup/source.ts'
+import type { ClusterIo, LogSource } from '../../src/backup/source.ts'
 import type { Offset } from '../../src/base/ids.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
 import { isControl, nextOffsetOf } from '../../src/protocol/record/record-batch.ts'
@@ -12,7 +12,7 @@ import { recordsIn } from '../broker/requests.ts'
 
 export interface Cutter {
   readonly source: RunningCluster
-  readonly port: ClusterPort
+  readonly io: ClusterIo
   readonly cluster: Cluster
   /** The reason for each repeated cut. */
   readonly repeats: string[]
@@ -25,8 +25,8 @@ export function cutterOf (t: Test, ...brokers: ReadonlyArray<{ readonly address:
   const cluster = new Cluster({ brokers: addresses, timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
   t.intercept(clusterWaits, 'repeat', { value: { firstMs: 20, msMax: 1000 } })
-  const real = clusterPort(cluster)
-  const port: ClusterPort = {
+  const real = clusterIo(cluster)
+  const io: ClusterIo = {
     ...real,
     request: async (broker, api, request) => {
       const { step } = request as { step?: string }
@@ -35,8 +35,8 @@ export function cutterOf (t: Test, ...brokers: ReadonlyArray<{ readonly address:
     }
   }
   const repeats: string[] = []
-  const source = new RunningCluster(port, { onRepeat: reason => repeats.push(reason) })
-  const cutter: Cutter = { source, port, cluster, repeats, before: () => {} }
+  const source = new RunningCluster(io, { onRepeat: reason => repeats.push(reason) })
+  const cutter: Cutter = { source, io, cluster, repeats, before: () => {} }
   return cutter
 }
 

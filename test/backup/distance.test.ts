@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import t from 'tap'
 import { Brokers } from '../../src/backup/cluster/brokers.ts'
 import { CutAttempt } from '../../src/backup/cluster/cut-attempt.ts'
-import type { ClusterPort } from '../../src/backup/source.ts'
+import type { ClusterIo } from '../../src/backup/source.ts'
 import { cutLimits } from '../../src/protocol/domain/cut-steps.ts'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { groupsTopic, jobsTopic, transactionsTopic } from '../../src/protocol/domain/internal-topics.ts'
@@ -21,8 +21,8 @@ async function pauseAt (roundTripMs: number): Promise<number> {
     world.nowMs = await turn(world.nowMs + roundTripMs)
     return response
   }
-  const port: ClusterPort = {
-    ...world.port,
+  const io: ClusterIo = {
+    ...world.io,
     sleep: () => new Promise(() => {}),
     brokers: () => respond([1]),
     async request (_broker, _api, request) {
@@ -33,7 +33,7 @@ async function pauseAt (roundTripMs: number): Promise<number> {
       return await respond({ errorCode: 0, cluster: { topics }, partitions, data: Buffer.alloc(0), bytes: 0 } as never)
     }
   }
-  const attempt = new CutAttempt(new Brokers(port, {}), [])
+  const attempt = new CutAttempt(new Brokers(io, {}), [])
   await attempt.hold()
   await attempt.take()
   return pauseMs()

@@ -9,7 +9,7 @@ import t, { type Test } from 'tap'
 import { Archives } from '../../src/backup/archives.ts'
 import { valueWithoutSecrets } from '../../src/base/text/secrets.ts'
 import { openStore } from '../../src/storage/objects/open-store.ts'
-import { renewalPace } from '../../src/storage/objects/s3-client.ts'
+import { renewalBackoff } from '../../src/storage/objects/s3-client.ts'
 import { override } from '../support/override.ts'
 
 const content = Buffer.from('content')
@@ -60,7 +60,7 @@ async function open (t: Test, options: string) {
 
 for (const options of ['credentials=auto', 'profile=default']) {
   t.test(`with ${options}, refused requests succeed with the key that is now in the file`, async t => {
-    override(t, renewalPace, { pauseMs: 0 })
+    override(t, renewalBackoff, { pauseMs: 0 })
     writeKey('default', 'key-0')
     const store = await open(t, options)
     for (const [index, refusal] of ([[400, 'ExpiredToken'], [403, 'InvalidAccessKeyId']] as const).entries()) {
@@ -73,7 +73,7 @@ for (const options of ['credentials=auto', 'profile=default']) {
 }
 
 t.test('a request is not repeated with the same key, and the next search waits for its time', async t => {
-  override(t, renewalPace, { pauseMs: 3_600_000 })
+  override(t, renewalBackoff, { pauseMs: 3_600_000 })
   writeKey('own', 'first')
   const store = await open(t, 'profile=own')
   usual.refusals.set('first', [403, 'AccessDenied'])

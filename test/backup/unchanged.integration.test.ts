@@ -4,7 +4,7 @@ import { RunningCluster } from '../../src/backup/cluster/running-cluster.ts'
 import { createBackup } from '../../src/backup/create.ts'
 import { archivedChunks } from '../../src/backup/manifest.ts'
 import { damageSuffix } from '../../src/backup/names.ts'
-import type { ClusterPort } from '../../src/backup/source.ts'
+import type { ClusterIo } from '../../src/backup/source.ts'
 import { surveyLevel } from '../../src/protocol/domain/versions.ts'
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.ts'
 import { cutLimits } from '../../src/protocol/domain/cut-steps.ts'
@@ -21,9 +21,9 @@ t.setTimeout(300_000)
 
 /** Returns the copies by name, the names of the partitions that needed requests, and the number of surveys. */
 async function backUp (t: Test, { broker }: Running, store: Store, featureLevel = surveyLevel) {
-  const { port: real, cluster } = cutterOf(t, broker)
+  const { io: real, cluster } = cutterOf(t, broker)
   const requests: Array<{ step?: string, topicId?: string, partition?: number }> = []
-  const port: ClusterPort = {
+  const io: ClusterIo = {
     ...real,
     async request (broker, api, request) {
       requests.push(request as object)
@@ -32,8 +32,8 @@ async function backUp (t: Test, { broker }: Running, store: Store, featureLevel 
       return response
     }
   }
-  const source = new RunningCluster(port)
-  const { manifest, note } = await createBackup({ source, store, port, archiveOf: url => openStore(url!) })
+  const source = new RunningCluster(io)
+  const { manifest, note } = await createBackup({ source, store, io, archiveOf: url => openStore(url!) })
   await new ClusterAdmin(cluster).noteBackup(note)
   const named = manifest.partitions.map(copy => [`${copy.topic}-${copy.partition}`, copy] as const)
   const asked = named.filter(([, copy]) =>

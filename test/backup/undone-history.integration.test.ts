@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 import t, { type Test } from 'tap'
 import * as running from '../../src/backup/cluster/running-cluster.ts'
 import * as create from '../../src/backup/create.ts'
-import type { ClusterPort } from '../../src/backup/source.ts'
+import type { ClusterIo } from '../../src/backup/source.ts'
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.ts'
 import { RingMQ, startBroker } from '../../src/index.ts'
 import { openStore } from '../../src/storage/objects/open-store.ts'
@@ -45,8 +45,8 @@ async function check (t: Test, sequence: Sequence): Promise<void> {
     const options = { dataDir: site.path(folder), port: 0, threads: 1, loggingLevel: 'fatal' } as const
     await using broker = await version.startBroker(options)
     await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: 60_000 })
-    const { port: real, cluster } = cutterOf(t, broker)
-    const port: ClusterPort = {
+    const { io: real, cluster } = cutterOf(t, broker)
+    const io: ClusterIo = {
       ...real,
       async request (...given) {
         const response = await real.request(...given)
@@ -61,7 +61,9 @@ async function check (t: Test, sequence: Sequence): Promise<void> {
     await runHere(t, ['jobs', 'put', word, 'a job', '--broker', broker.address])
     if (word === 'real' && deletedBelow > 0) await sdk.admin().deleteRecords(topic, { 0: deletedBelow })
     if (word === 'real' && keepsNote) await new ClusterAdmin(cluster).noteBackup(last!.note)
-    last = await command.createBackup({ source: new command.RunningCluster(port), store, port })
+    // Version 0.6.0 calls this option `port`.
+    const bothNames = { io, port: io }
+    last = await command.createBackup({ source: new command.RunningCluster(io), store, ...bothNames })
     await new ClusterAdmin(cluster).noteBackup(last.note)
   }
 

@@ -82,7 +82,7 @@ t.test('each message of a chain is in its output once, also when transactions ar
           await transaction.abort()
           // The group has no newer offset than this one.
           const [committed] = await admin.fetchOffsets({ groupId: 'chain', topics: [topic] })
-          const { offset } = committed!.partitions.find(row => row.partition === partition)!
+          const { offset } = committed!.partitions.find(entry => entry.partition === partition)!
           if (Math.max(0, Number(offset)) !== Number(message.offset)) {
             reject(new Error(`${offset} is committed, and not ${message.offset}`))
           }
@@ -147,8 +147,8 @@ t.test('offsets of a transaction wait for its end while the broker restarts; new
       requireStable,
       groups: [{ groupId, topics: [{ name: 'in', partitionIndexes: [0] }] }]
     })).groups[0]!
-    const row = topics[0]!.partitions[0]!
-    return [row.committedOffset, errorCode === NONE ? row.errorCode : errorCode]
+    const entry = topics[0]!.partitions[0]!
+    return [entry.committedOffset, errorCode === NONE ? entry.errorCode : errorCode]
   }
 
   await until(async () => await commit(5) === NONE)

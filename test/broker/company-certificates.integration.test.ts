@@ -11,7 +11,7 @@ import { brokerConfig } from '../../src/config/config.ts'
 import { listenersOf } from '../../src/config/listeners.ts'
 import { loginOutcomes, metrics } from '../../src/runtime/metrics/metrics.ts'
 import { openClientTls } from '../../src/broker/security/open-tls.ts'
-import { SecurityFilesWatch } from '../../src/broker/credentials/security-files-watch.ts'
+import { SecurityFilesReloader } from '../../src/broker/credentials/security-files-reloader.ts'
 import { dayMs } from '../../src/cli/security/authority.ts'
 import { securityOf, type TlsOptions } from '../../src/client/security/security-options.ts'
 import { RingMQ } from '../../src/index.ts'
@@ -19,7 +19,7 @@ import { ffiProblem } from '../../src/runtime/linux/ffi.ts'
 import { openSocket } from '../../src/net/node-sockets.ts'
 import { Listener } from '../../src/net/listener.ts'
 import { blocksIn } from '../../src/net/tls/key-files.ts'
-import { tlsParts } from '../net/tls/parts.ts'
+import { tlsDependencies } from '../net/tls/dependencies.ts'
 import { securityFolder } from '../security/kit.ts'
 import { Issued } from '../security/openssl.ts'
 import { until } from '../support/until.ts'
@@ -57,17 +57,20 @@ async function setUp (t: Test, contents: Contents = {}) {
     securityDir: folder.paths.brokerDir,
     listeners: [{ name: 'default', auth: 'certificate' }, { name: 'web', protocol: 'http', bind: '127.0.0.1:0' }]
   })
-  const parts = tlsParts()
+  const dependencies = tlsDependencies()
   const clock = new ManualClock()
   clock.advance(dayMs) // certificates that a test issues later are valid too
   const stop = new AbortController()
   t.teardown(() => stop.abort())
-  const watch = await SecurityFilesWatch.start(config, { ...parts, clock, signal: stop.signal })
+  const reloader = await SecurityFilesReloader.start(config, { ...dependencies, clock, signal: stop.signal })
   const audited: string[] = []
   const front = openClientTls({
-    ...parts,
-    scheduler: { ...parts.scheduler, clock: { monotonicMs: () => performance.now(), wallMs: () => clock.wallMs() } },
-    files: watch.files,
+    ...dependencies,
+    scheduler: {
+      ...dependencies.scheduler,
+      clock: { monotonicMs: () => performance.now(), wallMs: () => clock.wallMs() }
+    },
+    files: reloader.files,
     audit: { login: ({ principal, host }, { failure }) => audited.push(`${principal} ${host} ${failure}`) }
   })
   const ports = new Map<string, number>()
@@ -91,13 +94,13 @@ async function setUp (t: Test, contents: Contents = {}) {
     })
   }
   return {
-    ...parts,
+    ...dependencies,
     clock,
     audited,
     folder,
     front,
     ports,
-    revocations: () => watch.files.current.tls!.revocations!,
+    revocations: () => reloader.files.current.tls!.revocations!,
     connect,
     admits: async (...clients: Issued[]) =>
       await Promise.all(clients.map(async c => await connect(c.tls) !== undefined)),
@@ -105,8 +108,8 @@ async function setUp (t: Test, contents: Contents = {}) {
     /** Returns what the security status says afterwards, with the kind at the start of each line. */
     async change (changes: Contents = {}): Promise<string> {
       write(changes)
-      await watch.reload()
-      const { problems, tlsReview } = watch.files.current
+      await reloader.reload()
+      const { problems, tlsReview } = reloader.files.current
       return Object.entries({ invalid: problems!, fault: tlsReview!.faults, warning: tlsReview!.warnings })
         .flatMap(([kind, texts]) => texts.map(text => `${kind}: ${text}`)).join('\n')
     }
@@ -114,10 +117,10 @@ async function setUp (t: Test, contents: Contents = {}) {
 }
 
 t.test('an intermediate alone admits its own clients, except the revoked ones, whose attempts are audited', async t => {
-  const { admits, connect, change, audited, metrics: row } = await setUp(t, { 'crl.pem': ours.list([ben]) })
+  const { admits, connect, change, audited, metrics: counters } = await setUp(t, { 'crl.pem': ours.list([ben]) })
   t.same(await admits(anna, ben), [true, false])
   t.match(audited, [`User:CN=ben 127.0.0.1 the client's certificate is invalid (CERT_REVOKED): serial ${ben.serial}`])
-  t.equal(row.at(metrics.logins, loginOutcomes.indexOf('rejected')), 1)
+  t.equal(counters.at(metrics.logins, loginOutcomes.indexOf('rejected')), 1)
   t.same(await admits(cousin, anna.issue('admin', 'client'), ours.issue('host', 'server')), [false, false, false])
   t.notOk(await connect({ ...cousin.tls, cert: cousin.chain + root.cert + ours.cert }))
   t.ok(await connect({ cert: anna.cert, key: anna.key }), 'the client need not send the intermediate')
@@ -178,10 +181,10 @@ t.test('a delta list adds to the full one, and does not stand in for it', async 
 })
 
 t.test('a weekly list counts as expiring only when its successor is overdue', async t => {
-  const { change, clock, metrics: row } = await setUp(t, { 'crl.pem': ours.list([], '-crldays 7') })
+  const { change, clock, metrics: counters } = await setUp(t, { 'crl.pem': ours.list([], '-crldays 7') })
   const daysLeft = async (changes?: Contents): Promise<number> => {
     await change(changes)
-    return Math.round((row.at(metrics.certificateExpiry) * 1000 - clock.wallMs()) / dayMs)
+    return Math.round((counters.at(metrics.certificateExpiry) * 1000 - clock.wallMs()) / dayMs)
   }
   t.equal(await daysLeft(), 399)
   clock.advance(5.9 * dayMs)
@@ -302,17 +305,17 @@ t.test('a listener can have a certificate of its own', async t => {
 })
 
 t.test('a renewed certificate without its intermediate gets a warning and an alert', async t => {
-  const { change, served, lines, metrics: row } = await setUp(t)
+  const { change, served, lines, metrics: counters } = await setUp(t)
   const renewed = sister.issue('renewed', 'server')
   t.match(await change({ 'cert.pem': renewed.cert, 'key.pem': renewed.key }), /^warning: .* lacks its issuer "sister"/m)
   await change()
   t.equal(lines.filter(line => line.includes('lacks its issuer')).length, 1)
-  t.equal(row.at(metrics.incompleteChains), 1)
+  t.equal(counters.at(metrics.incompleteChains), 1)
   t.equal(await served(), renewed.serial, 'the previous chain completes it')
   await change({ 'cert.pem': server.cert, 'key.pem': server.key })
-  t.same([await served(), row.at(metrics.incompleteChains)], [server.serial, 1], 'and the next one too')
+  t.same([await served(), counters.at(metrics.incompleteChains)], [server.serial, 1], 'and the next one too')
   await change({ 'ca.pem': ours.cert + sister.cert })
-  t.same([await served(), row.at(metrics.incompleteChains)], [server.serial, 0], 'ca.pem completes the chain')
+  t.same([await served(), counters.at(metrics.incompleteChains)], [server.serial, 0], 'ca.pem completes the chain')
 })
 
 t.test("the SDK's error names a missing intermediate as a possible cause", async t => {

@@ -78,7 +78,13 @@ async function made (
   const factory = new PartitionFactory({
     context: {
       thread: 0,
-      init: { membership: { member: 1 }, config: { logFlush: 'always' }, amnesia: true, threadPorts: [], metrics: createMetrics(2) }
+      init: {
+        membership: { member: 1 },
+        config: { logFlush: 'always' },
+        mayHaveLogLoss: true,
+        threadPorts: [],
+        metrics: createMetrics(2)
+      }
     },
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     logs,
@@ -126,11 +132,11 @@ t.test('where others vote the log is given up, and kept until the new one is who
     kept,
     'of two that were given up the first: the second came from others'
   )
-  const notes = logs.notes('a', 0)
+  const markers = logs.markers('a', 0)
   const over = await new Promise(resolve => {
-    notes.over.run(resolve)
+    markers.over.run(resolve)
   })
-  t.same(over, { kind: 'amnesia-over', noted: true })
+  t.same(over, { kind: 'amnesia-over', isMarked: true })
   t.same(await disk.list('/d/topics'), [])
 })
 
@@ -173,13 +179,13 @@ t.test('a log of groups without the snapshot that it begins with is damaged', as
       if (name.endsWith('.snapshot')) await disk.remove(`${directory}/${name}`)
     }
     t.same(await made(t, disk, logs, spec), told)
-    t.equal(await logs.notes('a', 0).read(), voters.length > 1 ? 'surely' : undefined)
+    t.equal(await logs.markers('a', 0).read(), voters.length > 1 ? 'surely' : undefined)
   }
 })
 
 t.test('a replica that was added later and has not caught up gives up its log', async t => {
   const { disk, logs } = await damagedLog([])
-  await logs.notes('a', 0).write('surely')
+  await logs.markers('a', 0).write('surely')
   t.match(await made(t, disk, logs, { initial: [], voters: members(1, 2) }), [/fetching it again/, 'made'])
 })
 
@@ -202,10 +208,10 @@ t.test('a log that is gone is lost if its group has voted here, unless nobody el
       })
     }
     const told = await made(t, disk, logs, { initial, voters }, fresh)
-    t.same([told.length, told.at(-1), await logs.notes('a', 0).read()], [loss === undefined ? 1 : 2, 'made', loss])
+    t.same([told.length, told.at(-1), await logs.markers('a', 0).read()], [loss === undefined ? 1 : 2, 'made', loss])
     // By now there is a log, and the next start says nothing new.
     t.same(await made(t, disk, logs, { initial, voters }), ['made'])
-    t.equal(await logs.notes('a', 0).read(), loss)
+    t.equal(await logs.markers('a', 0).read(), loss)
   }
 })
 
@@ -219,7 +225,7 @@ for (const flush of ['always', 'os'] as const) {
     const after = disk.crash()
     const again = logsOn(after)
     t.same(await made(t, after, again, { initial: members(1, 2, 3), voters: members(1, 2, 3) }), ['made'])
-    t.equal(await again.notes('a', 0).read(), flush === 'os' ? 'maybe' : undefined)
+    t.equal(await again.markers('a', 0).read(), flush === 'os' ? 'maybe' : undefined)
   })
 }
 
@@ -239,9 +245,9 @@ t.test('a log that is gone is surely lost, also where it was only doubted before
   await new Promise(resolve => {
     store.save('a-0', { term: 1 as Term, vote: 1 }, resolve)
   })
-  await logs.notes('a', 0).write('maybe')
+  await logs.markers('a', 0).write('maybe')
   await made(t, disk, logs, { initial: members(1, 2, 3), voters: members(1, 2, 3) })
-  t.equal(await logs.notes('a', 0).read(), 'surely')
+  t.equal(await logs.markers('a', 0).read(), 'surely')
 })
 
 t.test('an only replica does not start over while its damaged log holds the last copy', async t => {

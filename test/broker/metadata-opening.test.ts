@@ -10,7 +10,7 @@ import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/storage/disk/hard-state-store.ts'
 import { type MetadataOpening, openMetadata, type OpenedMetadata } from '../../src/broker/reactor/metadata-opening.ts'
-import { type ControllerParts, openController } from '../../src/broker/reactor/control-actors.ts'
+import { type ControllerDependencies, openController } from '../../src/broker/reactor/control-actors.ts'
 import { featureRange } from '../../src/protocol/domain/versions.ts'
 import { votersOnly } from '../../src/replication/raft/configuration.ts'
 import { ReactorLogs, type ReactorLogsOptions } from '../../src/broker/partitions/reactor-logs.ts'
@@ -138,7 +138,7 @@ t.test('where others have it, a log that is gone comes again from them, and does
   await disk.removeFolder(folder)
   await disk.makeFolder(logs.directory(topicId(7), 3))
   const { entries, log } = await opened(logs, [{}])
-  t.equal(await logs.notes(metadataTopicId, 0).read(), 'surely')
+  t.equal(await logs.markers(metadataTopicId, 0).read(), 'surely')
   t.same(entries.machine.held(), [[topicId(7), [3]]])
   await log.close()
 })
@@ -160,11 +160,11 @@ t.test('a controller that is too old for its log asks the main thread to stop th
     broker: {},
     listeners: []
   }
-  const parts = {
+  const dependencies = {
     context: { init, askMain: async (request: object) => requests.push(request) },
     logs,
     replicas: { state: (voters: MemberId[], owner: DerivedState) => new ReplicaState(votersOnly(voters), owner) }
   }
-  await t.rejects(openController(parts as unknown as ControllerParts), { name: 'Unstartable' })
+  await t.rejects(openController(dependencies as unknown as ControllerDependencies), { name: 'Unstartable' })
   t.match(requests, [{ kind: 'report-removal', reason: /start a newer version/, isServing: true }])
 })

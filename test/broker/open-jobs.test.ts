@@ -13,7 +13,7 @@ t.test('one of 64 threads has the full limits', async t => {
   const kit = await NetworkKit.open(t, {})
   const { tubes, pool, backlog } = openJobs({
     init: { threads: 64, config: brokerConfig({}), incarnation: 1 } as ReactorInit,
-    ports: { clock: systemClock, random: seededRandom(1), sockets: nodeSockets },
+    io: { clock: systemClock, random: seededRandom(1), sockets: nodeSockets },
     gateway: kit.kafka.gateway,
     admit: undefined,
     metrics: kit.metrics,

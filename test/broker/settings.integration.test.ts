@@ -86,10 +86,10 @@ t.test('delays: off, and up to 40 days, unless the topic says otherwise', t => {
   t.match(partitionConfig(brokerConfig(), {}), {
     delaysByHeaders: false,
     delayMsMax: 40 * 86_400_000,
-    pendingRowsMax: 1_000_000
+    pendingMax: 1_000_000
   })
   const settings = { 'ringmq.delay': 'true', 'ringmq.delay.max': '5000', 'ringmq.pending.max': '7' }
-  t.match(partitionConfig(brokerConfig(), settings), { delaysByHeaders: true, delayMsMax: 5000, pendingRowsMax: 7 })
+  t.match(partitionConfig(brokerConfig(), settings), { delaysByHeaders: true, delayMsMax: 5000, pendingMax: 7 })
   t.end()
 })
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ReadBudget } from '../../src/console/api/search/pace.ts'
+import { ReadBudget } from '../../src/console/api/search/read-budget.ts'
 import { SharedPool } from '../../src/base/shared-pool.ts'
 
 t.test('owners that keep asking converge on equal shares', async t => {

@@ -91,7 +91,7 @@ t.test("a calm client's large request does not queue behind a flood", async t =>
 t.test('input stays paced for a while after the brink, but a very large request does not wait here', async t => {
   const { board, passes } = setUp(100 * mib)
   board.publish('recovering', 1)
-  t.same([passes(mib), passes(mib), passes(gateLimits.claimedBytes + 1)], [true, false, true])
+  t.same([passes(mib), passes(mib), passes(gateLimits.allocationBytes + 1)], [true, false, true])
 })
 
 t.test('requests of a few kilobytes share one wait for a lagging thread', async t => {

@@ -15,7 +15,7 @@ import {
   type TopicImage
 } from '../../src/actors/controller/messages.ts'
 import type { ActorId, NodeId, Term, ThreadIndex } from '../../src/base/ids.ts'
-import { createMetrics, MetricRow } from '../../src/runtime/metrics/metrics.ts'
+import { createMetrics, ThreadCounters } from '../../src/runtime/metrics/metrics.ts'
 import { silentLogger } from '../../src/base/logging/logger.ts'
 import type { FetchReader } from '../../src/net/kafka/fetch-reader.ts'
 import { Listener } from '../../src/net/listener.ts'
@@ -98,7 +98,7 @@ const noReader: Omit<FetchReader, 'readOrLend'> = {
 export class NetworkKit {
   readonly placement = new Placement(createPlacement(64))
   readonly events: RuntimeEvent[] = []
-  readonly metrics = new MetricRow(createMetrics(2), 1)
+  readonly metrics = new ThreadCounters(createMetrics(2), 1)
   readonly system = new ActorSystem({
     placement: this.placement,
     codecs: new Codecs(partitionCodecs),

@@ -42,7 +42,7 @@ async function setUp (t: Test, count: number, openSender: () => Sender = ringWit
   })
   const connections: Connection[] = []
   const clients: Socket[] = []
-  const parts = {
+  const dependencies = {
     owner: { handleClosed: () => {}, handleDirty: () => {} },
     limits: { requestBytesMax: 100, unsentBytesMax: 1 << 20 },
     shared: new Uint8Array(100),
@@ -52,7 +52,7 @@ async function setUp (t: Test, count: number, openSender: () => Sender = ringWit
   }
   for (let id = 0; id < count; id++) {
     const accept = (handle: unknown, remote: string): unknown =>
-      connections.push(new Connection({ ...parts, id, handle, remote }))
+      connections.push(new Connection({ ...dependencies, id, handle, remote }))
     clients.push((await connectedPair(kind, accept)).client)
   }
   t.teardown(() => clients.forEach(client => client.destroy()))

@@ -1,6 +1,11 @@
-/** Claims of several threads and owners on one budget. */
+/** Allocations of several threads and owners on one budget. */
 import t, { type Test } from 'tap'
-import { type Claim, claimOverdueMs, claimRetryMs, roomBytesMin } from '../../src/runtime/memory-budget.ts'
+import {
+  type Allocation,
+  allocationOverdueMs,
+  allocationRetryMs,
+  roomBytesMin
+} from '../../src/runtime/memory-budget.ts'
 import { MemoryKit } from './memory-kit.ts'
 import { VirtualScheduler } from './virtual-scheduler.ts'
 
@@ -11,15 +16,15 @@ function setUp (t: Test) {
   const scheduler = new VirtualScheduler()
   const kit = new MemoryKit({ budgetBytes: room, threads: 2, scheduler })
   t.teardown(() => kit.threads.forEach(memory => memory.checkInvariants()))
-  const [order, claims] = [[] as string[], [] as Claim[]]
+  const [order, allocations] = [[] as string[], [] as Allocation[]]
   const take = (thread: number, bytes: number, owner = 'taker') =>
-    kit.threads[thread]!.tryClaim(bytes, 'requests', owner)
+    kit.threads[thread]!.tryAllocate(bytes, 'requests', owner)
   const wait = (thread: number, bytes: number, owner: string) =>
-    kit.threads[thread]!.claim(bytes, 'responses', owner, claim => {
+    kit.threads[thread]!.allocate(bytes, 'responses', owner, allocation => {
       order.push(owner)
-      claims.push(claim)
+      allocations.push(allocation)
     })
-  return { kit, scheduler, order, claims, take, wait }
+  return { kit, scheduler, order, allocations, take, wait }
 }
 
 t.test('threads share what the measurement leaves, which is never less than a minimum', async t => {
@@ -32,14 +37,14 @@ t.test('threads share what the measurement leaves, which is never less than a mi
   t.equal(kit.memory.roomBytes, roomBytesMin)
 })
 
-t.test('a lone claim of any size succeeds, and its release is final', async t => {
+t.test('a lone allocation of any size succeeds, and its release is final', async t => {
   const { kit, take } = setUp(t)
-  const claim = take(0, 9 * room + 1)!
+  const allocation = take(0, 9 * room + 1)!
   t.notOk(take(1, 1))
-  claim.release()
-  claim.resize(mib)
-  claim.release()
-  t.equal(kit.memory.claimedBytes, 0)
+  allocation.release()
+  allocation.resize(mib)
+  allocation.release()
+  t.equal(kit.memory.allocatedBytes, 0)
 })
 
 t.test('the owner that holds least is served first, and a newcomer does not overtake it', async t => {
@@ -50,15 +55,15 @@ t.test('the owner that holds least is served first, and a newcomer does not over
   await scheduler.settle()
   other.release()
   t.notOk(take(0, 1, 'newcomer'))
-  await scheduler.advance(claimRetryMs)
+  await scheduler.advance(allocationRetryMs)
   t.same(order, ['healthy', 'flood'])
 })
 
-t.test('an overdue claim stops other threads until it is cancelled', async t => {
+t.test('an overdue allocation stops other threads until it is cancelled', async t => {
   const { scheduler, take, wait } = setUp(t)
   take(1, room / 2)
   const waiting = wait(0, room, 'large')
-  await scheduler.advance(claimOverdueMs - 1)
+  await scheduler.advance(allocationOverdueMs - 1)
   t.ok(take(1, 1))
   await scheduler.advance(1)
   t.notOk(take(1, 1))
@@ -67,38 +72,38 @@ t.test('an overdue claim stops other threads until it is cancelled', async t => 
   t.ok(take(1, 1))
 })
 
-t.test('two threads with overdue claims take turns', async t => {
-  const { kit, scheduler, order, claims, wait } = setUp(t)
-  claims.push(kit.exhaust())
+t.test('two threads with overdue allocations take turns', async t => {
+  const { kit, scheduler, order, allocations, wait } = setUp(t)
+  allocations.push(kit.exhaust())
   for (const thread of [0, 0, 1, 1]) wait(thread, room, `thread ${thread}`)
-  await scheduler.advance(claimOverdueMs)
+  await scheduler.advance(allocationOverdueMs)
   for (let i = 0; i < 4; i++) {
-    claims.pop()!.release()
-    await scheduler.advance(claimRetryMs)
+    allocations.pop()!.release()
+    await scheduler.advance(allocationRetryMs)
   }
   t.same(order, ['thread 0', 'thread 1', 'thread 0', 'thread 1'])
 })
 
-t.test('a slow client with a small claim does not block one that needs all the room', async t => {
+t.test('a slow client with a small allocation does not block one that needs all the room', async t => {
   const { scheduler, order, take, wait } = setUp(t)
   take(1, mib)
   wait(0, 2 * room, 'large')
-  await scheduler.advance(claimOverdueMs + claimRetryMs)
+  await scheduler.advance(allocationOverdueMs + allocationRetryMs)
   t.same(order, ['large'])
 })
 
-t.test('a thread dies with claims, expected growth and the turn', async t => {
+t.test('a thread dies with allocations, expected growth and the turn', async t => {
   const { kit, scheduler, take, wait } = setUp(t)
   kit.exhaust()
   kit.memory.expect(mib)
   wait(0, mib, 'overdue')
-  await scheduler.advance(claimOverdueMs)
+  await scheduler.advance(allocationOverdueMs)
   kit.board.clear(0)
   t.ok(take(1, mib))
   t.ok(take(1, room - mib))
 })
 
-t.test('the uses add claims to reports', async t => {
+t.test('the uses add allocations to reports', async t => {
   const { kit: { memory }, take } = setUp(t)
   take(0, 1)
   memory.report('requests', () => 2)

@@ -65,19 +65,19 @@ t.test('the backlog drains, and the broker does not stay full of its garbage', a
   t.equal(board.fact('collections'), before + 1)
 })
 
-t.test('claims do not make it full, but state cannot grow into the memory that they hold', async t => {
+t.test('allocations do not make it full, but state cannot grow into the memory that they hold', async t => {
   const { memory, levels, run } = setUp()
   run(5000, budget + reserve / 8, { sockets: 200 })
-  memory.forceClaim(200 * mib, 'responses', 'stalled')
+  memory.forceAllocate(200 * mib, 'responses', 'stalled')
   run(5000, budget + reserve / 8)
   t.same(levels, [])
   run(5000, budget + reserve / 8 + 1)
   t.same(levels, ['full'])
 })
 
-t.test('the claims of the requests that fill it excuse little of its state', async t => {
+t.test('the allocations of the requests that fill it excuse little of its state', async t => {
   const { memory, levels, run } = setUp()
-  memory.forceClaim(reserve / 8 * mib, 'requests', 'producer')
+  memory.forceAllocate(reserve / 8 * mib, 'requests', 'producer')
   run(5000, budget + reserve / 16)
   t.same(levels, ['full'])
 })

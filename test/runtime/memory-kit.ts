@@ -1,7 +1,7 @@
 /** A memory budget whose measurement and fullness a test sets. */
 import type { Scheduler } from '../../src/runtime/actors/scheduler.ts'
 import { type Fullness, fullnessLevels, MemoryBoard } from '../../src/runtime/memory-board.ts'
-import { type Claim, MemoryBudget } from '../../src/runtime/memory-budget.ts'
+import { type Allocation, MemoryBudget } from '../../src/runtime/memory-budget.ts'
 
 export class MemoryKit {
   readonly board: MemoryBoard
@@ -9,7 +9,7 @@ export class MemoryKit {
   /** The budget of thread 0. */
   readonly memory: MemoryBudget
 
-  /** Waiting claims are granted by `scheduler`, which is the real event loop by default. */
+  /** Waiting allocations are granted by `scheduler`, which is the real event loop by default. */
   constructor (
     { limitBytes = 512 * 2 ** 20, budgetBytes = limitBytes * 7 / 8, threads = 1, scheduler }: {
       limitBytes?: number
@@ -27,14 +27,18 @@ export class MemoryKit {
     return this.board.totalBytes('expected')
   }
 
-  /** Sets the measurement, which decides the room for claims. The fullness stays as it is. */
+  /** Sets the measurement, which decides the room for allocations. The fullness stays as it is. */
   measure (usedBytes: number): void {
     this.board.publishBytes('used', usedBytes)
   }
 
-  /** Claims all the room but `leftBytes` for another owner. */
-  exhaust (leftBytes = 0): Claim {
-    return this.memory.forceClaim(this.memory.roomBytes - this.board.totalBytes('claimed') - leftBytes, 'other', this)
+  /** Allocates all the room but `leftBytes` for another owner. */
+  exhaust (leftBytes = 0): Allocation {
+    return this.memory.forceAllocate(
+      this.memory.roomBytes - this.board.totalBytes('allocated') - leftBytes,
+      'other',
+      this
+    )
   }
 
   setFullness (fullness: Fullness): void {

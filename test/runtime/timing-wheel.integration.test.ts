@@ -8,7 +8,7 @@ const start = 1_700_000_000_000
 
 interface Task {
   readonly owner: number
-  readonly row: number
+  readonly item: number
   readonly due: number
   readonly handle: number
   /** It was due before it was inserted. */
@@ -50,19 +50,19 @@ const step = fc.oneof(
   }
 )
 
-type Row = [owner: number, row: number]
+type Item = [owner: number, item: number]
 
 /**
  * Calls the wheel as often as it has something to do at `now`, at most `callsMax` times. Returns what it handed out.
  */
-function advance (wheel: TimingWheel, now: number, max: number, callsMax = Infinity): Row[] {
-  const visited: Row[] = []
+function advance (wheel: TimingWheel, now: number, max: number, callsMax = Infinity): Item[] {
+  const visited: Item[] = []
   let calls = 0
   do {
     if (++calls > 50_000) throw new Error('it never ends')
     const before = visited.length
-    wheel.advance(now, (owner, row) => {
-      visited.push([owner, row])
+    wheel.advance(now, (owner, item) => {
+      visited.push([owner, item])
     }, max)
     if (visited.length - before > max) throw new Error('too many at a time')
   } while (calls < callsMax && wheel.nextDue <= now)
@@ -79,27 +79,27 @@ t.test('property: all is handed out once, when it is due and in that order', asy
         const wheel = new TimingWheel(now)
         let tasks: Task[] = []
         const gone: Task[] = []
-        let row = 0
+        let item = 0
         for (const one of steps) {
           if (one.do === 'insert') {
             const due = one.isPast ? now - one.in : now + one.in
-            const owner = row % 3
-            tasks.push({ owner, row, due, handle: wheel.insert(owner, row, due), isLate: due <= now })
-            row++
+            const owner = item % 3
+            tasks.push({ owner, item, due, handle: wheel.insert(owner, item, due), isLate: due <= now })
+            item++
           } else if (one.do === 'cancel' && tasks.length > 0) {
             const [task] = tasks.splice(one.index % tasks.length, 1) as [Task]
             if (
-              wheel.cancel(task.handle, task.owner, task.row + 1) || !wheel.cancel(task.handle, task.owner, task.row)
+              wheel.cancel(task.handle, task.owner, task.item + 1) || !wheel.cancel(task.handle, task.owner, task.item)
             ) return false
             gone.push(task)
           } else if (one.do === 'cancel again' && gone.length > 0) {
-            const { handle, owner, row } = gone[one.index % gone.length]!
-            if (wheel.cancel(handle, owner, row)) return false
+            const { handle, owner, item } = gone[one.index % gone.length]!
+            if (wheel.cancel(handle, owner, item)) return false
           } else if (one.do === 'advance') {
             now += one.by
             doneMs = Math.min(doneMs, now)
-            const visited = advance(wheel, now, one.max, one.isWhole ? Infinity : 1).map(([owner, row]) =>
-              tasks.find(task => task.row === row && task.owner === owner)
+            const visited = advance(wheel, now, one.max, one.isWhole ? Infinity : 1).map(([owner, item]) =>
+              tasks.find(task => task.item === item && task.owner === owner)
             )
             if (
               new Set(visited).size !== visited.length || visited.some(task => task === undefined || task.due > now)
@@ -127,9 +127,9 @@ t.test('property: all is handed out once, when it is due and in that order', asy
 t.test('what is due when it is inserted comes with the next advance, and not with the present one', async t => {
   const wheel = new TimingWheel(start)
   const visited: number[] = []
-  const again = (_owner: number, row: number): void => {
-    visited.push(row)
-    if (row < 10) wheel.insert(1, row + 5, start)
+  const again = (_owner: number, item: number): void => {
+    visited.push(item)
+    if (item < 10) wheel.insert(1, item + 5, start)
   }
   wheel.insert(1, 1, start)
   wheel.insert(1, 2, start - day)
@@ -146,14 +146,14 @@ t.test('a slot with many entries is in place before it begins', async t => {
   const slotMs = 2 ** 16
   const begin = (Math.floor(start / slotMs) + 20) * slotMs
   // The entry that is due first is the last in its slot.
-  const due = Float64Array.from({ length: count }, (_, row) => begin + count - 1 - row)
-  for (const [row, at] of due.entries()) wheel.insert(0, row, at)
+  const due = Float64Array.from({ length: count }, (_, item) => begin + count - 1 - item)
+  for (const [item, at] of due.entries()) wheel.insert(0, item, at)
   let lateMs = 0
   let calls = 0
   // Each call takes a millisecond of this clock.
   for (let now = start; wheel.count > 0; now = Math.max(now + 1, wheel.nextDue)) {
-    wheel.advance(now, (_owner, row) => {
-      lateMs = Math.max(lateMs, now - due[row]!)
+    wheel.advance(now, (_owner, item) => {
+      lateMs = Math.max(lateMs, now - due[item]!)
     }, max)
     if (++calls > 3 * count) throw new Error('it never ends')
   }
@@ -163,11 +163,11 @@ t.test('a slot with many entries is in place before it begins', async t => {
 t.test('memory grows with the entries, and is given back with the last one', async t => {
   const wheel = new TimingWheel(start)
   const { bytes } = wheel.stats
-  const handles = Array.from({ length: 100_000 }, (_, row) => wheel.insert(65_535, 4_294_967_295 - row, start + row))
+  const handles = Array.from({ length: 100_000 }, (_, item) => wheel.insert(65_535, 4_294_967_295 - item, start + item))
   t.match(wheel.stats, { tasks: 100_000, tickMs: 1, slots: 2560 })
   t.ok(wheel.stats.bytes > 100_000 * 16)
-  for (const [row, handle] of handles.entries()) {
-    if (row % 2 === 1 && !wheel.cancel(handle, 65_535, 4_294_967_295 - row)) t.fail(`row ${row}`)
+  for (const [item, handle] of handles.entries()) {
+    if (item % 2 === 1 && !wheel.cancel(handle, 65_535, 4_294_967_295 - item)) t.fail(`row ${item}`)
   }
   t.equal(advance(wheel, start + day, 10_000).length, 50_000)
   t.equal(wheel.stats.bytes, bytes)
@@ -186,23 +186,23 @@ t.test('times are whole milliseconds, owners are small', async t => {
 t.test('a wheel that gives up its memory with the last entry of an owner works on', async t => {
   const wheel = new TimingWheel(0)
   // More than the places that an empty wheel keeps.
-  for (let row = 0; row < 5000; row++) wheel.insert(0, row, row < 2500 ? 1_000_000 : 5)
+  for (let item = 0; item < 5000; item++) wheel.insert(0, item, item < 2500 ? 1_000_000 : 5)
   wheel.advance(5, () => {}, 10_000)
   t.equal(wheel.removeOf(() => true, 0, 10_000), 0)
-  for (let row = 0; row < 10; row++) wheel.insert(1, row, 10)
+  for (let item = 0; item < 10; item++) wheel.insert(1, item, 10)
   const due: number[] = []
-  wheel.advance(20, (_owner, row) => due.push(row), 10_000)
+  wheel.advance(20, (_owner, item) => due.push(item), 10_000)
   t.same([due.length, wheel.count, wheel.nextDue], [10, 0, Infinity])
 })
 
 t.test('a wheel gives back the memory of a burst while a few entries stay', async t => {
   const wheel = new TimingWheel(0)
   const { bytes } = wheel.stats
-  for (let row = 0; row < 50_000; row++) wheel.insert(row % 7, row, row % 10_000 === 9999 ? 40 * day - row : 5)
+  for (let item = 0; item < 50_000; item++) wheel.insert(item % 7, item, item % 10_000 === 9999 ? 40 * day - item : 5)
   wheel.advance(5, () => {}, 100_000)
   wheel.shrink(100)
   t.equal(wheel.stats.bytes, bytes)
   const due: number[][] = []
-  t.ok(wheel.advance(40 * day, (owner, row) => due.push([owner, row]), 100))
-  t.same(due, [49_999, 39_999, 29_999, 19_999, 9999].map(row => [row % 7, row]))
+  t.ok(wheel.advance(40 * day, (owner, item) => due.push([owner, item]), 100))
+  t.same(due, [49_999, 39_999, 29_999, 19_999, 9999].map(item => [item % 7, item]))
 })

@@ -15,7 +15,7 @@ import { brokerConfig } from '../../src/config/config.ts'
 import { sweepLogFiles } from '../../src/base/logging/log-file.ts'
 import { LogWriter } from '../../src/base/logging/log-writer.ts'
 import { loggerOptions, type LogOutput, silentLogger } from '../../src/base/logging/logger.ts'
-import { createMetrics, MetricRow, metrics } from '../../src/runtime/metrics/metrics.ts'
+import { createMetrics, ThreadCounters, metrics } from '../../src/runtime/metrics/metrics.ts'
 import type { ReactorInit } from '../../src/broker/actor-specs.ts'
 import { openAudit } from '../../src/broker/security/open-audit.ts'
 import type { ThreadIndex } from '../../src/base/ids.ts'
@@ -51,7 +51,7 @@ function onDisk (logDir: string) {
     { init, thread: 0 as ThreadIndex },
     { clock: systemClock, every: () => () => {}, securityFiles, log: { logger: silentLogger } as LogOutput }
   )
-  return { ...opened, securityFiles, lost: () => new MetricRow(init.metrics, 1).at(metrics.auditLost) }
+  return { ...opened, securityFiles, lost: () => new ThreadCounters(init.metrics, 1).at(metrics.auditLost) }
 }
 
 t.test('the first event is written at once, and its repeats as one line', async t => {

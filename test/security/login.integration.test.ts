@@ -1,4 +1,4 @@
-/** Logins on the Kafka port of a real broker: the protocol step by step, and the limits for strangers. */
+/** Logins on the Kafka port of a real broker: the protocol step by step, and the limits before a login. */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import t, { type Test } from 'tap'

@@ -10,7 +10,7 @@ import { ownCases } from './rights/own-cases.ts'
 import { Scene } from './rights/scene.ts'
 
 const cases = [...ownCases, ...kafkaCases]
-/** Returns the resource of the innermost row that a path leads through. */
+/** Returns the resource of the innermost entry that a path leads through. */
 const placeOf = (path: string): string | undefined => /.*\[(t-inside|t-outside|t-absent|unknown-id)/.exec(path)?.[1]
 
 t.test('every rule has a case', async t => {
@@ -39,10 +39,12 @@ function problemOf (one: Case, { grant, isMixed }: Trial, { response, values }: 
   /** @param uncovered  the type of a resource to which the grant does not apply */
   const isEnough = (uncovered?: string): boolean =>
     one.needs.every(need => [need].flat().some(right => !right.startsWith(`${uncovered} `) && holds(grant, right)))
-  const hasRow = (place: string): boolean => [...values.keys()].some(path => placeOf(path) === place)
-  // An error counts for a resource unless both it and the resource have rows of their own.
+  const hasEntry = (place: string): boolean => [...values.keys()].some(path => placeOf(path) === place)
+  // An error counts for a resource unless both it and the resource have entries of their own.
   const isDenied = (place: string): boolean =>
-    [...values].some(([path, value]) => isDenial(path, value) && ((placeOf(path) ?? place) === place || !hasRow(place)))
+    [...values].some(([path, value]) =>
+      isDenial(path, value) && ((placeOf(path) ?? place) === place || !hasEntry(place))
+    )
 
   if ((one.shows?.(response, scene.inside.name) ?? !isDenied('t-inside')) !== isEnough()) {
     return isEnough() ? 'denied' : 'served'
@@ -52,6 +54,6 @@ function problemOf (one: Case, { grant, isMixed }: Trial, { response, values }: 
   }
   if (!isMixed) return undefined
   if (isDenied('t-outside') === isEnough(one.each)) return 'wrong about the resource outside'
-  if (hasRow('t-absent') && isDenied('t-absent') !== isDenied('t-outside')) return 'reveals which resource exists'
-  return isEnough() && !hasRow('t-inside') ? 'the allowed entry has no row' : undefined
+  if (hasEntry('t-absent') && isDenied('t-absent') !== isDenied('t-outside')) return 'reveals which resource exists'
+  return isEnough() && !hasEntry('t-inside') ? 'the allowed entry has no row' : undefined
 }

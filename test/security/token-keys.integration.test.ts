@@ -2,8 +2,8 @@
 import type { ServerResponse } from 'node:http'
 import t, { type Test } from 'tap'
 import { silentLogger } from '../../src/base/logging/logger.ts'
-import { createMetrics, MetricRow, metrics } from '../../src/runtime/metrics/metrics.ts'
-import { TokenKeysWatch } from '../../src/broker/credentials/token-keys-watch.ts'
+import { createMetrics, ThreadCounters, metrics } from '../../src/runtime/metrics/metrics.ts'
+import { TokenKeysReloader } from '../../src/broker/credentials/token-keys-reloader.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
 import { securityFolder } from './kit.ts'
 import { signingKey, TokenIssuer } from './token-issuer.ts'
@@ -13,15 +13,15 @@ const folder = await securityFolder(t)
 async function open (t: Test, settings: object = {}) {
   const issuer = await TokenIssuer.start(t, folder)
   const state = { nowMs: 0, unknownKeys: 0 }
-  const [files, row] = [new SecurityFiles(), new MetricRow(createMetrics(1), 0)]
+  const [files, counters] = [new SecurityFiles(), new ThreadCounters(createMetrics(1), 0)]
   const errors: string[] = []
-  const watch = new TokenKeysWatch(
+  const reloader = new TokenKeysReloader(
     { ...issuer.brokerOptions(), ...settings },
     {
       files,
       unknownKeys: () => state.unknownKeys,
       logger: { ...silentLogger, error: (_, text) => errors.push(text) },
-      metrics: row,
+      metrics: counters,
       signal: new AbortController().signal,
       clock: { wallMs: () => state.nowMs, monotonicMs: () => state.nowMs }
     }
@@ -29,10 +29,10 @@ async function open (t: Test, settings: object = {}) {
   /** Returns the number of requests that the issuer has seen after this much more time. */
   const after = async (ms: number): Promise<number> => {
     state.nowMs += ms
-    await watch.loadIfDue()
+    await reloader.loadIfDue()
     return issuer.requests
   }
-  return { issuer, state, files, after, errors, failures: () => row.at(metrics.tokenKeyFailures) }
+  return { issuer, state, files, after, errors, failures: () => counters.at(metrics.tokenKeyFailures) }
 }
 
 t.test('keys are loaded at once, every hour, and for unknown keys every 30 s', async t => {

@@ -1,6 +1,6 @@
 /** Follows the committed entries of all partitions once, for the invariants that judge whole steps. */
 import type { Entry, GroupView } from './group-view.ts'
-import { PlainRows, type Step } from './pending-view.ts'
+import { PlainSlots, type Step } from './pending-view.ts'
 
 /** Times are of the world. */
 export interface TimedStep extends Step {
@@ -10,7 +10,7 @@ export interface TimedStep extends Step {
 }
 
 interface Followed {
-  readonly rows: PlainRows
+  readonly slots: PlainSlots
   /** By term, and then by offset. */
   readonly terms: Map<number, { readonly electedMs: number, readonly appendedMs: Map<number, number> }>
 }
@@ -38,20 +38,20 @@ export class CommittedSteps {
     if (!terms.has(term)) terms.set(term, { electedMs: this.#nowMs(), appendedMs: new Map() })
   }
 
-  /** Reports the steps that were committed since the last call, and returns the rows after them. */
-  follow (group: GroupView): Step['rows'] {
-    const { rows } = this.#of(group)
-    rows.follow(group)
-    return rows.rows
+  /** Reports the steps that were committed since the last call, and returns the slots after them. */
+  follow (group: GroupView): Step['slots'] {
+    const { slots } = this.#of(group)
+    slots.follow(group)
+    return slots.slots
   }
 
   #of (group: GroupView): Followed {
     const known = this.#groups.get(group)
     if (known !== undefined) return known
-    const followed: Followed = { rows: new PlainRows(), terms: new Map() }
-    followed.rows.onStep = ({ entry, data, entries, rows }) => {
+    const followed: Followed = { slots: new PlainSlots(), terms: new Map() }
+    followed.slots.onStep = ({ entry, data, entries, slots }) => {
       const { electedMs, appendedMs } = followed.terms.get(entry.term)!
-      this.#stepped(group, { entry, data, entries, rows, appendedMs: appendedMs.get(entry.base)!, electedMs })
+      this.#stepped(group, { entry, data, entries, slots, appendedMs: appendedMs.get(entry.base)!, electedMs })
     }
     this.#groups.set(group, followed)
     return followed

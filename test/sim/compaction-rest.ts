@@ -1,6 +1,6 @@
 /** CompactionEnds: after its clients have left, a healthy compacted partition becomes clean and stops writing. */
 import { skewMsOf } from './broker-clock.ts'
-import { compactionCheckMs } from './compaction-pace.ts'
+import { compactionCheckMs } from './compaction-tuning.ts'
 import type { CompactionShape } from './compaction-shape.ts'
 import { committedRecords, markersOf, recordsOf, tableOf, typeOf } from './compaction-view.ts'
 import type { GroupView, ReplicaView } from './group-view.ts'

@@ -96,7 +96,7 @@ export function compactedShapeOf (world: World): Shape {
 const preludeMs = 4000
 
 /**
- * Plans the faults of compaction, and lets the partition purge once before the seed's other faults begin. Editions
+ * Plans the faults of compaction, and lets the partition purge once before the seed's other faults begin. Generations
  * matter only if the leader changes during a copy and one of the leaders has compacted late, so these faults last long.
  */
 export function playPrelude (field: Battlefield, nemesis: Nemesis, group: GroupView, shape: Shape): void {

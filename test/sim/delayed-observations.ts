@@ -65,7 +65,7 @@ export interface HalfDecided {
   readonly state: PendingStatus
   readonly deliveredOffset: number
   /**
-   * It was named by its transaction, which is forgotten with its row; or old files are removed, by retention or a
+   * It was named by its transaction, which is forgotten with its slot; or old files are removed, by retention or a
    * deletion of records, and a replica that had to begin its log anew knows nothing of what ended before.
    */
   readonly mayBeForgotten: boolean

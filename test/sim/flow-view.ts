@@ -1,32 +1,33 @@
-/** Reads the state of flows from the rows of the job queue, by plain rules. */
-import { StoredOutcome, StoredPolicy } from '../../src/actors/partition/jobs/job-rows.ts'
+/** Reads the state of flows from the slots of the job queue, by plain rules. */
+import { StoredOutcome, StoredPolicy } from '../../src/actors/partition/jobs/job-slots.ts'
 import type { JobOutcome } from '../../src/actors/partition/jobs/messages.ts'
-import { RowState } from '../../src/storage/pending/rows.ts'
-import type { PlainRow, Step } from './pending-view.ts'
+import { SlotState } from '../../src/storage/pending/slots.ts'
+import type { PlainSlot, Step } from './pending-view.ts'
 
-type Rows = Step['rows']
+type Slots = Step['slots']
 
 /** Undefined if the job is not done. */
-export function outcomeOf (row: PlainRow | undefined): JobOutcome | undefined {
-  if (row?.state !== RowState.done) return undefined
-  const { outcome } = row.optional
+export function outcomeOf (slot: PlainSlot | undefined): JobOutcome | undefined {
+  if (slot?.state !== SlotState.done) return undefined
+  const { outcome } = slot.optional
   return outcome === StoredOutcome.failed ? 'failed' : outcome === StoredOutcome.cancelled ? 'cancelled' : 'completed'
 }
 
-export const isUnfinished = (row: PlainRow | undefined): boolean =>
-  row?.state === RowState.job || row?.state === RowState.reserved || row?.state === RowState.buried
+export const isUnfinished = (slot: PlainSlot | undefined): boolean =>
+  slot?.state === SlotState.job || slot?.state === SlotState.reserved || slot?.state === SlotState.buried
 
 /** Whether the parents in the job's flow run although a child has failed or was cancelled. */
-export const runsAnyway = ({ optional }: PlainRow): boolean => optional.onChildFailure === StoredPolicy.run
+export const runsAnyway = ({ optional }: PlainSlot): boolean => optional.onChildFailure === StoredPolicy.run
 
-export const parentOf = (rows: Rows, { optional }: PlainRow): PlainRow | undefined => rows.get(optional.parent ?? -1)
+export const parentOf = (slots: Slots, { optional }: PlainSlot): PlainSlot | undefined =>
+  slots.get(optional.parent ?? -1)
 
-export const childrenOf = (rows: Rows, id: number): PlainRow[] =>
-  [...rows.values()].filter(({ optional }) => optional.parent === id)
+export const childrenOf = (slots: Slots, id: number): PlainSlot[] =>
+  [...slots.values()].filter(({ optional }) => optional.parent === id)
 
 /** Whether the job's parent or one of its children is unfinished. */
-export const isNeeded = (rows: Rows, id: number): boolean =>
-  [parentOf(rows, rows.get(id)!), ...childrenOf(rows, id)].some(isUnfinished)
+export const isNeeded = (slots: Slots, id: number): boolean =>
+  [parentOf(slots, slots.get(id)!), ...childrenOf(slots, id)].some(isUnfinished)
 
-export const blocksParent = (child: PlainRow): boolean =>
+export const blocksParent = (child: PlainSlot): boolean =>
   isUnfinished(child) || (outcomeOf(child) === 'cancelled' && !runsAnyway(child))

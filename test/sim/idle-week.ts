@@ -10,7 +10,7 @@ import { jobsTopic } from '../../src/protocol/domain/internal-topics.ts'
 import { featureRange } from '../../src/protocol/domain/versions.ts'
 import { askForIdentity, askForOffsets, type Errand, putAndReserve, writeAndRead } from './clients/returner.ts'
 import type { SimClient } from './clients/sim-client.ts'
-import { retentionCheckMs } from './pace.ts'
+import { retentionCheckMs } from './tuning.ts'
 import type { SimBroker } from './sim-broker.ts'
 import { newestLevel, type Shape } from './swarm.ts'
 import type { Watch } from './watch.ts'
@@ -54,7 +54,7 @@ export class IdleWeek {
     this.#world.note('week-passes', 0, () => '')
     for (const { clock } of brokers) clock.jump(idleMs)
     for (const broker of brokers) broker.configure({ logClockJumpWaitMs: retentionCheckMs })
-    // The run's pace restores the level.
+    // The run's tuning restores the level.
     Object.assign(featureRange, { max: newestLevel })
     this.#startAll()
     this.#rest()

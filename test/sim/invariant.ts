@@ -95,7 +95,7 @@ export interface Invariant {
    */
   opened?(group: GroupView, replica: ReplicaView, before: ReplicaView | undefined): void
   /** The replica of an opened log starts. */
-  started?(group: GroupView, replica: ReplicaView, hasAmnesia: boolean): void
+  started?(group: GroupView, replica: ReplicaView, hasLogLoss: boolean): void
   /** The log that was opened has this snapshot of its owner's state. */
   restored?(group: GroupView, replica: ReplicaView, snapshot: Uint8Array): void
   /** The leader tells a broker to begin its log anew, with this state. */
@@ -159,8 +159,8 @@ export interface Invariant {
 
   /** A replica's store has taken in more of its log. @param read  gives the bytes of one of the log's files */
   folded?(group: GroupView, replica: ReplicaView, store: PendingStore, read: (segment: number) => Uint8Array): void
-  /** A replica has written a file of rows, which is right from `end` on. */
-  rowsSaved?(group: GroupView, replica: ReplicaView, end: number, parts: readonly Uint8Array[]): void
+  /** A replica has written a store snapshot, which is right from `end` on. */
+  storeSaved?(group: GroupView, replica: ReplicaView, end: number, parts: readonly Uint8Array[]): void
   putResponse?(response: PutResponse): void
   /** Somebody has asked to cancel it, and was not answered. */
   delayedCancels?(message: DelayedMessage): void
@@ -215,7 +215,7 @@ export interface Invariant {
    * @param snapshots  the offsets of the snapshots on its disk
    */
   swapped?(group: GroupView, replica: ReplicaView, purged: readonly Entry[], snapshots: readonly number[]): void
-  /** A replica gives up its log, because the leader's is of another edition. */
+  /** A replica gives up its log, because the leader's is of another generation. */
   copyRestarted?(group: GroupView, replica: ReplicaView): void
   tableRead?(group: GroupView, read: TableRead): void
 

@@ -266,12 +266,12 @@ t.test('a restart without what was durable', async t => {
   t.same(stage.said, ['DurableSurvives'])
 })
 
-t.test('a replica that has lost durable entries starts without amnesia', async t => {
-  for (const hasAmnesia of [true, false]) {
+t.test('a replica that has lost durable entries starts without log loss', async t => {
+  for (const hasLogLoss of [true, false]) {
     const { stage } = committed(two)
     const view = stage.replica(2, [entry(0, 1)])
-    stage.tell(invariant => invariant.started?.(stage.group, view, hasAmnesia))
-    t.equal(stage.said.includes('LossIsKnown'), !hasAmnesia)
+    stage.tell(invariant => invariant.started?.(stage.group, view, hasLogLoss))
+    t.equal(stage.said.includes('LossIsKnown'), !hasLogLoss)
   }
 })
 
@@ -528,7 +528,7 @@ t.test('OneOfEachId', async t => {
   )
 })
 
-t.test('WatchesMissNothing', async t => {
+t.test('SubscriptionsMissNothing', async t => {
   const observed = (more: object): boolean => {
     const stage = new Stage()
     stage.group.committed.push(entry(0, 1), entry(1, 1))
@@ -539,7 +539,7 @@ t.test('WatchesMissNothing', async t => {
       const seen = { ...asked, ...client, atMs, isOmitted: true, isEmpty: true, ...more }
       stage.tell(invariant => invariant.sessionSeen?.(stage.group, seen))
     }
-    return stage.said.includes('WatchesMissNothing')
+    return stage.said.includes('SubscriptionsMissNothing')
   }
   t.notOk(observed({}))
   t.notOk(observed({ position: 1, isEmpty: false }), 'other partitions may fill the response')

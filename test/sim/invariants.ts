@@ -49,10 +49,10 @@ import { ReadersComeToRest } from './invariants/readers-come-to-rest.ts'
 import { ReadsBelowHighWatermarkStable } from './invariants/reads-below-high-watermark-stable.ts'
 import { ResetsAreCommitted } from './invariants/resets-are-committed.ts'
 import { ResultStands } from './invariants/result-stands.ts'
-import { SameRows } from './invariants/same-rows.ts'
+import { SameSlots } from './invariants/same-slots.ts'
 import { SameTable } from './invariants/same-table.ts'
 import { SameTransactions } from './invariants/same-transactions.ts'
-import { SavedRows } from './invariants/saved-rows.ts'
+import { SavedSlots } from './invariants/saved-slots.ts'
 import { SequencesKept } from './invariants/sequences-kept.ts'
 import { SignalsInOrder } from './invariants/signals-in-order.ts'
 import { SingleLeaderPerTerm } from './invariants/single-leader-per-term.ts'
@@ -69,7 +69,7 @@ import { TombstoneSeen } from './invariants/tombstone-seen.ts'
 import { TruthfulResponse } from './invariants/truthful-response.ts'
 import { VotersKeepTheirLogs } from './invariants/voters-keep-their-logs.ts'
 import { VotesKept } from './invariants/votes-kept.ts'
-import { WatchesMissNothing } from './invariants/watches-miss-nothing.ts'
+import { SubscriptionsMissNothing } from './invariants/subscriptions-miss-nothing.ts'
 import { WithinLimits } from './invariants/within-limits.ts'
 import type { Invariant, Promises, Violate } from './invariant.ts'
 
@@ -97,8 +97,8 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new OneOwnerPerGeneration(violate),
     new MonotonicGeneration(violate),
     new JoinedOrNothing(violate),
-    new SameRows(violate),
-    new SavedRows(violate),
+    new SameSlots(violate),
+    new SavedSlots(violate),
     new BodyThere(violate),
     new RelocationEnds(violate),
     new NeverEarly(violate, promises),
@@ -145,7 +145,7 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new ColdEqualsLocal(violate),
     new NoFalseDivergence(violate),
     new ReadersComeToRest(violate),
-    new WatchesMissNothing(violate),
+    new SubscriptionsMissNothing(violate),
     ...promises.isSound === undefined ? [] : [new LeaderStays(violate, promises.isSound)]
   ]
 }

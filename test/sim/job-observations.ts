@@ -7,7 +7,7 @@ export interface JobsStored {
   readonly ids: readonly number[]
 }
 
-/** A job with an own id was put, or there was one. */
+/** A job with an idempotency key was put, or there was one. */
 export interface OwnJobStored {
   readonly place: string
   /** With its tube. */

@@ -12,7 +12,7 @@ t.setTimeout(3_600_000)
 
 const stride = Number(process.env.STRIDE ?? 150)
 const steps = 600
-/** The second fault meets the reaction to the first: a sync, a returned ticket or a replay. */
+/** The second fault meets the reaction to the first: a sync, a removed dirty marker or a replay. */
 const secondWithinSteps = 80
 
 t.test('nothing durable is lost, and nothing removed comes back', async t => {

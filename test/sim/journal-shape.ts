@@ -1,7 +1,7 @@
 /** The journals of a run: their limits, a count of their work, and a short shape that concentrates on them. */
 import { blockBytes } from '../../src/storage/log/journal/journal-format.ts'
 import { Journal } from '../../src/storage/log/journal/journal.ts'
-import { journalPace } from '../../src/storage/log/journal/thread-journals.ts'
+import { journalTuning } from '../../src/storage/log/journal/thread-journals.ts'
 import { FaultyDisk, OpenFaultyFile } from '../storage/disk/faulty-disk.ts'
 import { override } from './mutations/mutation.ts'
 import { faultKindOf } from './nemesis.ts'
@@ -22,15 +22,21 @@ export function journalLine ([groups, reuses, failures, reads, cuts]: JournalCou
  * @param isEager  whether logs use a journal even if they hardly ever sync at the same time
  * @returns how to undo it
  */
-export function paceJournals (world: World, counts: JournalCounts, isEager: boolean): () => void {
+export function tuneJournals (world: World, counts: JournalCounts, isEager: boolean): () => void {
   const random = world.random('journal-pace')
   const pick = (...items: readonly number[]): number => items[Math.floor(random.next() * items.length)]!
   const fileBytes = pick(8192, 16_384, 65_536)
-  const eager = isEager ? { logsMin: pick(1, 1, 2), groupsBeforeTicket: pick(1, 1, 3) } : {}
+  const eager = isEager ? { logsMin: pick(1, 1, 2), groupsBeforeMarker: pick(1, 1, 3) } : {}
   const fileBlocks = fileBytes / blockBytes
   return undoAll(
-    adjust(journalPace, { fileBytes, ...eager, idleTicks: pick(1, 5), unusedTicks: pick(0, 1, 60, 60), retryTicks: 1 }),
-    adjust(journalPace, {
+    adjust(journalTuning, {
+      fileBytes,
+      ...eager,
+      idleTicks: pick(1, 5),
+      unusedTicks: pick(0, 1, 60, 60),
+      retryTicks: 1
+    }),
+    adjust(journalTuning, {
       burstRecordsMax: pick(0, 1, 1, 3) * fileBlocks,
       recordBytes: pick(blockBytes, fileBytes),
       groupBytes: pick(512, 65_536, 65_536),

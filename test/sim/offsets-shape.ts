@@ -35,7 +35,7 @@ const clusterShare = 0.6
 /** The share of seeds that begin at the level before visible offsets. */
 const upgradeShare = 0.15
 
-/** All brokers restart, and then support the newest level. The run's pace restores the product's value. */
+/** All brokers restart, and then support the newest level. The run's tuning restores the product's value. */
 const upgrade: FaultKind = {
   name: 'upgrade',
   lastsMs: 100,

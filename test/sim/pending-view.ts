@@ -4,15 +4,15 @@
  */
 import { Changed, EntryCursor, joinedFlag, transactionFlag } from '../../src/storage/pending/entries.ts'
 import type { OptionalColumns } from '../../src/storage/pending/optional-columns.ts'
-import { RowState } from '../../src/storage/pending/rows.ts'
+import { SlotState } from '../../src/storage/pending/slots.ts'
 import type { PendingStore } from '../../src/storage/pending/store.ts'
 import { ControlType } from '../../src/protocol/record/control-types.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../src/protocol/record/hidden-batch.ts'
 import { baseTimestampOf } from '../../src/protocol/record/record-batch.ts'
 import { indexAt, type Entry, type GroupView } from './group-view.ts'
-import { noDoubt } from '../../src/storage/pending/deadlines.ts'
+import { noJump } from '../../src/storage/pending/deadlines.ts'
 
-export interface PlainRow {
+export interface PlainSlot {
   readonly due: number
   readonly state: number
   readonly priority: number
@@ -23,12 +23,12 @@ export interface PlainRow {
   /** Of a job; '': it is a message. */
   readonly tube: string
   readonly bodyBytes: number
-  /** Only the columns that the row has. */
+  /** Only the columns that the slot has. */
   readonly optional: Readonly<OptionalColumns>
 }
 
 /** One entry of a hidden batch. */
-interface Written extends PlainRow {
+interface Written extends PlainSlot {
   readonly type: number
   readonly id: number
   /** Of a `change`: its columns. */
@@ -37,13 +37,13 @@ interface Written extends PlainRow {
   readonly outcome: number
 }
 
-/** An entry that counted. A transaction marker counts as one entry of its own type for each of its open rows. */
+/** An entry that counted. A transaction marker counts as one entry of its own type for each of its open slots. */
 export interface Counted extends Written {
   /** The batch that it stands in. */
   readonly entry: Entry
   /** As it is before; undefined: there is none. */
-  readonly row: PlainRow | undefined
-  readonly after: PlainRow | undefined
+  readonly slot: PlainSlot | undefined
+  readonly after: PlainSlot | undefined
 }
 
 /** A batch whose entries took effect together. */
@@ -52,15 +52,15 @@ export interface Step {
   /** The batch that it is joined to. */
   readonly data: Entry | undefined
   readonly entries: readonly Counted[]
-  /** The rows after it. */
-  readonly rows: ReadonlyMap<number, PlainRow>
+  /** The slots after it. */
+  readonly slots: ReadonlyMap<number, PlainSlot>
 }
 
-export class PlainRows {
-  readonly rows = new Map<number, PlainRow>()
-  /** Called after each batch that has changed rows. */
+export class PlainSlots {
+  readonly slots = new Map<number, PlainSlot>()
+  /** Called after each batch that has changed slots. */
   onStep: ((step: Step) => void) | undefined
-  /** By producer, the entries that have put its open rows. */
+  /** By producer, the entries that have put its open slots. */
   readonly #open = new Map<number, Written[]>()
   /** How many of the group's committed entries were taken in. */
   #seen = 0
@@ -73,10 +73,10 @@ export class PlainRows {
   }
 
   /** Those of a store, which go on from where that ends. */
-  static of (store: PendingStore, group: GroupView): PlainRows {
-    const plain = new PlainRows()
-    for (let row = 0; row < store.rows.end; row++) {
-      if (store.rows.state(row) !== 0) plain.rows.set(store.rows.id(row), plainRowOf(store, row))
+  static of (store: PendingStore, group: GroupView): PlainSlots {
+    const plain = new PlainSlots()
+    for (let slot = 0; slot < store.slots.end; slot++) {
+      if (store.slots.state(slot) !== 0) plain.slots.set(store.slots.id(slot), plainSlotOf(store, slot))
     }
     plain.#seen = indexAt(group.committed, store.end)
     return plain
@@ -110,9 +110,13 @@ export class PlainRows {
     const isOpen = (flagsOf(entry.hidden!) & transactionFlag) !== 0
     if (isOpen) this.#open.set(producerId, [...this.#open.get(producerId) ?? [], ...written])
     const entries = written.map(one =>
-      this.#apply(entry, one, isOpen ? { ...rowOf(one), state: RowState.open } : rowAfter(one, this.rows.get(one.id)))
+      this.#apply(
+        entry,
+        one,
+        isOpen ? { ...slotOf(one), state: SlotState.open } : slotAfter(one, this.slots.get(one.id))
+      )
     )
-    this.onStep?.({ entry, data, entries, rows: this.rows })
+    this.onStep?.({ entry, data, entries, slots: this.slots })
   }
 
   #endTransaction (entry: Entry): void {
@@ -121,11 +125,11 @@ export class PlainRows {
     this.#open.delete(entry.producerId)
     const { isCommit } = entry.marker!
     const type = isCommit ? ControlType.commit : ControlType.abort
-    const entries = written.map(one => this.#apply(entry, { ...one, type }, isCommit ? rowOf(one) : undefined))
-    this.onStep?.({ entry, data: undefined, entries, rows: this.rows })
+    const entries = written.map(one => this.#apply(entry, { ...one, type }, isCommit ? slotOf(one) : undefined))
+    this.onStep?.({ entry, data: undefined, entries, slots: this.slots })
   }
 
-  #apply (entry: Entry, one: Written, after: PlainRow | undefined): Counted {
+  #apply (entry: Entry, one: Written, after: PlainSlot | undefined): Counted {
     const { type, id, which, outcome, due, state, priority, attempts, crashes, token, ownId, tube, bodyBytes } = one
     // A spread would take a tenth of a run's time.
     const counted = {
@@ -144,22 +148,22 @@ export class PlainRows {
       bodyBytes,
       optional: one.optional,
       entry,
-      row: this.rows.get(id),
+      slot: this.slots.get(id),
       after
     }
     this.#counted?.(counted)
-    if (after === undefined) this.rows.delete(id)
-    else this.rows.set(id, after)
+    if (after === undefined) this.slots.delete(id)
+    else this.slots.set(id, after)
     return counted
   }
 }
 
-function rowAfter (one: Written, row: PlainRow | undefined): PlainRow | undefined {
-  if (one.type === ControlType.put || one.type === ControlType.relocated) return rowOf(one)
-  if (one.type !== ControlType.change || row === undefined) return undefined
-  const valueOf = (column: keyof typeof Changed): number => ((one.which & Changed[column]) === 0 ? row : one)[column]
-  const endsDoubt = row.optional.beganMs !== undefined && valueOf('due') !== row.due
-  const kept = endsDoubt ? present({ ...row.optional, ...noDoubt }) : row.optional
+function slotAfter (one: Written, slot: PlainSlot | undefined): PlainSlot | undefined {
+  if (one.type === ControlType.put || one.type === ControlType.relocated) return slotOf(one)
+  if (one.type !== ControlType.change || slot === undefined) return undefined
+  const valueOf = (column: keyof typeof Changed): number => ((one.which & Changed[column]) === 0 ? slot : one)[column]
+  const endsJump = slot.optional.beganMs !== undefined && valueOf('due') !== slot.due
+  const kept = endsJump ? present({ ...slot.optional, ...noJump }) : slot.optional
   return {
     due: valueOf('due'),
     state: valueOf('state'),
@@ -167,16 +171,16 @@ function rowAfter (one: Written, row: PlainRow | undefined): PlainRow | undefine
     attempts: valueOf('attempts'),
     crashes: valueOf('crashes'),
     token: valueOf('token'),
-    ownId: row.ownId,
-    tube: row.tube,
-    bodyBytes: row.bodyBytes,
+    ownId: slot.ownId,
+    tube: slot.tube,
+    bodyBytes: slot.bodyBytes,
     optional: one.optional === none ? kept : present({ ...kept, ...one.optional })
   }
 }
 
-function rowOf (
+function slotOf (
   { due, state, priority, attempts, crashes, token, ownId, tube, bodyBytes, optional }: Written
-): PlainRow {
+): PlainSlot {
   return { due, state, priority, attempts, crashes, token, ownId, tube, bodyBytes, optional }
 }
 
@@ -187,24 +191,28 @@ function present (columns: OptionalColumns): OptionalColumns {
   return Object.fromEntries(Object.entries(columns).filter(([, value]) => Boolean(value)))
 }
 
-export function plainRowOf ({ rows }: PendingStore, row: number): PlainRow {
-  const { idempotencyKey, priority, attempts, token } = rows.rare(row)
+export function plainSlotOf ({ slots }: PendingStore, slot: number): PlainSlot {
+  const { idempotencyKey, priority, attempts, token } = slots.rare(slot)
   return {
-    due: rows.due(row),
-    state: rows.state(row),
+    due: slots.due(slot),
+    state: slots.state(slot),
     priority,
     attempts,
-    crashes: rows.jobs?.crashes(row) ?? 0,
+    crashes: slots.jobs?.crashes(slot) ?? 0,
     token,
     ownId: idempotencyKey,
-    tube: rows.jobs?.tube(row) ?? '',
-    bodyBytes: rows.place(row).bytes,
-    optional: rows.optional.of(row) ?? none
+    tube: slots.jobs?.tube(slot) ?? '',
+    bodyBytes: slots.place(slot).bytes,
+    optional: slots.optional.of(slot) ?? none
   }
 }
 
 /** @returns in words, what is not the same of a message; undefined: all is */
-export function difference (id: number, found: PlainRow | undefined, right: PlainRow | undefined): string | undefined {
+export function difference (
+  id: number,
+  found: PlainSlot | undefined,
+  right: PlainSlot | undefined
+): string | undefined {
   if (right === undefined) return found === undefined ? undefined : `has message ${id}, which has ended`
   if (found === undefined) return `lacks message ${id}`
   const wrong = wrongColumn(found, right) ?? wrongColumn(found.optional, right.optional)
@@ -282,8 +290,8 @@ export function readEntries (entry: Entry, base: number): readonly Written[] {
 }
 
 /** Follows the committed entries of any number of groups. */
-export class CommittedRows {
-  readonly #rows = new WeakMap<GroupView, PlainRows>()
+export class CommittedSlots {
+  readonly #slots = new WeakMap<GroupView, PlainSlots>()
   readonly #counted: (group: GroupView, counted: Counted) => void
 
   /** @param counted  told of each entry before it changes anything */
@@ -292,8 +300,8 @@ export class CommittedRows {
   }
 
   follow (group: GroupView): void {
-    let rows = this.#rows.get(group)
-    if (rows === undefined) this.#rows.set(group, rows = new PlainRows(counted => this.#counted(group, counted)))
-    rows.follow(group)
+    let slots = this.#slots.get(group)
+    if (slots === undefined) this.#slots.set(group, slots = new PlainSlots(counted => this.#counted(group, counted)))
+    slots.follow(group)
   }
 }

@@ -21,7 +21,7 @@ for (const seed of testSeeds(Number(process.env.SEEDS ?? 1))) {
     const random = seededRandom(seed)
     let checks = 0
     t.teardown(undoAll(
-      adjust(pauseLimits, { spareRows: 0, spareShare: 0, checkMs: 100 }),
+      adjust(pauseLimits, { spareSlots: 0, spareShare: 0, checkMs: 100 }),
       overrideWithin(ReplayPause.prototype, 'maybeBegin', () => setBrink(random.next() < 0.5)),
       overrideWithin(ReplayPause.prototype, 'maybeEnd', () => {
         checks++

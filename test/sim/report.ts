@@ -40,7 +40,7 @@ export function shapeFlagsOf (options: ShapeOptions): string[] {
 }
 
 export function compactionLine ([rounds, swaps, purges, restarts]: CompactionCounts): string {
-  return `${rounds} rounds, ${swaps} swaps, ${purges} purges, ${restarts} edition restarts`
+  return `${rounds} rounds, ${swaps} swaps, ${purges} purges, ${restarts} restarts for a new generation`
 }
 
 export function shapeLine (shape: Shape): string {

@@ -1,6 +1,6 @@
 /**
  * One broker: a machine with clocks and a disk, and on it one run of the broker after the other. What runs is the
- * daemon's own program (src/broker/reactor.ts) with this world's ports in place of the system's.
+ * daemon's own program (src/broker/reactor.ts) with this world's I/O in place of the system's.
  */
 import { createLinkWindows } from '../../src/replication/replica/catch-up/link-window.ts'
 import { ArchiveService } from '../../src/storage/tiering/archive-service.ts'
@@ -8,7 +8,7 @@ import { ArchiveSupport } from '../../src/broker/archive/archive-support.ts'
 import { formatAddress } from '../../src/base/address.ts'
 import { brokerConfig, type BrokerConfig } from '../../src/config/config.ts'
 import { listenersOf } from '../../src/config/listeners.ts'
-import { createMetrics, type Metric, MetricRow, metricRows } from '../../src/runtime/metrics/metrics.ts'
+import { createMetrics, type Metric, ThreadCounters, countersByThread } from '../../src/runtime/metrics/metrics.ts'
 import { createShares } from '../../src/base/fair-share.ts'
 import { createLoadBoard } from '../../src/runtime/threads/load-board.ts'
 import { createConnectionCounts } from '../../src/runtime/threads/connection-counts.ts'
@@ -23,7 +23,7 @@ import type { Store } from '../../src/storage/objects/store.ts'
 import { RestoringStart } from '../../src/backup/restore/restoring-start.ts'
 import { findMembership } from '../../src/net/discovery/find-membership.ts'
 import { raftAddresses } from '../../src/net/discovery/newcomer.ts'
-import { archiveNoteOf, DataDirectory } from '../../src/storage/disk/data-directory.ts'
+import { storePointerOf, DataDirectory } from '../../src/storage/disk/data-directory.ts'
 import { PeerCalls } from '../../src/net/peers/peer-calls.ts'
 import {
   controllerName,
@@ -44,7 +44,7 @@ import { openPeers } from '../../src/broker/reactor/open-peers.ts'
 import { openJobs } from '../../src/broker/reactor/open-jobs.ts'
 import { createClockWords } from '../../src/broker/clock/guarded-clock.ts'
 import { reactorProgram } from '../../src/broker/reactor.ts'
-import type { ReactorPorts } from '../../src/broker/reactor/reactor-ports.ts'
+import type { ReactorIo } from '../../src/broker/reactor/reactor-io.ts'
 import type { ThreadIndex } from '../../src/base/ids.ts'
 import type { MainRequest } from '../../src/broker/main-request.ts'
 import { JournalIndexes } from '../../src/storage/log/journal/journal-indexes.ts'
@@ -73,7 +73,7 @@ import type { World } from './world.ts'
 import '../../src/net/discovery/listed-brokers.ts'
 
 export const dataDir = '/d'
-/** Notes and logs that were given up stand beside it, with an ending. */
+/** Marker files and logs that were given up stand beside it, with an ending. */
 const partitionFolder = /^[0-9a-f]{32}-\d+$/
 const clientPort = 9092
 const raftPort = 7000
@@ -196,7 +196,7 @@ export class SimBroker {
 
   /** Returns the sum of a metric over the threads of its last run. */
   metric (metric: Metric): number {
-    return metricRows(this.#init!.metrics).reduce((sum, row) => sum + row.sum(metric), 0)
+    return countersByThread(this.#init!.metrics).reduce((sum, counters) => sum + counters.sum(metric), 0)
   }
 
   // ---- what happens to it
@@ -385,7 +385,7 @@ export class SimBroker {
       raftAddress: raft?.address,
       incarnation: random.uint32(),
       wasUnclean: !directory.cleanStop,
-      amnesia: !directory.cleanStop && !directory.sameBoot
+      mayHaveLogLoss: !directory.cleanStop && !directory.sameBoot
     }
     const runtime = this.runtime = await this.#startRuntime(incarnation, init)
     const place = async (name: string, spec: ReactorSpec, thread = 0): Promise<void> => {
@@ -408,7 +408,7 @@ export class SimBroker {
   async #startRuntime (incarnation: Incarnation, init: ReactorInit): Promise<NonNullable<SimBroker['runtime']>> {
     this.#init = init
     const archive = this.#archiveService(incarnation, init)
-    const program = reactorProgram(context => this.#ports(incarnation, archive, context), async () => simSecurity)
+    const program = reactorProgram(context => this.#io(incarnation, archive, context), async () => simSecurity)
     const common = { program, init, scheduler: this.#scheduler(incarnation), actorsMax, limits: { asksMax } }
     if (this.#threads === undefined) {
       const runtime = await LocalRuntime.start({ ...common, gateway: { type: 'network' } })
@@ -419,7 +419,7 @@ export class SimBroker {
     const journals = new JournalIndexes(disk, `${dataDir}/meta`)
     const onRequest = async (request: MainRequest): Promise<unknown> => {
       if (request.kind === 'mark-journal-use') return await this.#directory!.markJournalUse()
-      if (request.kind === 'find-groups') return await journals.find(request.ticket)
+      if (request.kind === 'find-groups') return await journals.find(request.dirtyMarker)
       return request.kind === 'scan-segment' && await scanFile(disk, request.request)
     }
     const [world, shape, random] = [this.#world, this.#threads, this.#threadRandom]
@@ -431,10 +431,10 @@ export class SimBroker {
     const url = init.config.archiveStore
     return new ArchiveService({
       openStore: async () => this.#bucket!.open(incarnation, url, this.storeFaults),
-      ...!isBucketUrl(url) && { folderRequestsMax: 4, notePath: archiveNoteOf(dataDir) },
+      ...!isBucketUrl(url) && { folderRequestsMax: 4, pointerPath: storePointerOf(dataDir) },
       clusterId: init.broker.clusterId,
       later: (delayMs, callback) => this.#later(incarnation, delayMs, callback),
-      metrics: new MetricRow(init.metrics, 0),
+      metrics: new ThreadCounters(init.metrics, 0),
       disk: this.disk,
       random: this.#random,
       clock: this.clock
@@ -453,11 +453,11 @@ export class SimBroker {
     }
   }
 
-  #ports (
+  #io (
     incarnation: Incarnation,
     archive: ArchiveService,
     { init, thread }: ThreadContext<ReactorInit>
-  ): ReactorPorts {
+  ): ReactorIo {
     const later = (delayMs: number, callback: () => void): () => void => this.#later(incarnation, delayMs, callback)
     const resolver = this.#peers.names?.resolver(incarnation, this.#scheduler(incarnation))
     return {

@@ -22,7 +22,9 @@ export function simLogger (world: World, broker: number): LogOutput {
     if (level !== 'info' && /\bclock/.test(message)) world.note('clock-alert', broker, () => '')
     if (message.includes('is a copy of a running one')) {
       world.note('twin-stops', broker, () => '')
-      if (world.noted('twin', broker) === 0) world.violate('OneIdentity', `broker ${broker} takes itself for a twin`)
+      if (world.noted('twin', broker) === 0) {
+        world.violate('OneIdentity', `broker ${broker} takes itself for a duplicate`)
+      }
     }
     if (isDefect(error)) {
       world.violate('NoDefect', `broker ${broker}: ${message}: ${(error as Error).stack ?? String(error)}`)

@@ -13,10 +13,10 @@ import {
   transactionsTopic
 } from '../../src/protocol/domain/internal-topics.ts'
 import { firstFeatureLevel } from '../../src/protocol/domain/versions.ts'
-import { journalPace } from '../../src/storage/log/journal/thread-journals.ts'
+import { journalTuning } from '../../src/storage/log/journal/thread-journals.ts'
 import { check } from '../system/cluster/checker.ts'
 import { ArchiveJudge } from './archive/archive-judge.ts'
-import { cacheSlots } from './archive/archive-pace.ts'
+import { cacheSlots } from './archive/archive-tuning.ts'
 import { runArchive } from './archive/archive-run.ts'
 import { Backups } from './backups/backups.ts'
 import { outputTopic } from './clients/caller.ts'
@@ -39,7 +39,7 @@ import { Sparse } from './clients/sparse.ts'
 import { Transactions } from './clients/transactions.ts'
 import { conditionsTopic, deletionWaitMs, Workflows } from './clients/workflows.ts'
 import { ClientNetwork } from './client-network.ts'
-import { copyMessageBytes } from './compaction-pace.ts'
+import { copyMessageBytes } from './compaction-tuning.ts'
 import { awaitRest } from './compaction-rest.ts'
 import { playPrelude } from './compaction-shape.ts'
 import type { Battlefield } from './faults/fault-kind.ts'
@@ -50,10 +50,10 @@ import { runBurst } from './health/burst.ts'
 import type { Cluster } from './health/cluster.ts'
 import { Endless } from './health/endless.ts'
 import { IdleWeek } from './idle-week.ts'
-import { type JournalCounts, paceJournals } from './journal-shape.ts'
+import { type JournalCounts, tuneJournals } from './journal-shape.ts'
 import type { Mutation } from './mutations/mutation.ts'
 import { Nemesis } from './nemesis.ts'
-import { pace } from './pace.ts'
+import { tune } from './tuning.ts'
 import { PeerNetwork } from './peer-network.ts'
 import { Player } from './scenarios/player.ts'
 import { type Scenario, shapeOfScenario } from './scenarios/scenario.ts'
@@ -199,11 +199,11 @@ export class Simulation {
 
   #runWatched (): Outcome {
     const isEager = this.#scenario === undefined || this.#endless !== undefined
-    const restorePace = undoAll(
-      pace(this.world, this.brokers, this.shape),
-      paceJournals(this.world, this.#journalCounts, (isEager && this.shape.isBrief !== true) || !!this.#moves),
+    const restoreTuning = undoAll(
+      tune(this.world, this.brokers, this.shape),
+      tuneJournals(this.world, this.#journalCounts, (isEager && this.shape.isBrief !== true) || !!this.#moves),
       // A scenario may plan a fault for the write of a certain batch, which must then not be deferred.
-      adjust(journalPace, this.#scenario === undefined ? {} : { deferredGroupBytes: 0 }),
+      adjust(journalTuning, this.#scenario === undefined ? {} : { deferredGroupBytes: 0 }),
       this.#moves?.watch() ?? undoAll()
     )
     this.#watch.begin()
@@ -214,7 +214,7 @@ export class Simulation {
       return this.shape.groupProtocols === undefined ? this.#run() : this.#runGroups()
     } finally {
       this.#watch.end()
-      restorePace()
+      restoreTuning()
     }
   }
 

@@ -39,10 +39,10 @@ export function partitionStateIn (snapshot: Uint8Array): PartitionState {
 export function sequencesIn (snapshot: Uint8Array): SequencePlace[] {
   const [form, producers] = ownerIn(snapshot)
   if (form !== 'partition-1' && form !== 'partition-2') return []
-  const [, ...rows] = decode<
+  const [, ...saved] = decode<
     [number, ...Array<readonly [id: number, epoch: number, timestamp: number, batches: readonly number[]]>]
   >(producers as Uint8Array)
-  return rows.flatMap(([producerId, , , batches]) => {
+  return saved.flatMap(([producerId, , , batches]) => {
     const places: SequencePlace[] = []
     for (let i = 0; i + 3 < batches.length; i += 4) {
       places.push({ producerId, baseSequence: batches[i]!, baseOffset: batches[i + 2]! })

@@ -67,7 +67,7 @@ export interface DelaysShape {
   readonly pauseMs: number
   /** What it takes to read the messages of a delivery, about. */
   readonly bodiesMs: number
-  /** The timing wheel names some rows twice, as it does when an entry for a row's earlier message is still in it. */
+  /** The timing wheel names some slots twice, as it does when an entry for a slot's earlier message is still in it. */
   readonly wheelRepeats: boolean
   /** A few messages that are due at once meet the limits that otherwise take tens of thousands. */
   readonly crowded: boolean

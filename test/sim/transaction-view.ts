@@ -60,9 +60,9 @@ export function transactionsOf (
 ): TransactionsSeen & { readonly settledEnd: number, readonly filedEnd: number } | undefined {
   const [form, producers, , transactions] = ownerIn(snapshot)
   if (form !== 'partition-2') return undefined
-  const [settledEnd, rows, ranges, filedEnd] = transactions as Saved
+  const [settledEnd, fields, ranges, filedEnd] = transactions as Saved
   const open = new Set<string>()
-  for (let i = 0; i < rows.length; i += 5) if (rows[i + 3] === -1) open.add(`${rows[i]} from ${rows[i + 2]}`)
+  for (let i = 0; i < fields.length; i += 5) if (fields[i + 3] === -1) open.add(`${fields[i]} from ${fields[i + 2]}`)
   const aborted = new Set<string>()
   for (let i = 0; i < ranges.length; i += 3) aborted.add(`${ranges[i]} from ${ranges[i + 1]} to ${ranges[i + 2]}`)
   const [, ...known] = decode<[number, ...SavedProducer[]]>(producers as Uint8Array)

@@ -6,7 +6,7 @@
 import { basename, dirname } from 'node:path'
 import type { Offset } from '../../src/base/ids.ts'
 import { visibleOffsetsLevel } from '../../src/protocol/domain/versions.ts'
-import { Editions } from '../../src/replication/replica/editions.ts'
+import { CompactionGenerations } from '../../src/replication/replica/compaction-generations.ts'
 import { Replica } from '../../src/replication/replica/replica.ts'
 import { HardStateStore } from '../../src/storage/disk/hard-state-store.ts'
 import { Log, type LogReplay } from '../../src/storage/log/log.ts'
@@ -143,8 +143,8 @@ export class Watch {
     return [...this.#groups.values()]
   }
 
-  /** Returns the rows that the committed entries of a partition make, in a run with workflows. */
-  rowsOf (group: GroupView): Step['rows'] {
+  /** Returns the slots that the committed entries of a partition make, in a run with workflows. */
+  slotsOf (group: GroupView): Step['slots'] {
     return this.#steps!.follow(group)
   }
 
@@ -161,10 +161,10 @@ export class Watch {
     )
   }
 
-  /** Whether a broker has started all its replicas, and none of them has amnesia. */
+  /** Whether a broker has started all its replicas, and none of them has log loss. */
   isWhole ({ number, incarnation }: SimBroker): boolean {
     return this.groups.flatMap(({ replicas }) => replicas.get(number) ?? [])
-      .every(view => view.incarnation === incarnation && this.#replicas.get(view)?.amnesia === false)
+      .every(view => view.incarnation === incarnation && this.#replicas.get(view)?.hasLogLoss === false)
   }
 
   /** Whether a replica believes to lead, while another one leads in a newer term. */
@@ -197,7 +197,7 @@ export class Watch {
     const { open } = Log
     const { append, applyRetention, truncate, restart } = Log.prototype
     const { inSync, receive, start, takeLead } = Replica.prototype
-    const { judge } = Editions.prototype
+    const { judge } = CompactionGenerations.prototype
     const { resume } = Raft.prototype
     let discards = false
     let starting: Replica
@@ -259,14 +259,18 @@ export class Watch {
       }
       return members
     }
-    Editions.prototype.judge = function (edition, out) {
-      const verdict = judge.call(this, edition, out)
+    CompactionGenerations.prototype.judge = function (generation, out) {
+      const verdict = judge.call(this, generation, out)
       discards = verdict === 'discard-log'
       return verdict
     }
     Replica.prototype.start = function (out) {
       const view = watch.#byLog.get(this.log)
-      if (view !== undefined) { for (const one of watch.#observed.started) one.started(view.group, view, this.amnesia) }
+      if (view !== undefined) {
+        for (const one of watch.#observed.started) {
+          one.started(view.group, view, this.hasLogLoss)
+        }
+      }
       starting = this
       start.call(this, out)
       // After a move it has a role at once, and may move again before it gets a message.
@@ -339,10 +343,10 @@ export class Watch {
         }
         for (const invariant of this.#observed.folded) invariant.folded(view.group, view, store, read)
       },
-      rowsSaved: (log, end, parts) => {
+      storeSaved: (log, end, parts) => {
         const view = this.#byLog.get(log)
         if (view !== undefined) {
-          for (const invariant of this.#observed.rowsSaved) invariant.rowsSaved(view.group, view, end, parts)
+          for (const invariant of this.#observed.storeSaved) invariant.storeSaved(view.group, view, end, parts)
         }
       }
     })
@@ -352,7 +356,7 @@ export class Watch {
       Object.assign(FaultyDisk.prototype, { rename, removeFolder })
       Log.open = open
       Raft.prototype.resume = resume
-      Editions.prototype.judge = judge
+      CompactionGenerations.prototype.judge = judge
       HardStateStore.open = openStore
       Object.assign(HardStateStore.prototype, { forget, save })
       Object.assign(Log.prototype, { append, applyRetention, truncate, restart })

@@ -1,9 +1,9 @@
 /** The invariants of schedules, conditions and flows accept a right history, and name what is wrong with another. */
 import t from 'tap'
-import { StoredOutcome } from '../../src/actors/partition/jobs/job-rows.ts'
+import { StoredOutcome } from '../../src/actors/partition/jobs/job-slots.ts'
 import { ruleOf } from '../../src/protocol/domain/schedules/timing.ts'
 import { Changed, EntryWriter, type JobColumns } from '../../src/storage/pending/entries.ts'
-import { RowState } from '../../src/storage/pending/rows.ts'
+import { SlotState } from '../../src/storage/pending/slots.ts'
 import { entryOf } from './entries.ts'
 import { GroupView } from './group-view.ts'
 import type { Invariant, Promises, Violate } from './invariant.ts'
@@ -16,7 +16,7 @@ import { OneRunPerTick } from './invariants/one-run-per-tick.ts'
 import { ResultStands } from './invariants/result-stands.ts'
 import { SignalsInOrder } from './invariants/signals-in-order.ts'
 import { WithinLimits } from './invariants/within-limits.ts'
-import { PlainRows } from './pending-view.ts'
+import { PlainSlots } from './pending-view.ts'
 import { plainPromises } from './plain-promises.ts'
 import { resultOf } from './workflow-observations.ts'
 import { fixedDeadline } from '../../src/storage/pending/deadlines.ts'
@@ -24,14 +24,23 @@ import { fixedDeadline } from '../../src/storage/pending/deadlines.ts'
 type Write = (entries: EntryWriter) => void
 
 const dateMs = 10_000
-const job = { due: 0, state: RowState.job, priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 1, tube: 'a' }
+const job = {
+  due: 0,
+  state: SlotState.job,
+  priority: 0,
+  attempts: 0,
+  token: 0,
+  idempotencyKey: '',
+  ttrMs: 1,
+  tube: 'a'
+}
 const put = (id: number, columns: Partial<JobColumns> = {}): Write => entries =>
   entries.putJob(id, { ...job, ...columns, due: fixedDeadline(columns.due ?? 0) }, 0)
 const move = (id: number, state: number, token: number): Write => entries =>
   entries.change(id, Changed.state | Changed.token | Changed.attempts, { state, token, attempts: 1 })
-const reserve = (id: number): Write => move(id, RowState.reserved, 7)
+const reserve = (id: number): Write => move(id, SlotState.reserved, 7)
 const complete = (id: number): Write =>
-  put(id, { state: RowState.done, due: 2 * dateMs, token: 7, optional: { outcome: StoredOutcome.completed } })
+  put(id, { state: SlotState.done, due: 2 * dateMs, token: 7, optional: { outcome: StoredOutcome.completed } })
 
 /** Commits each list of entries as one step. */
 function play<I extends Invariant> (Kind: new(violate: Violate, promises: Promises) => I, ...steps: Write[][]) {
@@ -44,10 +53,10 @@ function play<I extends Invariant> (Kind: new(violate: Violate, promises: Promis
     const batch = entries.frame(0, { type: entries.type, offsets: 1, timestampMs: dateMs })
     group.committed.push(entryOf(batch, 0, offset, 1, true))
   }
-  const plain = new PlainRows()
+  const plain = new PlainSlots()
   plain.onStep = step => invariant.stepped?.(group, { ...step, appendedMs: 0, electedMs: 0 })
   plain.follow(group)
-  return { invariant, group, found, rows: plain.rows }
+  return { invariant, group, found, slots: plain.slots }
 }
 
 t.test('SignalsInOrder', async t => {
@@ -64,7 +73,7 @@ t.test('SignalsInOrder', async t => {
 t.test('OneRunPerTick', async t => {
   const ticks = { cron: '', timeZone: '', everyMs: 1000, offsetMs: 0 }
   const rule = ruleOf({ ...ticks, windowMs: 60_000, missed: 'once', overlap: 'allow' })
-  const set = put(100, { state: RowState.schedule, due: 9000, optional: { name: 's', rule } })
+  const set = put(100, { state: SlotState.schedule, due: 9000, optional: { name: 's', rule } })
   const run = put(1, { idempotencyKey: 's@9000' })
   const advance = (droppedTicks: number): Write => entries =>
     entries.change(100, Changed.due, { due: fixedDeadline(10_000), optional: { droppedTicks } })
@@ -76,7 +85,7 @@ t.test('OneRunPerTick', async t => {
 const flow = [put(1, { optional: { parent: 2 } }), put(2)]
 
 t.test('ChildrenFirst', async t => {
-  const completeChild = put(1, { state: RowState.done, optional: { parent: 2, outcome: StoredOutcome.completed } })
+  const completeChild = put(1, { state: SlotState.done, optional: { parent: 2, outcome: StoredOutcome.completed } })
   t.same(play(ChildrenFirst, flow, [completeChild], [reserve(2)]).found, [])
   t.same(play(ChildrenFirst, flow, [reserve(2)]).found, [
     'g: at offset 1, job 2 is reserved before its child 1 has completed'
@@ -84,7 +93,7 @@ t.test('ChildrenFirst', async t => {
 })
 
 t.test('CancelledAtOnce', async t => {
-  const receipt = put(100, { state: RowState.receipt, idempotencyKey: 'cancel-job a 1' })
+  const receipt = put(100, { state: SlotState.receipt, idempotencyKey: 'cancel-job a 1' })
   const end = (id: number): Write => entries => entries.finish(id, 0, 0)
   t.same(play(CancelledAtOnce, flow, [receipt, end(1), end(2)]).found, [])
   t.same(play(CancelledAtOnce, flow, [receipt, end(1)]).found, ['job 1 is cancelled without its relatives'])
@@ -115,7 +124,7 @@ t.test('ResultStands', async t => {
 
 t.test('WithinLimits', async t => {
   const found = (optional: JobColumns['optional']): string[] =>
-    play(WithinLimits, [put(100, { state: RowState.limits, optional })], [put(1), put(2)], [reserve(1), reserve(2)])
+    play(WithinLimits, [put(100, { state: SlotState.limits, optional })], [put(1), put(2)], [reserve(1), reserve(2)])
       .found
   t.same(found({ concurrency: 2, rate: 2, perMs: 1000 }), [])
   t.same(found({ concurrency: 1 }), ['with job 2, tube a has 2 reserved jobs'])
@@ -125,19 +134,23 @@ t.test('WithinLimits', async t => {
 })
 
 t.test('AttemptsBounded', async t => {
-  const limits = put(100, { state: RowState.limits, optional: { attemptsMax: 1 } })
+  const limits = put(100, { state: SlotState.limits, optional: { attemptsMax: 1 } })
   const takenBack = (state: number): string[] =>
     play(AttemptsBounded, [limits, put(1)], [reserve(1)], [move(1, state, 0)]).found
-  t.same(takenBack(RowState.buried), [])
-  t.match(takenBack(RowState.job), [/job 1 is taken back and not buried, with a limit of 1/])
+  t.same(takenBack(SlotState.buried), [])
+  t.match(takenBack(SlotState.job), [/job 1 is taken back and not buried, with a limit of 1/])
 })
 
 t.test('NothingStuck', async t => {
   const undone = (...steps: Write[][]): string | undefined =>
-    undoneIn(play(ChildrenFirst, ...steps).rows, ['a'], dateMs)
-  t.match(undone(flow), /row 1 is overdue/)
-  t.equal(undone(flow, [move(1, RowState.buried, 0)]), undefined, 'a failed flow waits for an operator')
-  const behind = put(100, { state: RowState.schedule, due: 5000, optional: { rule: 'r', backlogMs: 6000, lastRun: 1 } })
+    undoneIn(play(ChildrenFirst, ...steps).slots, ['a'], dateMs)
+  t.match(undone(flow), /slot 1 is overdue/)
+  t.equal(undone(flow, [move(1, SlotState.buried, 0)]), undefined, 'a failed flow waits for an operator')
+  const behind = put(100, {
+    state: SlotState.schedule,
+    due: 5000,
+    optional: { rule: 'r', backlogMs: 6000, lastRun: 1 }
+  })
   t.equal(undone([behind, put(1, { due: 2 * dateMs })]), undefined, 'a backlog waits for a delayed run')
-  t.match(undone([behind]), /row 100 is overdue/, 'but not for one that has ended')
+  t.match(undone([behind]), /slot 100 is overdue/, 'but not for one that has ended')
 })

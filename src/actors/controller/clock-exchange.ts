@@ -41,7 +41,7 @@ export interface ComparedClock {
   readonly isWrong: boolean
   /** Whether a majority has confirmed or corrected the clock, or has had its time to do so. */
   readonly isCompared: boolean
-  readonly isInDoubt: boolean
+  readonly waitsForJump: boolean
   /** Returns what the machine's own clock shows. */
   read(): Pick<ClockResponse, 'wallMs' | 'isConfirmed'>
   readDates(): Pick<ClockResponse, 'expiryMs' | 'majorityExpiryMs' | 'estimateMs'>
@@ -49,7 +49,7 @@ export interface ComparedClock {
   heard(member: MemberId, response: ClockResponse): void
 }
 
-export interface ClockExchangeParts {
+export interface ClockExchangeDependencies {
   readonly clock: ComparedClock
   readonly state: MetadataState
   readonly others: () => MemberId[]
@@ -57,39 +57,41 @@ export interface ClockExchangeParts {
 }
 
 export class ClockExchange {
-  readonly #parts: ClockExchangeParts
+  readonly #dependencies: ClockExchangeDependencies
   #peers: readonly MemberId[] = []
   /** The number of brokers that compared their clocks at the last update. */
   #brokers = -1
   #beats = 0
   #askedAt = 0
 
-  constructor (parts: ClockExchangeParts) {
-    this.#parts = parts
+  constructor (dependencies: ClockExchangeDependencies) {
+    this.#dependencies = dependencies
   }
 
   /** Call it after each of the controller's messages. */
   follow (now: number): void {
-    const { featureLevel, brokers, topics } = this.#parts.state
+    const { featureLevel, brokers, topics } = this.#dependencies.state
     const count = featureLevel < clockLevel ? 0 : brokers.size
     // Just after a start, the level may not be replayed yet. Without topics there is no need to decide.
     if (count + topics.size === 0) return
-    if (count === this.#brokers && (now - this.#askedAt < retryMs || this.#parts.clock.isCompared)) return
+    if (count === this.#brokers && (now - this.#askedAt < retryMs || this.#dependencies.clock.isCompared)) return
     this.#brokers = count
     this.#askAll(now)
   }
 
   tick (now: number): void {
-    if (this.#brokers > 1 && (++this.#beats % calmBeats === 0 || this.#parts.clock.isInDoubt)) this.#askAll(now)
+    if (this.#brokers > 1 && (++this.#beats % calmBeats === 0 || this.#dependencies.clock.waitsForJump)) {
+      this.#askAll(now)
+    }
   }
 
   /** Asks a peer whose link has come up. */
   ask (member: MemberId, now: number): void {
-    if (this.#peers.includes(member)) this.#parts.send(member, { kind: 'clock-request', askedAt: now })
+    if (this.#peers.includes(member)) this.#dependencies.send(member, { kind: 'clock-request', askedAt: now })
   }
 
   receive (from: MemberId, message: ClockMessage): void {
-    const { clock, state, send } = this.#parts
+    const { clock, state, send } = this.#dependencies
     const { askedAt } = message
     if (message.kind === 'clock-request') {
       const dates = state.featureLevel >= sharedExpiryLevel && clock.readDates()
@@ -101,8 +103,8 @@ export class ClockExchange {
 
   #askAll (now: number): void {
     this.#askedAt = now
-    this.#peers = this.#brokers > 0 ? this.#parts.others() : []
-    this.#parts.clock.compareWith(this.#peers)
+    this.#peers = this.#brokers > 0 ? this.#dependencies.others() : []
+    this.#dependencies.clock.compareWith(this.#peers)
     for (const member of this.#peers) this.ask(member, now)
   }
 }

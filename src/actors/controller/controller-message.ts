@@ -8,9 +8,14 @@ import type {
   PartitionDrained,
   PartitionStarted
 } from '../../replication/replica/placement-messages.ts'
-import type { ControllerIn, MemberPaused, MemberStatus, TwinRejected } from '../../replication/replica/link-messages.ts'
+import type {
+  ControllerIn,
+  MemberPaused,
+  MemberStatus,
+  DuplicateRejected
+} from '../../replication/replica/link-messages.ts'
 import type { ReplicaMessage } from '../../replication/replica/replica.ts'
-import type { ClaimExpired } from './degraded/own-claims.ts'
+import type { ReportExpired } from './degraded/own-reports.ts'
 import type { JoinAttempted } from './rejoin.ts'
 import type { ShutdownHandoverStep } from './shutdown-handover.ts'
 import type { RetryPlacement } from './local-replicas.ts'
@@ -42,10 +47,10 @@ export type ControllerMessage =
   ControllerIn |
   MemberStatus |
   MemberPaused |
-  TwinRejected |
+  DuplicateRejected |
   LeaderElected |
   LeaderResigned |
-  ClaimExpired |
+  ReportExpired |
   ClearingStep |
   PartitionStarted |
   PartitionsPlaced |

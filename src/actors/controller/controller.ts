@@ -33,9 +33,9 @@ import { ShutdownHandover } from './shutdown-handover.ts'
 import { MetadataCopies } from './degraded/metadata-copies.ts'
 import { MetadataLag } from './degraded/metadata-lag.ts'
 import { SpareProducerIds } from './degraded/spare-producer-ids.ts'
-import { OwnClaims } from './degraded/own-claims.ts'
+import { OwnReports } from './degraded/own-reports.ts'
 import { Fitness } from './fitness/fitness.ts'
-import { Twins } from './twins.ts'
+import { DuplicateBrokers } from './duplicate-brokers.ts'
 import { Forwards } from './forwards.ts'
 import { Gossip } from './gossip.ts'
 import { GroupHandover } from './group-handover.ts'
@@ -71,7 +71,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #publisher: Publisher
   readonly #security: SecurityFeed
   readonly #gossip: Gossip
-  readonly #claims: OwnClaims
+  readonly #ownReports: OwnReports
   readonly #lag: MetadataLag
   readonly #copies: MetadataCopies
   readonly #spareIds: SpareProducerIds
@@ -87,7 +87,7 @@ export class Controller implements Actor<ControllerMessage> {
   readonly #fullBrokers: FullBrokers
   readonly #clocks: ClockExchange
   readonly #rejoin: Rejoin
-  readonly #twins: Twins
+  readonly #duplicates: DuplicateBrokers
   readonly #cuts: MetadataCuts
   readonly #changes: CommittedChanges
   /** The members that are reachable and not shutting down. */
@@ -143,7 +143,7 @@ export class Controller implements Actor<ControllerMessage> {
       others: () => this.#others(),
       threadPorts: threads?.ports
     })
-    this.#claims = new OwnClaims({ options, leaders, gossip: this.#gossip, learn: report => this.#learn(report) })
+    this.#ownReports = new OwnReports({ options, leaders, gossip: this.#gossip, learn: report => this.#learn(report) })
     this.#spareIds = new SpareProducerIds(state, (request, respond) => this.#request(request, respond))
     this.#replicasNotice = new ReplicasNotice(options)
     this.#groupHandover = new GroupHandover({ self, groups: options.groups, state, leaders, replicas })
@@ -170,7 +170,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#fullBrokers = new FullBrokers({ ...links, options, changed })
     this.#clocks = new ClockExchange({ ...links, clock: options.clock })
     this.#rejoin = new Rejoin(options, state)
-    this.#twins = new Twins(options, state, this.#present)
+    this.#duplicates = new DuplicateBrokers(options, state, this.#present)
     this.#cuts = new MetadataCuts(options, this.#metadata, leaders)
     this.#changes = new CommittedChanges({
       options,
@@ -242,7 +242,7 @@ export class Controller implements Actor<ControllerMessage> {
         break
       case 'controller-in':
         this.#fitness.heard(message.from)
-        this.#twins.heard(now)
+        this.#duplicates.heard(now)
         this.#gossip.heard(message.from, out)
         this.#onPeerMessage(message.from, message.body as BetweenMessage)
         break
@@ -250,22 +250,22 @@ export class Controller implements Actor<ControllerMessage> {
         this.#fitness.paused(message.member)
         break
       case 'twin-rejected':
-        return this.#twins.rejected(message, out, now)
+        return this.#duplicates.rejected(message, out, now)
       case 'member-status':
-        this.#twins.link(message)
+        this.#duplicates.link(message)
         this.#linkChanged(message)
         break
       case 'leader-elected':
         this.#leaderElected(message)
         break
       case 'leader-resigned':
-        this.#claims.ended(message, out)
+        this.#ownReports.ended(message, out)
         break
       case 'claim-expired':
-        this.#claims.expire(message, out, now)
+        this.#ownReports.expire(message, out, now)
         break
       case 'partition-started':
-        if (message.leads !== true) this.#claims.ended(message, out)
+        if (message.leads !== true) this.#ownReports.ended(message, out)
         this.#tellIntent(message.topicId, message.partition)
         break
       case 'partitions-placed':
@@ -347,7 +347,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (message.kind === 'turn-end') this.#endTurn()
     const event = this.#host.receive(message, this.#out, this.#now)
     if (event === 'cut') {
-      this.#options.note({ refusal: this.#options.replica.log.rejection }, 'the metadata log rejects writes')
+      this.#options.info({ refusal: this.#options.replica.log.rejection }, 'the metadata log rejects writes')
     }
   }
 
@@ -373,7 +373,7 @@ export class Controller implements Actor<ControllerMessage> {
 
   #activate (out: Outbox): void {
     const options = this.#options
-    options.note({ term: options.replica.term }, 'this is the active controller')
+    options.info({ term: options.replica.term }, 'this is the active controller')
     this.#active = new Active(this.#state, {
       options,
       leaders: this.#leaders,
@@ -398,7 +398,7 @@ export class Controller implements Actor<ControllerMessage> {
   /** Stops being the active controller. Requests that were waiting for a commit have been notified by now. */
   #deactivate (out: Outbox): void {
     const active = this.#active!
-    this.#options.note({ term: active.term }, 'this is no longer the active controller')
+    this.#options.info({ term: active.term }, 'this is no longer the active controller')
     this.#active = undefined
     active.end(out)
   }
@@ -423,7 +423,7 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   #request (request: ActiveRequest, respondToClient: Respond): void {
-    const refusal = this.#twins.refusal(request)
+    const refusal = this.#duplicates.refusal(request)
     if (refusal !== undefined) return respondToClient(refusal, this.#out)
     const respond = awaitLeaders(request, respondToClient, {
       creations: this.#creations,
@@ -548,7 +548,7 @@ export class Controller implements Actor<ControllerMessage> {
     if (requested.kind === 'register-broker' && requested.member !== from) return
     const respond: Respond = reply =>
       this.#send(from, { kind: 'forward-answered', life, number, reply, endOffset: this.#options.entries.appliedEnd })
-    const refusal = this.#twins.refusal(requested)
+    const refusal = this.#duplicates.refusal(requested)
     if (refusal !== undefined) respond(refusal, this.#out)
     else if (this.#active !== undefined) this.#active.handle(requested, respond, this.#out, this.#now)
     else respond(rejection(requested, ErrorCode.NOT_CONTROLLER, controllerRefusals.moved), this.#out)
@@ -611,7 +611,7 @@ export class Controller implements Actor<ControllerMessage> {
     // Ignoring the report is safe, because the actor is asked to repeat it when the confirmation arrives.
     const actor = this.#replicas.actorOf(topicId, partition)
     if (actor === noActor) return
-    this.#claims.elected(message, actor, this.#out, this.#now)
+    this.#ownReports.elected(message, actor, this.#out, this.#now)
     // The partition reports another version of its replica assignment than the metadata has, for example because its
     // actor has restarted. Send it the current assignment.
     if (this.#isClustered && this.#state.topics.get(topicId)?.partitions[partition]?.generation !== generation) {
@@ -662,7 +662,7 @@ export class Controller implements Actor<ControllerMessage> {
     this.#shutdownHandover.resign(cause, this.#out, this.#now)
     if (this.#options.capacities?.tick() === true) this.#tellCapacity(this.#others())
     this.#gossip.refresh(this.#out)
-    this.#claims.watchMoves(this.#replicas, this.#out)
+    this.#ownReports.watchMoves(this.#replicas, this.#out)
     if (this.#lag.check(this.#fitness.isLost(this.#leader))) this.#publisher.cluster(this.#out)
     this.#copies.tick()
     this.#spareIds.tick(this.#out, this.#now)

@@ -107,7 +107,7 @@ export interface ControllerOptions {
   /** Reports that the cluster has removed or replaced this broker, and stops the broker if it serves clients. */
   readonly onRemoved: (reason: string, isServing: boolean) => Effect
   /** Stops this broker, because it runs on a copy of the folder of a running one. */
-  readonly onTwin: (reason: string) => Effect
+  readonly onDuplicate: (reason: string) => Effect
   /** Whether the peer that gave this reason knows an older registration of this broker than its folder does. */
   readonly isOutdated?: (reason: string) => boolean
   readonly random: RandomSource
@@ -129,7 +129,7 @@ export interface ControllerOptions {
   readonly usedBytes: () => number
   readonly disk: DiskHealth
   readonly clock: ComparedClock
-  readonly warn: ControllerOptions['note']
+  readonly warn: ControllerOptions['info']
   /** Writes a log line. */
-  readonly note: (fields: Readonly<Record<string, unknown>>, text: string) => void
+  readonly info: (fields: Readonly<Record<string, unknown>>, text: string) => void
 }

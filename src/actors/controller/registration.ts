@@ -9,7 +9,7 @@ import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { MemberId, NodeId } from '../../base/ids.ts'
 import {
   agreedRetentionLevel,
-  archiveNoteLevel,
+  storePointerLevel,
   offsetsRetentionLevel,
   securityLevel
 } from '../../protocol/domain/versions.ts'
@@ -127,7 +127,7 @@ export function atLevel (body: BrokerRegistration, level: number): BrokerRegistr
     ...level >= securityLevel && listeners && { listeners },
     ...level >= offsetsRetentionLevel && offsetsRetentionMs !== undefined && { offsetsRetentionMs },
     ...level >= agreedRetentionLevel && retention && { retention },
-    ...level >= archiveNoteLevel && storeTag !== undefined && { storeTag }
+    ...level >= storePointerLevel && storeTag !== undefined && { storeTag }
   }
 }
 

@@ -21,7 +21,7 @@ import { collision } from './registration.ts'
 
 const joinBackOff = { firstMs: 1000, msMax: 4000 }
 /** A starting broker stops claiming its node id once another has been using it for this many session timeouts. */
-const claimSessions = 10
+const collisionSessions = 10
 
 /** The outcome of one round of join requests. */
 export interface JoinAttempted extends Message {
@@ -34,14 +34,14 @@ export interface JoinAttempted extends Message {
   readonly isRemoved?: true
 }
 
-type RejoinOptions = Pick<ControllerOptions, 'comeBack' | 'isFresh' | 'note' | 'onRemoved' | 'registration' | 'timing'>
+type RejoinOptions = Pick<ControllerOptions, 'comeBack' | 'isFresh' | 'info' | 'onRemoved' | 'registration' | 'timing'>
 
 export class Rejoin {
   readonly #options: RejoinOptions
   readonly #state: MetadataState
   #isBack: boolean
   #collidingSince = Infinity
-  #hasClaimExpired = false
+  #hasYielded = false
   /** When this broker started or last knew a leader, to detect long absences. Infinity after a rejected join. */
   #inTouchAt: number | undefined
   /** Whether this broker was out of contact for a session timeout, and must check that it is still a member. */
@@ -59,7 +59,7 @@ export class Rejoin {
   }
 
   get yields (): boolean {
-    return (this.#isBack || this.#hasClaimExpired) && this.#state.featureLevel >= admissionLevel
+    return (this.#isBack || this.#hasYielded) && this.#state.featureLevel >= admissionLevel
   }
 
   get isRejected (): boolean {
@@ -86,7 +86,7 @@ export class Rejoin {
     // the active controller can report such a collision, so any other outcome restarts the measurement.
     const collides = rejection === collision(this.#options.registration).errorMessage
     this.#collidingSince = collides ? Math.min(this.#collidingSince, now) : Infinity
-    this.#hasClaimExpired ||= now - this.#collidingSince > claimSessions * this.#options.timing.sessionMs
+    this.#hasYielded ||= now - this.#collidingSince > collisionSessions * this.#options.timing.sessionMs
     // No broker accepted or rejected the join request, so keep the result of the previous attempt.
     if (peers.length === 0 && rejection === undefined) return
     // After a rejection, keep asking until the active controller accepts this broker or says that it was removed. Do so
@@ -96,7 +96,7 @@ export class Rejoin {
     if (rejection !== undefined && rejection !== this.#rejection) {
       const outcome = isServing ? 'restart it' : 'it serves no clients until it can rejoin'
       if (isRemoved === true) out.effect(this.#options.onRemoved(rejection, isServing))
-      else this.#options.note({ refusal: rejection }, `the cluster rejected this broker: ${outcome}`)
+      else this.#options.info({ refusal: rejection }, `the cluster rejected this broker: ${outcome}`)
     }
     this.#rejection = rejection
   }

@@ -60,13 +60,13 @@ export class SelfRegistration {
    * lost. The request is idempotent.
    */
   register (request: (registration: RegisterBroker, respond: Respond) => void): void {
-    const { nodeId, member, note } = this.#options
+    const { nodeId, member, info } = this.#options
     const registration = atLevel(this.#options.registration, this.#state.featureLevel)
     const isRegistered = (): boolean => isCurrent(this.#state.brokers.get(nodeId), member, registration)
     if (isRegistered()) return
     request({ kind: 'register-broker', nodeId, member, body: registration }, reply => {
       const complaint = 'errorMessage' in reply && !isRegistered() ? reply.errorMessage : null
-      if (complaint !== null && complaint !== this.#lastWarning) note({ complaint }, 'this broker could not register')
+      if (complaint !== null && complaint !== this.#lastWarning) info({ complaint }, 'this broker could not register')
       this.#lastWarning = complaint
     })
   }

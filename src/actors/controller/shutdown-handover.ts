@@ -43,7 +43,7 @@ export interface ShutdownHandoverStep extends Message {
 }
 const handoverStep: ShutdownHandoverStep = { kind: 'shutdown-handover-step' }
 
-export interface ShutdownHandoverParts {
+export interface ShutdownHandoverDependencies {
   readonly self: MemberId
   readonly replica: Replica
   readonly leaders: LeadersTable
@@ -55,7 +55,7 @@ export interface ShutdownHandoverParts {
 }
 
 export class ShutdownHandover {
-  readonly #parts: ShutdownHandoverParts
+  readonly #dependencies: ShutdownHandoverDependencies
   readonly #requests: BrokerLeaving[] = []
   #begunAt = 0
   #progressedAt = 0
@@ -71,8 +71,8 @@ export class ShutdownHandover {
   /** The successor that each partition was last offered to. */
   readonly #offeredTo = new Map<string, MemberId>()
 
-  constructor (parts: ShutdownHandoverParts) {
-    this.#parts = parts
+  constructor (dependencies: ShutdownHandoverDependencies) {
+    this.#dependencies = dependencies
   }
 
   ask (request: BrokerLeaving, out: Outbox, now: number): void {
@@ -90,7 +90,7 @@ export class ShutdownHandover {
     const left = this.#handOver(stepPartitionsMax, out, now)
     const leads = this.#handOverMetadata(out, now)
     if (left < this.#leftMin) [this.#leftMin, this.#progressedAt] = [left, now]
-    const { self, leaders } = this.#parts
+    const { self, leaders } = this.#dependencies
     const isDraining = leaders.ledBy(self).some(report => this.#isDraining(keyOf(report), now))
     if (isDraining) this.#progressedAt = now
     const deadline = Math.min(this.#progressedAt + this.#requests[0]!.timeoutMs, this.#begunAt + leaveMsMax)
@@ -111,7 +111,7 @@ export class ShutdownHandover {
 
   /** Call it when another broker begins to stop. A transfer that was ordered seconds ago may still wait for a drain. */
   cancelTransfers (to: MemberId, out: Outbox): void {
-    const { self, leaders, replicas } = this.#parts
+    const { self, leaders, replicas } = this.#dependencies
     for (const { topicId, partition, voters } of leaders.ledBy(self)) {
       const actor = replicas.actorOf(topicId, partition)
       if (actor !== noActor && voters.includes(to)) out.tell<CancelTransfer>(actor, { kind: 'cancel-transfer', to })
@@ -133,7 +133,7 @@ export class ShutdownHandover {
   /** The followers are told too, because they may yet be elected. */
   #beginDrain (out: Outbox, now: number): void {
     this.#drainEndsAt = now + drainMsMax
-    for (const { actor } of this.#parts.replicas.raftGroups()) {
+    for (const { actor } of this.#dependencies.replicas.raftGroups()) {
       out.tell<DrainPartition>(actor, { kind: 'drain-partition' })
     }
   }
@@ -144,12 +144,12 @@ export class ShutdownHandover {
 
   /** A stalled disk cannot save a vote. If a successor needed that vote, the group would be left without a leader. */
   #canElect (voters: readonly MemberId[]): boolean {
-    return this.#unfitCause !== 'disk' || 2 * voters.filter(this.#parts.mayLead).length > voters.length
+    return this.#unfitCause !== 'disk' || 2 * voters.filter(this.#dependencies.mayLead).length > voters.length
   }
 
   /** Starts some leadership transfers. Returns how many partitions led here could still move to another broker. */
   #handOver (partitionsMax: number, out: Outbox, now: number): number {
-    const { self, leaders, replicas } = this.#parts
+    const { self, leaders, replicas } = this.#dependencies
     const given = new Map<MemberId, number>()
     let left = 0
     const led = Array.from(leaders.ledBy(self), report => {
@@ -178,7 +178,7 @@ export class ShutdownHandover {
     given: ReadonlyMap<MemberId, number>,
     failed?: MemberId
   ): MemberId | undefined {
-    const { self, mayLead, isShaky } = this.#parts
+    const { self, mayLead, isShaky } = this.#dependencies
     if (!this.#canElect(voters)) return undefined
     // A flapping link may fail during the transfer, which then blocks writes until it times out.
     const penaltyOf = (member: MemberId): number =>
@@ -195,7 +195,7 @@ export class ShutdownHandover {
 
   /** Tries to transfer the leadership of the metadata log. Returns whether there is a transfer to wait for. */
   #handOverMetadata (out: Outbox, now: number): boolean {
-    const { self, replica, mayLead } = this.#parts
+    const { self, replica, mayLead } = this.#dependencies
     if (replica.role !== 'leader') return false
     const { voters } = replica.configuration
     const others = replica.progress().filter(({ member, inSync }) =>

@@ -10,7 +10,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import { type Dates, expiryMsOf } from '../../base/timing/dates.ts'
-import type { CheckpointPace } from './checkpoint-pace.ts'
+import type { CheckpointThrottle } from './checkpoint-throttle.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { Log } from '../../storage/log/log.ts'
@@ -32,7 +32,7 @@ import type { MetadataRead } from '../controller/messages.ts'
 const maintenanceMs = 1000
 /** A round comes early by less than this, so that many partitions share one wake-up, but not all the same one. */
 const gridMs = 100
-/** A checkpoint that would spare recovery this many bytes does not wait for its place in the {@link CheckpointPace}. */
+/** A checkpoint that would spare recovery this many bytes does not wait for the {@link CheckpointThrottle}. */
 const promptCheckpointBytes = 1024 * 1024
 /** A steady trickle into the journal gets a checkpoint only in one of this many rounds, and at its end. */
 const journaledRounds = 5
@@ -49,7 +49,7 @@ const producerIdleMsMax = 24 * 3600 * 1000
  */
 const retryPeriodMs = 10 * 60_000
 /** How often retention is checked, and the length of the first {@link retryPeriodMs}. Simulations shorten both. */
-export const retentionPace = { checkMs: 30_000, firstRetryPeriodMs: retryPeriodMs }
+export const retentionTiming = { checkMs: 30_000, firstRetryPeriodMs: retryPeriodMs }
 
 interface MaintenanceDue extends Message {
   readonly kind: 'maintenance'
@@ -73,7 +73,7 @@ export interface MaintenanceOptions extends Dates {
   readonly compaction: Compaction
   readonly tiering: Tiering
   readonly check: BatchCheck
-  readonly checkpoints: CheckpointPace | undefined
+  readonly checkpoints: CheckpointThrottle | undefined
   readonly tableMemory?: TableMemory | undefined
   readonly limits: () => PartitionConfig
   /** Omitted if the settings cannot be outdated, as on a standalone broker or in the partition of jobs. */
@@ -165,7 +165,7 @@ export class Maintenance {
    */
   #checkMs (): number {
     const { compaction, segmentMs } = this.#options.limits()
-    return Math.min(retentionPace.checkMs, compaction.isEnabled ? Math.max(maintenanceMs, segmentMs) : Infinity)
+    return Math.min(retentionTiming.checkMs, compaction.isEnabled ? Math.max(maintenanceMs, segmentMs) : Infinity)
   }
 
   receive (message: MaintenanceMessage, out: Outbox, now: number): void {
@@ -307,7 +307,7 @@ export class Maintenance {
 
   /** Archived files go as soon as a snapshot covers them, because a small disk could fill before the next check. */
   #mayFreeArchived (): boolean {
-    return this.#options.state.archive?.hasRows === true && this.#replica.log.snapshotOffset > this.#retainedWith
+    return this.#options.state.archive?.hasExtents === true && this.#replica.log.snapshotOffset > this.#retainedWith
   }
 
   /** Allows the log to remove the files that the saved snapshot covers. */
@@ -362,7 +362,7 @@ export class Maintenance {
 
   /** Returns the offset where recent batches begin. They may still be retried, so their producers must not expire. */
   #recentFrom (now: number): number {
-    this.#recent.untilMs ??= now + retentionPace.firstRetryPeriodMs
+    this.#recent.untilMs ??= now + retentionTiming.firstRetryPeriodMs
     const { nextFrom, untilMs } = this.#recent
     if (now >= untilMs) this.#recent = { from: nextFrom, nextFrom: this.#endSeen, untilMs: now + retryPeriodMs }
     return this.#recent.from
@@ -395,7 +395,7 @@ export class Maintenance {
     const { guard, tiering, wallMs } = this.#options
     if (guard === undefined) return true
     const { log } = this.#replica
-    const isDue = tiering.archiver?.hasExpiredRows(now) === true || tiering.archiver?.checks.isWaiting === true ||
+    const isDue = tiering.archiver?.hasExpiredExtents(now) === true || tiering.archiver?.checks.isWaiting === true ||
       log.mayHaveExpired({
         local: tiering.localRetention(now),
         wallMs: wallMs(now),

@@ -1,6 +1,6 @@
 /** What the actor of a partition is created with, and what it receives. */
 import type { TableMemory } from './table-memory.ts'
-import type { CheckpointPace } from './checkpoint-pace.ts'
+import type { CheckpointThrottle } from './checkpoint-throttle.ts'
 import type { Effect } from '../../base/effect.ts'
 import type { ActorId, Offset, PartitionIndex, ThreadIndex, TopicId } from '../../base/ids.ts'
 import type { ProducerStates } from '../../storage/log/recovery/state-snapshots.ts'
@@ -71,7 +71,7 @@ export interface PartitionOptions extends JobSettings, Omit<PendingMessagesOptio
   readonly replica: Replica
   readonly lifecycle?: ReplicaLifecycle
   readonly config: PartitionConfig
-  readonly checkpoints?: CheckpointPace
+  readonly checkpoints?: CheckpointThrottle
   readonly tableMemory?: TableMemory
   /** See pending/replay-pause.ts. */
   readonly replayMemory?: { readonly leftBytes: number, readonly brinkBytes: number }

@@ -2,7 +2,7 @@
 import { letterFenceLevel } from '../../protocol/domain/versions.ts'
 import { agreedRetention, graceOf } from '../../config/agreed-retention.ts'
 import type { BrokerConfig } from '../../config/config.ts'
-import { claimSetting, holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
+import { retrySourceKey, holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
 import { heldBy, isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../../config/topic-config.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
@@ -134,9 +134,9 @@ export function partitionConfig (config: BrokerConfig, topic: TopicConfig, featu
     waitingCodec: (Codec as Partial<Record<string, Codec>>)[topic['compression.type'] ?? 'producer'],
     checkRecords: config.logCheckRecords,
     delaysByHeaders: topic['ringmq.delay'] === 'true',
-    holdsFailures: Boolean(topic[claimSetting]),
+    holdsFailures: Boolean(topic[retrySourceKey]),
     delayMsMax: number(config, topic, 'ringmq.delay.max'),
-    pendingRowsMax: number(config, topic, 'ringmq.pending.max'),
+    pendingMax: number(config, topic, 'ringmq.pending.max'),
     halfTimeoutMs: number(config, topic, 'ringmq.half.timeout.ms'),
     halfCheckMs: number(config, topic, 'ringmq.half.check.interval.ms'),
     halfChecksMax: number(config, topic, 'ringmq.half.check.max'),

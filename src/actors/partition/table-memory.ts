@@ -24,7 +24,7 @@ export const dueMessageBytes = 128
 export const fullOutcomesMax = 524_288
 const [outcomeBytes, dedupEntryBytes] = [24, 40]
 /** The snapshot of a smaller state never waits. */
-const pacedBytesMin = 64 * 1024
+const throttledBytesMin = 64 * 1024
 /** Limits the segments that a thread closes to free their indexes, because each costs files and syncs. */
 export const earlyRolls = { perSecond: 16, indexBytesMin: 32 * 1024 }
 
@@ -58,7 +58,7 @@ export class TableMemory {
   get isCrowded (): boolean {
     let count = 0
     for (const { store, leads } of this.#tables()) {
-      if (leads && store?.rows.jobs === undefined) count += store?.rows.count ?? 0
+      if (leads && store?.slots.jobs === undefined) count += store?.slots.count ?? 0
     }
     return count * dueMessageBytes > this.#roomBytes
   }
@@ -66,7 +66,7 @@ export class TableMemory {
   /** Whether a routine snapshot may be taken now. Under an even load, all partitions want theirs in the same second. */
   admitSnapshot ({ producers, dedup }: Tables['state']): boolean {
     const bytes = producers.memoryBytes + dedupEntryBytes * (dedup?.size ?? 0)
-    if (bytes < pacedBytesMin) return true
+    if (bytes < throttledBytesMin) return true
     if (this.#snapshotBytesLeft <= 0) return false
     this.#snapshotBytesLeft -= bytes
     return true
@@ -109,13 +109,13 @@ export class TableMemory {
       bytes.producers += producers.memoryBytes
       bytes.deduplication += dedupEntryBytes * (dedup?.size ?? 0)
       if (store === undefined) continue
-      const { rows } = store
-      bytes[rows.jobs === undefined ? 'waiting_messages' : 'jobs'] += rows.memoryBytes +
+      const { slots } = store
+      bytes[slots.jobs === undefined ? 'waiting_messages' : 'jobs'] += slots.memoryBytes +
         outcomeBytes * store.outcomes.count
-      if (rows.jobs === undefined) outcomes.push(store.outcomes)
-      else if (leads) bytes.jobs += leaderJobBytes * rows.end
+      if (slots.jobs === undefined) outcomes.push(store.outcomes)
+      else if (leads) bytes.jobs += leaderJobBytes * slots.end
       // A follower must keep room to become the leader.
-      else expectedBytes += leaderJobBytes * rows.end
+      else expectedBytes += leaderJobBytes * slots.end
     }
     // Under an even load, all indexes double at about the same time, and their old arrays remain until a collection.
     this.#excessIndexBytes = bytes.partitions - this.#roomBytes / 2

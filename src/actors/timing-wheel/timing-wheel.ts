@@ -101,12 +101,12 @@ export class TimingWheelActor implements Actor<TimingWheelMessage> {
     this.#departed.push(number)
   }
 
-  readonly #take = (number: number, row: number): void => {
+  readonly #take = (number: number, item: number): void => {
     const owner = this.#owners[number]
     if (owner === undefined) return
     const items = this.#due.get(owner)
-    if (items === undefined) this.#due.set(owner, [row])
-    else items.push(row)
+    if (items === undefined) this.#due.set(owner, [item])
+    else items.push(item)
   }
 
   /** Notifies actors of their due items. Returns whether any were due, including those left for the next call. */

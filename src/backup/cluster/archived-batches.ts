@@ -7,7 +7,7 @@ import { getObject } from '../../storage/objects/objects.ts'
 import type { Store } from '../../storage/objects/store.ts'
 
 /**
- * Returns a row's batches from the range's start to the end of one chunk, or undefined if there are none. They end
+ * Returns an extent's batches from the range's start to the end of one chunk, or undefined if there are none. They end
  * before a gap, which stands for entries that only the log has, such as delayed messages.
  */
 export async function archivedBatches (archive: Store, folder: string, index: string, range: Range) {

@@ -11,7 +11,7 @@ import { zeroUuid } from '../../protocol/schema.ts'
 import { BackupError } from '../../storage/objects/backup-error.ts'
 import type { ArchiveOf } from '../copy/history-copier.ts'
 import type { LogBounds, PartitionName } from '../manifest.ts'
-import { type ClusterFacts, type ClusterPort, type DescribedCluster, TopicDeleted } from '../source.ts'
+import { type ClusterFacts, type ClusterIo, type DescribedCluster, TopicDeleted } from '../source.ts'
 
 /** How long a backup waits for the cluster. Tests lower these. */
 export const clusterWaits = {
@@ -84,7 +84,7 @@ export interface BrokersOptions {
 }
 
 export class Brokers {
-  readonly port: ClusterPort
+  readonly io: ClusterIo
   readonly archiveOf: ArchiveOf | undefined
   /** The shortest time in which any broker has responded. */
   roundTripMs = Infinity
@@ -101,8 +101,8 @@ export class Brokers {
   readonly #onWarning: BrokersOptions['onWarning']
   readonly #warned = new Set<string>()
 
-  constructor (port: ClusterPort, { signal, onWarning, archiveOf }: BrokersOptions) {
-    this.port = port
+  constructor (io: ClusterIo, { signal, onWarning, archiveOf }: BrokersOptions) {
+    this.io = io
     this.archiveOf = archiveOf
     this.#signal = signal
     this.#onWarning = onWarning
@@ -135,7 +135,7 @@ export class Brokers {
   }
 
   async ids (): Promise<readonly number[]> {
-    return await this.port.brokers().catch(rethrow)
+    return await this.io.brokers().catch(rethrow)
   }
 
   warnOnce (partition: string, text: string): void {
@@ -150,9 +150,9 @@ export class Brokers {
     request: RequestToWrite<Api>
   ): Promise<ResponseToRead<Api>> {
     if (broker < 0) throw new Unavailable('there is no leader')
-    const sentMs = this.port.clock.monotonicMs()
-    const response = await this.port.request(broker, api, request).catch(rethrow)
-    this.roundTripMs = Math.min(this.roundTripMs, this.port.clock.monotonicMs() - sentMs)
+    const sentMs = this.io.clock.monotonicMs()
+    const response = await this.io.request(broker, api, request).catch(rethrow)
+    this.roundTripMs = Math.min(this.roundTripMs, this.io.clock.monotonicMs() - sentMs)
     const { errorCode, errorMessage } = response as ResponseToRead<typeof backupStep>
     switch (errorCode) {
       case ErrorCode.NONE:
@@ -195,7 +195,7 @@ export class Brokers {
     return {
       facts: facts as ClusterFacts,
       partitions: byKey,
-      wallMs: response.wallMs || this.port.clock.wallMs(),
+      wallMs: response.wallMs || this.io.clock.wallMs(),
       broker,
       bounds: response.partitions[0]?.bounds as LogBounds | undefined
     }
@@ -203,7 +203,7 @@ export class Brokers {
 
   /** Repeats `attempt` while it throws {@link Unavailable}, for `waitMs` after its first failure. */
   async retrying<Result> (waitMs: number, attempt: (isRetry: boolean) => Promise<Result>): Promise<Result> {
-    const { clock, random } = this.port
+    const { clock, random } = this.io
     let untilMs: number | undefined
     for (let failures = 1;; failures++) {
       this.#signal?.throwIfAborted()
@@ -214,7 +214,7 @@ export class Brokers {
         if (!(error instanceof Unavailable) || error.errorCode === ErrorCode.RESOURCE_NOT_FOUND) throw error
         if (clock.monotonicMs() >= (untilMs ??= clock.monotonicMs() + waitMs)) throw error
       }
-      await this.port.sleep(backOffMs(clusterWaits.retry, failures, random), this.#signal)
+      await this.io.sleep(backOffMs(clusterWaits.retry, failures, random), this.#signal)
     }
   }
 }

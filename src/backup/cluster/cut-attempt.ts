@@ -52,7 +52,7 @@ export class CutAttempt {
   constructor (brokers: Brokers, excluded: readonly string[]) {
     this.#brokers = brokers
     this.#excluded = new Set(excluded)
-    this.#cutId = Math.max(1, uint53(brokers.port.random))
+    this.#cutId = Math.max(1, uint53(brokers.io.random))
   }
 
   /** Has each partition's leader take a hold, and waits for the partitions that have no leader. */
@@ -60,7 +60,7 @@ export class CutAttempt {
     this.#keepRenewing().catch(() => {})
     await this.#brokers.retrying(clusterWaits.leaderMs, async () => {
       const description = await this.#brokers.describe(noCut)
-      this.#clockOffsetMs = description.wallMs - this.#brokers.port.clock.monotonicMs()
+      this.#clockOffsetMs = description.wallMs - this.#brokers.io.clock.monotonicMs()
       this.#replicas = this.#included(description)
       await this.#step('hold', this.#replicas)
     })
@@ -68,7 +68,7 @@ export class CutAttempt {
 
   /** @throws Unavailable  if the cut must be repeated */
   async take (): Promise<Cut> {
-    const { clock } = this.#brokers.port
+    const { clock } = this.#brokers.io
     const pausedAtMs = clock.monotonicMs()
     const coordinators = this.#holding(transactionsTopic.holds)
     const order = this.markOrder().map(holds => this.#holding(holds))
@@ -144,7 +144,7 @@ export class CutAttempt {
   async #keepRenewing (): Promise<void> {
     const { signal } = this.#released
     for (;;) {
-      await this.#brokers.port.sleep(cutLimits.holdMs / renewals, signal)
+      await this.#brokers.io.sleep(cutLimits.holdMs / renewals, signal)
       if (signal.aborted) return
       await this.#send('renew', [...this.#holders.values()]).catch(() => {})
     }

@@ -73,18 +73,18 @@ export class RemoteLog implements LogSource {
   #unlessChanged (earlier: ArchivedHistory | undefined): HistorySource | undefined {
     if (earlier === undefined || this.#surveyed === undefined) return undefined
     const { historyEnd: end, archive } = this.#surveyed
-    const rows = earlier.rows.map(({ row }) => row).filter(row => row.start < end)
-    const history = { ...earlier, end, rows, store: archive || undefined }
-    return rows.length > 0 && historyDigest(history) === this.#surveyed.historyDigest ? history : undefined
+    const extents = earlier.rows.map(({ row: extent }) => extent).filter(extent => extent.start < end)
+    const history = { ...earlier, end, rows: extents, store: archive || undefined }
+    return extents.length > 0 && historyDigest(history) === this.#surveyed.historyDigest ? history : undefined
   }
 
   async #listAll (): Promise<HistorySource> {
     const first = await listHistory(this.#reads, 0)
-    const rows = [...first.rows]
-    for (let page = first; page.rows.length === cutLimits.rowsMax; rows.push(...page.rows)) {
-      page = await listHistory(this.#reads, rows.at(-1)!.end)
+    const extents = [...first.rows]
+    for (let page = first; page.rows.length === cutLimits.extentsMax; extents.push(...page.rows)) {
+      page = await listHistory(this.#reads, extents.at(-1)!.end)
     }
-    return { ...first, rows }
+    return { ...first, rows: extents }
   }
 
   async #currentStart (generation: number, expected: number): Promise<number> {
@@ -93,7 +93,7 @@ export class RemoteLog implements LogSource {
       const start = now.generation > generation ? Infinity : now.start
       if (start >= expected || isRetry) return start
       // The controller may clear a folder before the leader learns that its topic or generation has ended.
-      await this.#brokers.port.sleep(clusterWaits.retry.msMax)
+      await this.#brokers.io.sleep(clusterWaits.retry.msMax)
     }
   }
 

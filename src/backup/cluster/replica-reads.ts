@@ -108,10 +108,10 @@ export class ReplicaReads {
     const listed = await this.#request(main, { isHistory: true, offset, end: offset + 1, maxBytes: 0 })
     // A formerly tiered topic may be compacted now, and its old batches could bring deleted keys back.
     if (listed.archive === '' || status.cleanTo > offset) return undefined
-    const { generation, rows: [row] } = decode<ListedHistory>(listed.data)
-    if (row === undefined) return undefined
+    const { generation, rows: [extent] } = decode<ListedHistory>(listed.data)
+    if (extent === undefined) return undefined
     const folder = historyFolder(clusterId!, this.#located, generation)
-    const data = await archivedBatches(await archiveOf(listed.archive), folder, row.index, { start: offset, end })
+    const data = await archivedBatches(await archiveOf(listed.archive), folder, extent.index, { start: offset, end })
     return data && { ...status, data }
   }
 

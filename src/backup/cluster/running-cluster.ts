@@ -5,7 +5,7 @@ import { type Noted, notesOf } from '../../protocol/domain/backup-note.ts'
 import { backupRead } from '../../protocol/apis/backup-read.ts'
 import { lostMajorityAdvice } from '../../protocol/domain/controller-refusals.ts'
 import { BackupError } from '../../storage/objects/backup-error.ts'
-import type { ClusterPort, ClusterSource, Cut, DescribedCluster, SourcePartition } from '../source.ts'
+import type { ClusterIo, ClusterSource, Cut, DescribedCluster, SourcePartition } from '../source.ts'
 import {
   Brokers,
   type BrokersOptions,
@@ -33,8 +33,8 @@ export class RunningCluster implements ClusterSource {
   readonly #brokers: Brokers
   readonly #options: RunningClusterOptions
 
-  constructor (port: ClusterPort, options: RunningClusterOptions = {}) {
-    this.#brokers = new Brokers(port, options)
+  constructor (io: ClusterIo, options: RunningClusterOptions = {}) {
+    this.#brokers = new Brokers(io, options)
     this.#options = options
   }
 
@@ -60,7 +60,7 @@ export class RunningCluster implements ClusterSource {
   }
 
   async withCut<Result> (excluded: readonly string[], copy: (cut: Cut) => Promise<Result>): Promise<Result> {
-    const { port } = this.#brokers
+    const { io } = this.#brokers
     for (let count = 1;; count++) {
       const attempt = new CutAttempt(this.#brokers, excluded)
       let isHeld = false
@@ -77,7 +77,7 @@ export class RunningCluster implements ClusterSource {
       } finally {
         await attempt.release()
       }
-      await port.sleep(backOffMs(clusterWaits.repeat, count, port.random), this.#options.signal)
+      await io.sleep(backOffMs(clusterWaits.repeat, count, io.random), this.#options.signal)
     }
   }
 

@@ -40,7 +40,7 @@ export class Surveys {
     }
     const index = page.partitions.push(located) - 1
     return async () => {
-      if (this.#brokers.port.clock.monotonicMs() >= page.expiresAtMs) page.response = this.#ask(located.broker, page)
+      if (this.#brokers.io.clock.monotonicMs() >= page.expiresAtMs) page.response = this.#ask(located.broker, page)
       const response = await page.response
       const survey = response?.partitions[index]?.survey
       return survey ? { ...survey, archive: response.archive } : undefined
@@ -52,7 +52,7 @@ export class Surveys {
     const request = { cutId: this.#cutId, step: 'survey', partitions: page.partitions }
     const response = await this.#brokers.request(broker, backupStep, request).catch(unlessUnavailable)
     if (response !== undefined && this.#cutId === noCut) {
-      page.expiresAtMs = this.#brokers.port.clock.monotonicMs() + freshMs
+      page.expiresAtMs = this.#brokers.io.clock.monotonicMs() + freshMs
     }
     return response
   }

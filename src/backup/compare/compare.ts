@@ -34,7 +34,7 @@ export async function compareClusters (
   sides: Both<Side>,
   { excluded, full, onProgress }: CompareOptions
 ): Promise<Comparison> {
-  const readStates = () => askBoth(sides, ({ port, fail }) => readState(port, excluded).catch(fail))
+  const readStates = () => askBoth(sides, ({ io, fail }) => readState(io, excluded).catch(fail))
   const states = await readStates()
   if (states[0].clusterId === states[1].clusterId) {
     throw new BackupError('usage', `--kafka and --broker lead to the same cluster, ${states[0].clusterId}`)
@@ -86,7 +86,7 @@ const kafkaEnds = (logs: Logs): PartitionEnd[] =>
   )
 
 function commonLogs (sides: Both<Side>, [kafka, ringmq]: Both<KafkaState>): Logs {
-  const leaders = sides.map(({ port }) => new Leaders(port))
+  const leaders = sides.map(({ io }) => new Leaders(io))
   const open = (
     at: 0 | 1,
     { name, topicId, partitions, settings }: KafkaState['topics'][number],

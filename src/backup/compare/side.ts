@@ -4,7 +4,7 @@ import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
 import { BackupError } from '../../storage/objects/backup-error.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import { KafkaLog } from '../kafka/kafka-log.ts'
-import type { KafkaPort } from '../kafka/kafka-port.ts'
+import type { KafkaIo } from '../kafka/kafka-io.ts'
 import { describePartition, type Leaders, type Led } from '../kafka/leaders.ts'
 import { TopicDeleted } from '../source.ts'
 
@@ -13,7 +13,7 @@ const attemptsMax = 10
 
 export interface Side {
   readonly name: 'Kafka' | 'RingMQ'
-  readonly port: KafkaPort
+  readonly io: KafkaIo
   /** Throws an error that says in which cluster the given one occurred. */
   readonly fail: (error: unknown) => never
 }
@@ -81,10 +81,10 @@ export class ComparedLog {
 
   /** Returns the size of the leader's log. */
   async bytes (): Promise<number> {
-    const { port } = this.side
-    const { results } = await port.retrying(`read the size of ${this.name}`, async () => {
+    const { io } = this.side
+    const { results } = await io.retrying(`read the size of ${this.name}`, async () => {
       const { leaderId, topic, partition } = await this.#leaders.locate(this.#led)
-      return await port.request(leaderId, describeLogDirs, {
+      return await io.request(leaderId, describeLogDirs, {
         topics: [{ name: topic, partitions: [partition] }],
         withArchive: this.side.name === 'RingMQ'
       })

@@ -15,7 +15,7 @@ import { batchesOf, type Chunk, intactStart, isTimeless, trimBatches } from '../
 import type { PartitionCopy, PartitionName } from '../manifest.ts'
 import { getObject, putObject, sha256Of, sizeOf, type StoredObject } from '../../storage/objects/objects.ts'
 import { chunkName, stateName } from '../names.ts'
-import type { ClusterPort, CutPartition, LogRead, LogSource, LogStatus, SourcePartition } from '../source.ts'
+import type { ClusterIo, CutPartition, LogRead, LogSource, LogStatus, SourcePartition } from '../source.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { forEach } from '../../base/overlap.ts'
 import { type Draft, emptyCopy, type LogCopy } from './draft.ts'
@@ -30,7 +30,7 @@ const comparedBatchesMax = 64
 const catchUpMs = 100
 
 export interface CopierOptions {
-  readonly port: Omit<ClusterPort, 'brokers' | 'request'>
+  readonly io: Omit<ClusterIo, 'brokers' | 'request'>
   readonly bytesPerSecond?: number | undefined
   /** Stops the work after the requests in flight. */
   readonly signal?: AbortSignal | undefined
@@ -52,7 +52,7 @@ export class Copier {
   readonly #draft: Draft
   readonly #options: CopierOptions
   readonly #chunksInMemory = new Semaphore(copyTuning.chunksMax)
-  readonly #smallChunksInMemory = new Semaphore(copyTuning.rowsMax)
+  readonly #smallChunksInMemory = new Semaphore(copyTuning.extentsMax)
   /** The chunks that this run has uploaded, or has compared with the log. */
   readonly #confirmed = new WeakSet<Chunk>()
   #failure: unknown
@@ -106,7 +106,7 @@ export class Copier {
   /** Uploads a snapshot, unless `earlier` has the same content. */
   async storeState (log: PartitionName | 'metadata', state: Uint8Array, earlier?: StoredObject): Promise<StoredObject> {
     if (earlier?.sha256 === sha256Of([state])) return earlier
-    return await this.#upload(stateName(this.#draft.clusterId, log, this.#options.port.random), [state])
+    return await this.#upload(stateName(this.#draft.clusterId, log, this.#options.io.random), [state])
   }
 
   /** Copies a chunk from another store, within the run's rate and memory. Returns its new name, if it was found. */
@@ -121,7 +121,7 @@ export class Copier {
       this.#throwIfStopped()
       const batches = await download()
       if (batches === undefined) return undefined
-      const name = chunkName(this.#draft.clusterId, log, start, end, this.#options.port.random)
+      const name = chunkName(this.#draft.clusterId, log, start, end, this.#options.io.random)
       await this.#draft.store.put(name, [batches])
       this.uploadedBytes += batches.length
       this.#options.onCopied?.(batches.length)
@@ -146,7 +146,7 @@ export class Copier {
   async #extend ({ log, ...name }: SourcePartition, status: LogStatus): Promise<boolean> {
     const { pass } = status
     const copy = { ...await this.#reusablePart(this.#draft.get(name), log, status) }
-    if (pass !== undefined) copy.pass ??= { ...pass, wallMs: this.#options.port.clock.wallMs() }
+    if (pass !== undefined) copy.pass ??= { ...pass, wallMs: this.#options.io.clock.wallMs() }
     this.#draft.set(copy)
     if (!await this.#append(copy, log, status, async longer => await this.#record(longer))) return false
     // A pass that was interrupted or too slow keeps the earlier time, so that it cannot hide a missed deletion.
@@ -159,7 +159,7 @@ export class Copier {
   }
 
   #isOverdue (copy: LogCopy, { pass }: LogStatus): boolean {
-    return pass !== undefined && copy.chunks.length > 0 && isOverdue(copy.pass, pass, this.#options.port.clock.wallMs())
+    return pass !== undefined && copy.chunks.length > 0 && isOverdue(copy.pass, pass, this.#options.io.clock.wallMs())
   }
 
   /** Returns where the stored batch around `offset` begins, because a restore can divide only a gap. */
@@ -264,7 +264,7 @@ export class Copier {
         if (filled === undefined) return false
         const { start: _, end, ...facts } = filled.tip
         const start = tip.end
-        const name = chunkName(this.#draft.clusterId, copy, start, end, this.#options.port.random)
+        const name = chunkName(this.#draft.clusterId, copy, start, end, this.#options.io.random)
         const [earlier, upload] = [stored, this.#upload(name, filled.parts).finally(filled.release)]
         stored = Promise.allSettled([earlier, upload]).then(async () => {
           await earlier
@@ -292,7 +292,7 @@ export class Copier {
     let [bytes, isCounted, isFilled] = [0, false, false]
     const release = (): void => {
       if (isCounted) this.#chunksInMemory.release()
-      for (const part of parts.splice(0)) this.#options.port.recycle?.(part)
+      for (const part of parts.splice(0)) this.#options.io.recycle?.(part)
     }
     try {
       while (tip.end < end && bytes < copyTuning.chunkBytes) {
@@ -342,14 +342,14 @@ export class Copier {
   }
 
   async #keepRate (readBytes: number): Promise<void> {
-    const { port, signal, bytesPerSecond = Infinity } = this.#options
-    const nowMs = port.clock.monotonicMs()
+    const { io, signal, bytesPerSecond = Infinity } = this.#options
+    const nowMs = io.clock.monotonicMs()
     this.#nextReadMs = Math.max(this.#nextReadMs, nowMs - catchUpMs) + 1000 * readBytes / bytesPerSecond
-    if (this.#nextReadMs > nowMs) await port.sleep(this.#nextReadMs - nowMs, signal)
+    if (this.#nextReadMs > nowMs) await io.sleep(this.#nextReadMs - nowMs, signal)
   }
 
   async #upload (name: string, parts: readonly Uint8Array[]): Promise<StoredObject> {
-    const object = await putObject(this.#draft.store, name, parts, this.#options.port.nextTurn)
+    const object = await putObject(this.#draft.store, name, parts, this.#options.io.nextTurn)
     this.uploadedBytes += object.bytes
     return object
   }

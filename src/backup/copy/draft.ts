@@ -11,7 +11,7 @@ import { archivedChunks, type PartitionCopy, type PartitionName, type Pass } fro
 import { getDocument, putDocument, type StoredObject } from '../../storage/objects/objects.ts'
 import { dataFolder, draftsFolder, isOwnName, newBackupId, withoutMark } from '../names.ts'
 import { formatFor } from '../manifest-objects.ts'
-import type { ClusterPort } from '../source.ts'
+import type { ClusterIo } from '../source.ts'
 import type { Store } from '../../storage/objects/store.ts'
 import { isDocument, listVersions, type Version, versionName } from '../versions.ts'
 import { findBase } from './base.ts'
@@ -49,7 +49,7 @@ export interface DraftContent {
 export interface DraftOptions {
   readonly store: Store
   readonly clusterId: string
-  readonly port: Pick<ClusterPort, 'clock' | 'random'>
+  readonly io: Pick<ClusterIo, 'clock' | 'random'>
   readonly notes?: readonly StoreNote[]
   /** Names what is copied, if that is not the running cluster. A run resumes only from drafts of the same source. */
   readonly source?: string
@@ -68,7 +68,7 @@ export function emptyCopy (earlier: PartitionName & Pick<LogCopy, 'state' | 'his
 export class Draft {
   readonly store: Store
   readonly clusterId: string
-  readonly #port: DraftOptions['port']
+  readonly #io: DraftOptions['io']
   readonly #source: string
   readonly #stem: string
   /** The versions from `#oldestVersion` to `#newestVersion` may be in the store. */
@@ -81,12 +81,12 @@ export class Draft {
   #noted = new Set<string>()
   #dueMs = 0
 
-  private constructor ({ store, clusterId, port, source = 'cluster' }: DraftOptions) {
+  private constructor ({ store, clusterId, io, source = 'cluster' }: DraftOptions) {
     this.store = store
     this.clusterId = clusterId
-    this.#port = port
+    this.#io = io
     this.#source = source
-    this.#stem = draftsFolder(clusterId) + newBackupId(port.clock.wallMs(), port.random)
+    this.#stem = draftsFolder(clusterId) + newBackupId(io.clock.wallMs(), io.random)
   }
 
   /** Saves a new draft, which takes over the intact copies of the newest backup or unfinished run. */
@@ -121,19 +121,19 @@ export class Draft {
   }
 
   async saveIfDue (): Promise<void> {
-    if (this.#port.clock.monotonicMs() >= this.#dueMs) await this.save()
+    if (this.#io.clock.monotonicMs() >= this.#dueMs) await this.save()
   }
 
   /** @param hasEnded  allows the next run to remove this draft as soon as it has taken over */
   async save (hasEnded = false): Promise<void> {
-    const startMs = this.#port.clock.monotonicMs()
+    const startMs = this.#io.clock.monotonicMs()
     const copies = [...this.#copies.values()]
     const content: DraftContent = { source: this.#source, after: this.#after, copies, dropped: this.#dropped, hasEnded }
     this.#dueMs = Infinity
     const version = ++this.#newestVersion
     await putDocument(this.store, versionName(this.#stem, version), content, formatFor(copies))
     await this.#removeBefore(version)
-    const tookMs = this.#port.clock.monotonicMs() - startMs
+    const tookMs = this.#io.clock.monotonicMs() - startMs
     const growth = intervalGrowth ** (version - this.#oldestVersion)
     const intervalMs = Math.min(copyTuning.draftIntervalMs * growth, intervalMsMax)
     this.#dueMs = startMs + Math.max(intervalMs, tookMs / copyTuning.savingShareMax)
@@ -162,7 +162,7 @@ export class Draft {
 
   /** Returns false if the document that it extends was removed meanwhile, because its objects may be next. */
   async #takeOver ({ full = false, notes = [] }: DraftOptions): Promise<boolean> {
-    const backup = await findBase(this.store, this.clusterId, notes, this.#port.clock.wallMs())
+    const backup = await findBase(this.store, this.clusterId, notes, this.#io.clock.wallMs())
     this.#noted = new Set(backup?.isNoted === true ? backup.copies.flatMap(namesIn) : [])
     this.#after = backup?.name
     this.#backedUp = backup?.copies ?? []
@@ -217,8 +217,11 @@ export class Draft {
     const isIntact = ({ name, bytes }: StoredObject): boolean => sizes.get(name) === bytes && !unusable.has(name)
     for (const copy of this.#copies.values()) {
       const state = copy.state !== undefined && isIntact(copy.state) ? copy.state : undefined
-      const rows = copy.history?.rows.map(({ row, chunks }) => ({ row, chunks: chunks.filter(isIntact) }))
-      const history = rows && { ...copy.history!, rows }
+      const extents = copy.history?.rows.map(({ row: extent, chunks }) => ({
+        row: extent,
+        chunks: chunks.filter(isIntact)
+      }))
+      const history = extents && { ...copy.history!, rows: extents }
       this.set({ ...copy.chunks.every(isIntact) ? copy : emptyCopy(copy), state, history })
     }
   }

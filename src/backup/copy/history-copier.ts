@@ -1,6 +1,6 @@
 /**
  * Copies the history of tiered partitions from their archive into a backup. It takes over what the draft has of the
- * same row or with the same SHA-256, and never goes by offsets, which a cluster that was put back uses again.
+ * same extent or with the same SHA-256, and never goes by offsets, which a cluster that was put back uses again.
  */
 import { Semaphore } from '../../base/semaphore.ts'
 import type { ArchiveChunk } from '../../protocol/domain/archive.ts'
@@ -31,7 +31,7 @@ export class HistoryCopier {
   readonly #copier: Copier
   readonly #archiveOf: ArchiveOf | undefined
   readonly #onWarning: ((text: string) => void) | undefined
-  readonly #rowsInFlight = new Semaphore(copyTuning.rowsMax)
+  readonly #extentsInFlight = new Semaphore(copyTuning.extentsMax)
   /** Even a small chunk may have to be cut from a full one. */
   readonly #rebuilding = new Semaphore(1)
 
@@ -47,20 +47,20 @@ export class HistoryCopier {
   async copy (name: PartitionName, source: HistorySource | undefined): Promise<ArchivedHistory | undefined> {
     const earlier = this.#draft.get(name)
     if (source === undefined) return earlier.history && await this.#record(name, undefined)
-    const byIndex = new Map(earlier.history?.rows.map(({ row, chunks }) => [row.index, chunks]))
+    const byIndex = new Map(earlier.history?.rows.map(({ row: extent, chunks }) => [extent.index, chunks]))
     const byHash = new Map(archivedChunks(earlier).map(chunk => [chunk.sha256, chunk.name]))
     const wanted = { start: source.start, end: source.end }
-    const rows = source.rows.map(row => ({ row, chunks: byIndex.get(row.index) ?? [] }))
+    const extents = source.rows.map(extent => ({ row: extent, chunks: byIndex.get(extent.index) ?? [] }))
     const current = (): ArchivedHistory => ({
       generation: source.generation,
       store: source.store,
       start: wanted.start,
-      rows: rows.filter(({ row }) => row.end > wanted.start)
-        .map(({ row, chunks }) => ({ row, chunks: chunks.filter(chunk => overlap(chunk, wanted)) }))
+      rows: extents.filter(({ row: extent }) => extent.end > wanted.start)
+        .map(({ row: extent, chunks }) => ({ row: extent, chunks: chunks.filter(chunk => overlap(chunk, wanted)) }))
     })
     const folder = historyFolder(this.#draft.clusterId, name, source.generation)
     const fail = archiveFailure(`cannot copy the archived history of ${name.topic}-${name.partition}`, remedy)
-    // Holds do not stop expiry, so an object may have been removed since the rows were listed.
+    // Holds do not stop expiry, so an object may have been removed since the extents were listed.
     const unlessExpired = async <Result>(range: Range, download: Promise<Result>) =>
       await download.catch(ifDamaged(async error => {
         if (source.currentStart === undefined) return undefined
@@ -74,12 +74,12 @@ export class HistoryCopier {
       await unlessExpired(chunk, getObject(archive, { ...chunk, name: folder + chunk.name }))
         .catch(ifDamaged(error => this.#rebuild(name, chunk, error))).catch(fail)
 
-    const copyRow = async (held: typeof rows[number]): Promise<void> => {
+    const copyExtent = async (held: typeof extents[number]): Promise<void> => {
       if (!without(held.row, held.chunks).some(range => overlap(range, wanted))) return
       const archive = await this.#archiveOf!(source.store).catch(fail)
       const index = await unlessExpired(held.row, getIndex(archive, folder, held.row.index)).catch(fail)
       const chunks: ArchiveChunk[] = []
-      await forEach(index?.chunks ?? [], copyTuning.rowsMax, async chunk => {
+      await forEach(index?.chunks ?? [], copyTuning.extentsMax, async chunk => {
         if (!overlap(chunk, wanted)) return
         const stored = byHash.get(chunk.sha256) ??
           await this.#copier.storeChunk(name, chunk, () => download(archive, chunk))
@@ -89,9 +89,9 @@ export class HistoryCopier {
       await this.#record(name, current())
     }
 
-    await forEach(this.#archiveOf === undefined ? [] : rows, copyTuning.rowsMax, async held => {
-      await this.#rowsInFlight.acquire()
-      await copyRow(held).finally(() => this.#rowsInFlight.release())
+    await forEach(this.#archiveOf === undefined ? [] : extents, copyTuning.extentsMax, async held => {
+      await this.#extentsInFlight.acquire()
+      await copyExtent(held).finally(() => this.#extentsInFlight.release())
     })
     return await this.#record(name, current())
   }

@@ -7,8 +7,10 @@ export const copyTuning = {
   partitionsMax: 16,
   /** How many chunks of all partitions together are being filled, uploaded or verified at a time. */
   chunksMax: 4,
-  /** How many rows of the archive are copied at a time, and how many of their chunks that are no larger than a read. */
-  rowsMax: 16,
+  /**
+   * How many extents of the archive are copied at a time, and how many of their chunks that are no larger than a read.
+   */
+  extentsMax: 16,
   /** A copy that ends with more small chunks than this has them replaced. This many would fit into one chunk. */
   smallChunksMax: 32,
   /** The shortest time between two saves of a draft. */

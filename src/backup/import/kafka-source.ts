@@ -89,10 +89,10 @@ export class KafkaSource implements ClusterSource {
 
   /** After the switch, Kafka's address may lead to RingMQ, whose complete backups an import would then displace. */
   async #refuseRingmq (): Promise<void> {
-    const { port } = this.#leaders
-    const offer = await port.retrying(
+    const { io } = this.#leaders
+    const offer = await io.retrying(
       'reach Kafka',
-      async () => await port.request(undefined, apiVersions, ownSoftware)
+      async () => await io.request(undefined, apiVersions, ownSoftware)
     )
     if (!offer.supportedFeatures.some(({ name }) => name.startsWith('ringmq.'))) return
     throw new BackupError('rejected', 'this broker is RingMQ, not Kafka; check --broker, or leave out --from-kafka')
@@ -145,12 +145,12 @@ export class KafkaSource implements ClusterSource {
 
   /** Reads the committed offsets before the ends, so that none lies beyond its log. */
   async #survey (onObstacle: OnObstacle): Promise<Survey> {
-    const { port } = this.#leaders
-    const state = await readState(port, this.#options.excluded, { ...this.kafka, onObstacle })
+    const { io } = this.#leaders
+    const state = await readState(io, this.#options.excluded, { ...this.kafka, onObstacle })
     if (this.#first === undefined) this.#warnOfUnknownNames(state)
     const ends = (await Promise.all(state.topics.map(topic => this.#endsOf(topic, state, onObstacle)))).flat()
     // This only refines an obstacle that the ends show anyway, so its failure must not stop a rehearsal.
-    const hanging = await findHanging(port, { state, ends }).catch(asObstacle(({ cause }) => this.#warnOnce(cause), []))
+    const hanging = await findHanging(io, { state, ends }).catch(asObstacle(({ cause }) => this.#warnOnce(cause), []))
     return { state, ends, hanging }
   }
 

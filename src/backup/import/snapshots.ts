@@ -108,8 +108,11 @@ function entriesOf (group: KafkaGroup, ids: ReadonlyMap<string, TopicId>, at: nu
   // Kafka's leader epochs differ from the terms, so a consumer that got one would suspect a truncation.
   const topics = Array.from(
     Map.groupBy(offsets.filter(({ topic }) => ids.has(topic)), ({ topic }) => ids.get(topic)!),
-    ([topicId, rows]) =>
-      [topicId, rows.map(({ partition, offset, metadata }): SavedOffset => [partition, offset, -1, metadata])] as const
+    ([topicId, entries]) =>
+      [
+        topicId,
+        entries.map(({ partition, offset, metadata }): SavedOffset => [partition, offset, -1, metadata])
+      ] as const
   )
   const committed: GroupEntry = { kind: 'offsets', id, at, topics }
   if (type === 'share' || type === 'consumer') return [{ kind: 'group-type', type, id, at }, committed]

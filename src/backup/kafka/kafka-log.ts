@@ -127,7 +127,7 @@ export class KafkaLog implements LogSource {
   }
 
   async #attempt<Result> (needsBounds: boolean, use: (view: View) => Promise<Result>): Promise<Result> {
-    return await this.#leaders.port.retrying(`read ${this.#name}`, async () => {
+    return await this.#leaders.io.retrying(`read ${this.#name}`, async () => {
       try {
         if (this.#hasFailed) this.#led = await this.#leaders.locate(this.#led)
         if (this.#hasFailed || needsBounds) this.#view = await this.#takeView()

@@ -1,6 +1,6 @@
 /**
  * Asks the leaders of Kafka's partitions. Each call is about one partition and fails only for that one, but calls that
- * begin together share a request. They belong within `KafkaPort.retrying`.
+ * begin together share a request. They belong within `KafkaIo.retrying`.
  *
  * Partitions that are copied together share only their first fetch. One that has more than {@link sharedBytesMax}
  * continues alone, because Kafka exceeds a size limit, and in most versions reads tiered storage, only for the first
@@ -21,7 +21,7 @@ import { ResponseBuffers } from '../copy/response-buffers.ts'
 import { copyTuning } from '../copy/tuning.ts'
 import type { PartitionName } from '../manifest.ts'
 import { TopicDeleted } from '../source.ts'
-import { checkCode, type KafkaPort, type RequestOptions } from './kafka-port.ts'
+import { checkCode, type KafkaIo, type RequestOptions } from './kafka-io.ts'
 import { checkRight, lacksLeader } from './state/requests.ts'
 
 const itemsAtOnce = 1000
@@ -40,47 +40,50 @@ export interface Led extends PartitionName {
   readonly leaderEpoch: number
 }
 
-type RowOf<Api extends typeof fetch | typeof listOffsets | typeof offsetForLeaderEpoch> = ResponseToRead<
+type EntryOf<Api extends typeof fetch | typeof listOffsets | typeof offsetForLeaderEpoch> = ResponseToRead<
   Api
 >['topics'][number]['partitions'][number]
-export type Fetched = RowOf<typeof fetch>
+export type Fetched = EntryOf<typeof fetch>
 type Position = Led & { readonly offset: number }
 
 export const describePartition = ({ topic, partition }: Omit<PartitionName, 'topicId'>): string =>
   `partition ${partition} of ${topic}`
 
 export class Leaders {
-  readonly port: KafkaPort
+  readonly io: KafkaIo
   readonly buffers = new ResponseBuffers()
   readonly #topics = new SharedLookups<string, ResponseToRead<typeof metadata>['topics'][number]>(itemsAtOnce, String)
-  readonly #offsets = new SharedLookups<Led, RowOf<typeof listOffsets>>(itemsAtOnce, keyOf)
-  readonly #epochs = new SharedLookups<Led & { epoch: number }, RowOf<typeof offsetForLeaderEpoch>>(itemsAtOnce, keyOf)
+  readonly #offsets = new SharedLookups<Led, EntryOf<typeof listOffsets>>(itemsAtOnce, keyOf)
+  readonly #epochs = new SharedLookups<Led & { epoch: number }, EntryOf<typeof offsetForLeaderEpoch>>(
+    itemsAtOnce,
+    keyOf
+  )
   readonly #fetches = new SharedLookups<Position, Fetched>(copyTuning.partitionsMax, keyOf)
   #fetchCount = 0
   #servedAtMs = -Infinity
 
-  constructor (port: KafkaPort) {
-    this.port = port
+  constructor (io: KafkaIo) {
+    this.io = io
   }
 
   /** Finds the leader after a failure. Kafka tells a deleted topic from a forbidden one only when asked by name. */
   async locate (name: PartitionName): Promise<Led> {
-    this.port.cluster.distrustLeaders(name.topic)
+    this.io.cluster.distrustLeaders(name.topic)
     const [found] = await this.#topics.ask(
       '',
       [name.topic],
-      async names => (await this.port.metadata(names)).topics.map(topic => [topic.name!, topic])
+      async names => (await this.io.metadata(names)).topics.map(topic => [topic.name!, topic])
     )
     const isAbsent = found?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (isAbsent || checked(name, found).topicId !== name.topicId) throw new TopicDeleted()
-    const row = found!.partitions.find(({ index }) => index === name.partition)
-    if (row?.errorCode === ErrorCode.LEADER_NOT_AVAILABLE) {
+    const entry = found!.partitions.find(({ index }) => index === name.partition)
+    if (entry?.errorCode === ErrorCode.LEADER_NOT_AVAILABLE) {
       throw new BrokerError(
-        row.errorCode,
-        `it ${lacksLeader(row)}, or leave the topic out with --exclude ${name.topic}`
+        entry.errorCode,
+        `it ${lacksLeader(entry)}, or leave the topic out with --exclude ${name.topic}`
       )
     }
-    const { leaderId, leaderEpoch } = checked(name, row)
+    const { leaderId, leaderEpoch } = checked(name, entry)
     return { ...name, leaderId, leaderEpoch }
   }
 
@@ -98,45 +101,45 @@ export class Leaders {
   }
 
   /** Returns the newest epoch of the log that is at most `epoch`, and where the next one begins. */
-  async endOfEpoch (led: Led, epoch: number): Promise<RowOf<typeof offsetForLeaderEpoch>> {
-    const [row] = await this.#epochs.ask(String(led.leaderId), [{ ...led, epoch }], async all => {
+  async endOfEpoch (led: Led, epoch: number): Promise<EntryOf<typeof offsetForLeaderEpoch>> {
+    const [entry] = await this.#epochs.ask(String(led.leaderId), [{ ...led, epoch }], async all => {
       const topics = byTopic(all, one => ({ ...fenced(one), leaderEpoch: one.epoch }))
-      return rowsOf((await this.port.request(led.leaderId, offsetForLeaderEpoch, { replicaId: -1, topics })).topics)
+      return entriesOf((await this.io.request(led.leaderId, offsetForLeaderEpoch, { replicaId: -1, topics })).topics)
     })
-    return checked(led, row)
+    return checked(led, entry)
   }
 
   /** Fetches a little, beside other partitions. Kafka may leave out a batch that is large or in tiered storage. */
   async fetchShared (position: Position): Promise<Fetched> {
-    const [row] = await this.#fetches.ask(
+    const [entry] = await this.#fetches.ask(
       String(position.leaderId),
       [position],
       async all =>
         await this.#fetch(all, sharedBytesMax, { maxWaitMs: 0, isolationLevel: committed }, { name: 'shared' })
     )
-    return checked(position, row)
+    return checked(position, entry)
   }
 
   /** Fetches at least one batch, whatever its size. The caller should give the batches back to `buffers`. */
   async fetchAlone (position: Position, bytesMax: number, isolation: Isolation): Promise<Fetched> {
     // Kafka's send buffer of 100 KiB limits each connection on a distant network.
     const lane = { name: String(this.#fetchCount++ % copyTuning.chunksMax), memory: this.buffers.memory }
-    const limits = { maxWaitMs: Math.min(remoteWaitMs, this.port.waitMs), isolationLevel: isolationLevels[isolation] }
-    const [row] = await this.#fetch([position], bytesMax, limits, lane)
-    return checked(position, row?.[1])
+    const limits = { maxWaitMs: Math.min(remoteWaitMs, this.io.waitMs), isolationLevel: isolationLevels[isolation] }
+    const [entry] = await this.#fetch([position], bytesMax, limits, lane)
+    return checked(position, entry?.[1])
   }
 
-  async #listOffset (led: Led, bound: keyof typeof timestamps): Promise<RowOf<typeof listOffsets>> {
-    const [row] = await this.#offsets.ask(`${led.leaderId} ${bound}`, [led], async all => {
+  async #listOffset (led: Led, bound: keyof typeof timestamps): Promise<EntryOf<typeof listOffsets>> {
+    const [entry] = await this.#offsets.ask(`${led.leaderId} ${bound}`, [led], async all => {
       const topics = byTopic(all, one => ({ ...fenced(one), timestamp: timestamps[bound] }))
       const isolationLevel = isolationLevels[bound === 'end' ? 'read-committed' : 'read-uncommitted']
       const replicaId = replicaIds[bound === 'logEnd' ? 'debugging' : 'consumer']
       const request = { replicaId, isolationLevel, timeoutMs: remoteWaitMs, topics }
       // From version 5 on, a new leader reports no end until it has caught up with its predecessor's.
       const versions = [bound === 'newest' ? 7 : 5, 11] as const
-      return rowsOf((await this.port.request(led.leaderId, listOffsets, request, { versions })).topics)
+      return entriesOf((await this.io.request(led.leaderId, listOffsets, request, { versions })).topics)
     })
-    return checked(led, row)
+    return checked(led, entry)
   }
 
   async #fetch (
@@ -153,12 +156,12 @@ export class Leaders {
     const request = { ...limits, minBytes: 1, topics }
     // Under a quota, some fetches lose to others for a long time. That is no outage while any of them is served.
     do {
-      const response = await this.port.request(all[0]!.leaderId, fetch, request, { versions: [13, 18], lane })
+      const response = await this.io.request(all[0]!.leaderId, fetch, request, { versions: [13, 18], lane })
       checkCode(response.errorCode, `read ${describePartition(all[0]!)}`)
       if (response.topics.length === 0 && response.throttleTimeMs > 0) continue
       this.#servedAtMs = systemClock.monotonicMs()
-      return rowsOf(response.topics.map(({ topicId, partitions }) => ({ name: names.get(topicId)!, partitions })))
-    } while (systemClock.monotonicMs() - this.#servedAtMs < this.port.waitMs)
+      return entriesOf(response.topics.map(({ topicId, partitions }) => ({ name: names.get(topicId)!, partitions })))
+    } while (systemClock.monotonicMs() - this.#servedAtMs < this.io.waitMs)
     throw new BrokerError(
       ErrorCode.THROTTLING_QUOTA_EXCEEDED,
       'Kafka throttles this login; raise its consumer_byte_rate'
@@ -169,20 +172,20 @@ export class Leaders {
 const keyOf = ({ topic, partition }: Omit<PartitionName, 'topicId'>): string => `${topic} ${partition}`
 const fenced = ({ partition, leaderEpoch }: Led) => ({ index: partition, currentLeaderEpoch: leaderEpoch })
 
-function rowsOf<Row extends { readonly index: number }> (
-  topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly Row[] }>
-): Array<[string, Row]> {
+function entriesOf<Entry extends { readonly index: number }> (
+  topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly Entry[] }>
+): Array<[string, Entry]> {
   return topics.flatMap(({ name: topic, partitions }) =>
-    partitions.map((row): [string, Row] => [keyOf({ topic, partition: row.index }), row])
+    partitions.map((entry): [string, Entry] => [keyOf({ topic, partition: entry.index }), entry])
   )
 }
 
-function checked<Row extends { readonly errorCode: number }> (name: PartitionName, row: Row | undefined): Row {
-  const errorCode = row?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+function checked<Entry extends { readonly errorCode: number }> (name: PartitionName, entry: Entry | undefined): Entry {
+  const errorCode = entry?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   // Retention has overtaken the read, or tiered storage has failed or is busy. The next attempt takes new bounds.
   if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE || errorCode === ErrorCode.UNKNOWN_SERVER_ERROR) {
     throw new BrokerError(errorCode, errorName(errorCode), true)
   }
   checkRight(errorCode, `read ${describePartition(name)}`, 'Read on every topic that is not excluded')
-  return row!
+  return entry!
 }

@@ -2,7 +2,7 @@
 import type { TopicId } from '../../base/ids.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import { BackupError } from '../../storage/objects/backup-error.ts'
-import { checkCode, type KafkaPort } from './kafka-port.ts'
+import { checkCode, type KafkaIo } from './kafka-io.ts'
 
 export interface KafkaPartition {
   readonly index: number
@@ -29,9 +29,9 @@ export interface KafkaTopics {
   readonly topics: readonly KafkaTopic[]
 }
 
-export async function listTopics (port: KafkaPort): Promise<KafkaTopics> {
-  return await port.retrying('list the topics', async () => {
-    const { clusterId, brokers, topics: listed } = await port.metadata(null)
+export async function listTopics (io: KafkaIo): Promise<KafkaTopics> {
+  return await io.retrying('list the topics', async () => {
+    const { clusterId, brokers, topics: listed } = await io.metadata(null)
     const topics = listed.map(({ errorCode, name, topicId, isInternal, partitions }): KafkaTopic => {
       checkCode(errorCode, `describe the topic ${name}`)
       if (topicId === zeroUuid) {

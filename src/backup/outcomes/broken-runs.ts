@@ -4,7 +4,7 @@
  */
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import type { ProducerState } from '../../actors/partition/writing/producer-state.ts'
-import type { TransactionRow } from '../../actors/coordinator/transactions/transaction-table.ts'
+import type { TransactionMetadata } from '../../actors/coordinator/transactions/transaction-table.ts'
 import type { Range } from '../../storage/objects/batches.ts'
 import { asRanges, type Loss } from '../../backup/losses.ts'
 import { isEntry, isInTransaction, isJoined } from '../../storage/pending/entries.ts'
@@ -27,7 +27,7 @@ import { isFromCoordinator, type Run } from './run.ts'
 
 /** What a coordinator's snapshot says about a producer, and the log that it comes from. */
 export interface Coordinated {
-  readonly row: TransactionRow
+  readonly metadata: TransactionMetadata
   readonly log: DamagedLog
 }
 
@@ -146,26 +146,26 @@ export class BrokenRuns {
   narrowByCoordinators (coordinated: ReadonlyMap<number, Coordinated>): void {
     for (const run of this.#broken) {
       const known = coordinated.get(run.search.producerId)
-      if (known?.row.phase === 'open' || known?.row.phase === 'ending') this.#narrowByUnfinished(run, known)
+      if (known?.metadata.phase === 'open' || known?.metadata.phase === 'ending') this.#narrowByUnfinished(run, known)
     }
   }
 
-  #narrowByUnfinished (run: Run, { row, log: coordinator }: Coordinated): void {
+  #narrowByUnfinished (run: Run, { metadata, log: coordinator }: Coordinated): void {
     const { search } = run
-    if (!this.#isIn(row)) {
+    if (!this.#isIn(metadata)) {
       // A coordinator that lags may only have missed that the partition was added.
-      if (coordinator.isCurrent) search.narrow(0, row.number - 1)
+      if (coordinator.isCurrent) search.narrow(0, metadata.number - 1)
       return
     }
-    if (row.writer!.epoch !== search.epoch || row.number < search.first) return
+    if (metadata.writer!.epoch !== search.epoch || metadata.number < search.first) return
 
     // No later transaction begins before this one's marker, so the run is no later one unless that marker is missing.
     // A hole may have taken it. And if the coordinator comes from an earlier backup, a partition that knows no marker
     // of the producer may have forgotten one so old.
     const mayHaveForgottenMarker = search.first <= 1 && coordinator.lacksEnd
-    if (!run.followsLoss && !mayHaveForgottenMarker) search.narrow(0, row.number)
+    if (!run.followsLoss && !mayHaveForgottenMarker) search.narrow(0, metadata.number)
     // A current partition has the markers of all earlier transactions, unless a hole after the run has taken one.
-    if (this.log.isCurrent && !this.#precedesHole(run)) search.narrow(row.number, Infinity)
+    if (this.log.isCurrent && !this.#precedesHole(run)) search.narrow(metadata.number, Infinity)
   }
 
   hasUnknownOutcomeBefore (end: number): boolean {
@@ -173,18 +173,18 @@ export class BrokenRuns {
   }
 
   /** Narrows the searches by a coordinator of an earlier cut, at which this log ended at `cutEnd`. */
-  narrowByCut (rows: ReadonlyMap<number, TransactionRow>, cutEnd: number): void {
+  narrowByCut (byId: ReadonlyMap<number, TransactionMetadata>, cutEnd: number): void {
     for (const { search, start, end } of this.#broken) {
-      const row = rows.get(search.producerId)
-      if (row === undefined || start >= cutEnd) continue
+      const metadata = byId.get(search.producerId)
+      if (metadata === undefined || start >= cutEnd) continue
       // A run that began before the cut is no later than the cut's transaction. If it was still open, it is that one.
       const wasOpen = cutEnd <= this.log.copy.end && !this.log.hasLost(end, cutEnd)
-      search.narrow(wasOpen && this.#isIn(row) ? row.number : 0, row.number)
-      search.addRow(row, false)
+      search.narrow(wasOpen && this.#isIn(metadata) ? metadata.number : 0, metadata.number)
+      search.addMetadata(metadata, false)
     }
   }
 
-  #isIn ({ participants }: TransactionRow): boolean {
+  #isIn ({ participants }: TransactionMetadata): boolean {
     return participants.without([[this.log.copy.topicId, [this.log.copy.partition]]]).length === 0
   }
 

@@ -1,5 +1,5 @@
 /** Reads the snapshots of the transaction coordinators, also those of earlier backups with the same history. */
-import { type TransactionRow, TransactionTable } from '../../actors/coordinator/transactions/transaction-table.ts'
+import { type TransactionMetadata, TransactionTable } from '../../actors/coordinator/transactions/transaction-table.ts'
 import { keyOf } from '../../backup/assembly/holdings.ts'
 import { unlessUnusable } from '../../storage/objects/backup-error.ts'
 import { type ListedBackup, readManifest } from '../../backup/catalog.ts'
@@ -14,10 +14,17 @@ import type { BrokenRuns } from './broken-runs.ts'
 const cutsMax = 100
 
 /** Returns the newest transaction of each producer, by producer id. */
-export async function readCoordinator (store: Store, { state }: PartitionCopy): Promise<Map<number, TransactionRow>> {
+export async function readCoordinator (
+  store: Store,
+  { state }: PartitionCopy
+): Promise<Map<number, TransactionMetadata>> {
   const table = new TransactionTable()
   replicaState(new LogEntries(table), await getObject(store, state))
-  return new Map(table.rows.values().flatMap(row => row.writer === null ? [] : [[row.writer.producerId, row] as const]))
+  return new Map(
+    table.byId.values().flatMap(metadata =>
+      metadata.writer === null ? [] : [[metadata.writer.producerId, metadata] as const]
+    )
+  )
 }
 
 /**
@@ -52,8 +59,8 @@ export async function narrowByEarlierCuts (
     }
     if (continued.length === 0) continue
     for (const copy of cut.partitions.filter(({ topic }) => topic === transactionsTopic.name)) {
-      const rows = await readCoordinator(store, copy).catch(unlessUnusable) ?? new Map<number, TransactionRow>()
-      for (const [runs, end] of continued) runs.narrowByCut(rows, end)
+      const byId = await readCoordinator(store, copy).catch(unlessUnusable) ?? new Map<number, TransactionMetadata>()
+      for (const [runs, end] of continued) runs.narrowByCut(byId, end)
     }
   }
 }

@@ -1,5 +1,5 @@
 /** One partition of a repaired or salvaged backup, with what the manifest says about its damage. */
-import { isLostRow } from '../../backup/archived-partition.ts'
+import { isLostExtent } from '../../backup/archived-partition.ts'
 import { holesIn, overlap, without } from '../../backup/assembly/holdings.ts'
 import { spansOf } from '../../backup/history.ts'
 import type { Range } from '../../storage/objects/batches.ts'
@@ -56,7 +56,7 @@ export class DamagedLog {
 
   /** Whether consumers get these offsets from the archived history, and not from the log. */
   isArchived (range: Range): boolean {
-    return without(range, spansOf(this.copy).filter(span => !isLostRow(span))).length === 0
+    return without(range, spansOf(this.copy).filter(span => !isLostExtent(span))).length === 0
   }
 
   /** Whether the batch stands for lost offsets. */

@@ -18,7 +18,7 @@ import { BrokenRuns, type Coordinated } from './broken-runs.ts'
 import { narrowByEarlierCuts, readCoordinator } from './coordinators.ts'
 import { DamagedLog } from './damaged-log.ts'
 import { OutcomeSearch } from './outcome-search.ts'
-import { checkWaitingRows } from './waiting-rows.ts'
+import { checkWaitingSlots } from './waiting-slots.ts'
 import { withInherited } from '../../config/cluster-defaults.ts'
 import { hasCleanupPolicy } from '../../config/topic-config.ts'
 
@@ -72,11 +72,11 @@ export async function decideOutcomes (
   }
   const noteWaiting = async (log: DamagedLog, decided: Outcomes, holdsJobs: boolean): Promise<void> => {
     if (!log.isDamaged) return
-    const { ended, losses } = await checkWaitingRows(log, decided, holdsJobs)
+    const { ended, losses } = await checkWaitingSlots(log, decided, holdsJobs)
     note(log, { ...decided, ended }, losses)
   }
   const nameOf = (producerId: number): string =>
-    `producer ${JSON.stringify(coordinated.get(producerId)?.row.id ?? producerId)}`
+    `producer ${JSON.stringify(coordinated.get(producerId)?.metadata.id ?? producerId)}`
   for (const runs of partitions) {
     const { outcomes, losses } = runs.decide(nameOf)
     note(runs.log, outcomes, [...losses, ...runs.listSplit(nameOf)])
@@ -120,7 +120,9 @@ function logsOf (store: Store, manifest: Manifest, { topics, brokerConfigs }: Me
 async function readCoordinators (store: Store, logs: readonly DamagedLog[]): Promise<Map<number, Coordinated>> {
   const coordinated = new Map<number, Coordinated>()
   for (const log of logs) {
-    for (const [producerId, row] of await readCoordinator(store, log.copy)) coordinated.set(producerId, { row, log })
+    for (const [producerId, metadata] of await readCoordinator(store, log.copy)) {
+      coordinated.set(producerId, { metadata, log })
+    }
   }
   return coordinated
 }
@@ -151,7 +153,7 @@ function narrowByCoordinators (
   for (const runs of partitions) runs.narrowByCoordinators(coordinated)
   for (const search of [...staged, ...partitions.flatMap(({ searches }) => searches)]) {
     const known = coordinated.get(search.producerId)
-    if (known !== undefined) search.addRow(known.row, known.log.isCurrent)
+    if (known !== undefined) search.addMetadata(known.metadata, known.log.isCurrent)
     if (known?.log.isCurrent !== true || search.isCommit === undefined) unsettled.push(search)
   }
   return Map.groupBy(unsettled, ({ producerId }) => producerId)

@@ -6,7 +6,7 @@
  * transactions. The outcome of a wider range stays unknown.
  */
 import type { Identity } from '../../actors/coordinator/transactions/transaction-entry.ts'
-import type { TransactionRow } from '../../actors/coordinator/transactions/transaction-table.ts'
+import type { TransactionMetadata } from '../../actors/coordinator/transactions/transaction-table.ts'
 import type { Marker } from '../../protocol/record/transaction-marker.ts'
 
 export const outcomesMax = 4096
@@ -65,7 +65,10 @@ export class OutcomeSearch implements Identity {
   }
 
   /** @param isCurrent  whether the coordinator cannot lag any partition */
-  addRow ({ number, phase, writer, identity, isCommit, markerEpoch }: TransactionRow, isCurrent: boolean): void {
+  addMetadata (
+    { number, phase, writer, identity, isCommit, markerEpoch }: TransactionMetadata,
+    isCurrent: boolean
+  ): void {
     if (isCurrent || identity?.producerId !== this.producerId || identity.epoch > this.epoch) this.narrow(0, number)
     if (phase !== 'open') this.#compareEpochs({ number, isCommit, epoch: markerEpoch }, writer!.epoch)
     else this.#compareWriter(number, writer!.epoch, writer!.epoch)

@@ -31,18 +31,18 @@ export function rewriteGroups (table: GroupTable, boundsOf: BoundsOf, at: number
 
 /** Removes the progress that lies beyond the logs, because the groups would skip the next messages. */
 function fitOffsets (offsets: CommittedOffsets, boundsOf: BoundsOf): void {
-  for (const [topicId, at, rows, notes] of offsets.save()) {
-    const metadata = new Map(notes)
+  for (const [topicId, at, numbers, savedMetadata] of offsets.save()) {
+    const metadata = new Map(savedMetadata)
     // Each offset takes three numbers. The loop runs backwards, because deleting an offset moves the later ones.
-    for (let end = rows.length; end > 0; end -= 3) {
-      const [partition, offset, leaderEpoch] = rows.slice(end - 3, end) as [number, number, number]
+    for (let end = numbers.length; end > 0; end -= 3) {
+      const [partition, offset, leaderEpoch] = numbers.slice(end - 3, end) as [number, number, number]
       const log = boundsOf(topicId, partition)
       const reached = finishedEndOf({ offset, metadata: metadata.get(partition) }) ?? offset
       if (log === undefined) offsets.delete(topicId, [partition])
       else if (reached > log.end || leaderEpoch > log.lastTerm) {
         // The epoch of a valid offset can be newer than the log, because a leader need not write in its term.
-        const note = reached > log.end ? '' : metadata.get(partition) ?? ''
-        offsets.commit(topicId, [[partition, Math.min(offset, log.visibleEnd), -1, note]], at)
+        const keptMetadata = reached > log.end ? '' : metadata.get(partition) ?? ''
+        offsets.commit(topicId, [[partition, Math.min(offset, log.visibleEnd), -1, keptMetadata]], at)
       }
     }
   }

@@ -1,6 +1,7 @@
 /**
- * Fills the new cluster's folder of the archive. All founders compute the same rows and names, and an index is written
- * after its chunks, so a row that another founder or an interrupted restore has finished is not copied again.
+ * Fills the new cluster's folder of the archive. All founders compute the same extents and names, and an index is
+ * written after its chunks, so an extent that another founder or an interrupted restore has finished is not copied
+ * again.
  */
 import { archiveFailure } from '../../backup/archives.ts'
 import { ifDamaged } from '../../storage/objects/backup-error.ts'
@@ -14,13 +15,13 @@ import { getObject, putDocument, putObject, sizeOf } from '../../storage/objects
 import type { Store } from '../../storage/objects/store.ts'
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { Offset, Term } from '../../base/ids.ts'
-import { type ArchiveChunk, type ArchiveIndex, type ArchiveRow, objectName } from '../../protocol/domain/archive.ts'
+import { type ArchiveChunk, type ArchiveIndex, type ArchiveExtent, objectName } from '../../protocol/domain/archive.ts'
 import { segmentSpanMax } from '../../storage/log/segments/offset-index.ts'
 import { gapBatch } from '../../protocol/record/gap-batch.ts'
 import { isControl, leaderEpochOf, maxTimestampOf } from '../../protocol/record/record-batch.ts'
 
-/** An import gets at most this many rows in each partition. */
-const importedRowsMax = 1000
+/** An import gets at most this many extents in each partition. */
+const importedExtentsMax = 1000
 /** Takes the place of the random part of a name. Only one backup is ever restored into a cluster's folder. */
 const restoredMark = 'restored'
 
@@ -35,17 +36,17 @@ export interface RestoredHistoryOptions {
 export interface TieredCopy {
   readonly copy: PartitionCopy
   readonly generation: number
-  /** The share of the rows that this founder leaves for last, so that the replicas divide the work. */
+  /** The share of the extents that this founder leaves for last, so that the replicas divide the work. */
   readonly turn: number
   /** Is called for each chunk. It throws to stop the work. */
   readonly onCopied: (bytes: number) => void
 }
 
-interface PlannedRow extends Range {
+interface PlannedExtent extends Range {
   readonly bytes: number
   readonly parts: () => AsyncIterable<HistoryPart>
   /** Is called after the last part. */
-  readonly times: () => Pick<ArchiveRow, 'maxTimestamp' | 'newestMs' | 'begunMs'>
+  readonly times: () => Pick<ArchiveExtent, 'maxTimestamp' | 'newestMs' | 'begunMs'>
 }
 
 export class RestoredHistory {
@@ -65,21 +66,21 @@ export class RestoredHistory {
     return sizeOf(await Array.fromAsync(this.#options.archive.list(`${this.#options.clusterId}/`)))
   }
 
-  /** Archives a partition's history, and returns its rows with the log that follows them. */
+  /** Archives a partition's history, and returns its extents with the log that follows them. */
   async write ({ copy, generation, turn, onCopied }: TieredCopy) {
     const folder = historyFolder(this.#options.clusterId, copy, generation)
     const reader = new HistoryReader(this.#options.sources, copy)
     const planned = [...this.#plan(copy, reader).entries()]
-    // Each row that is being copied reads ahead, and holds one chunk twice.
-    const concurrency = chunksAtOnce(planned.map(([, row]) => row)) >> 1
+    // Each extent that is being copied reads ahead, and holds one chunk twice.
+    const concurrency = chunksAtOnce(planned.map(([, extent]) => extent)) >> 1
     const first = Math.floor(turn * planned.length)
     const indexes: ArchiveIndex[] = []
-    await forEach([...planned.slice(first), ...planned.slice(0, first)], concurrency, async ([at, row]) => {
-      indexes[at] = await this.#writeRow(folder, row, () => onCopied(0))
-      onCopied(row.bytes)
+    await forEach([...planned.slice(first), ...planned.slice(0, first)], concurrency, async ([at, extent]) => {
+      indexes[at] = await this.#writeExtent(folder, extent, () => onCopied(0))
+      onCopied(extent.bytes)
     })
     const losses = reader.lossesOf(indexes.flatMap(lostIn))
-    return { rows: indexes.map(({ row }) => row), losses, local: await this.#localPart(copy) }
+    return { rows: indexes.map(({ row: extent }) => extent), losses, local: await this.#localPart(copy) }
   }
 
   /** All chunks of an import but the last go to the archive. */
@@ -95,27 +96,27 @@ export class RestoredHistory {
     return { ...copy, chunks, previousTerm, firstOffset: start, logStart: start, visibleStart: start }
   }
 
-  #plan (copy: PartitionCopy, reader = new HistoryReader(this.#options.sources, copy)): PlannedRow[] {
+  #plan (copy: PartitionCopy, reader = new HistoryReader(this.#options.sources, copy)): PlannedExtent[] {
     const imported = this.#importedChunks(copy)
-    const groups = Map.groupBy(imported, (_, at) => Math.floor(at * importedRowsMax / imported.length))
+    const groups = Map.groupBy(imported, (_, at) => Math.floor(at * importedExtentsMax / imported.length))
     return [
       ...reader.spans.map(span => this.#planSpan(reader, span)),
       ...groups.values().map(chunks => this.#planImport(copy, chunks))
     ]
   }
 
-  #planSpan (reader: HistoryReader, span: Span): PlannedRow {
-    const { row, start, end } = span
+  #planSpan (reader: HistoryReader, span: Span): PlannedExtent {
+    const { row: extent, start, end } = span
     // The size is an estimate, because it must not depend on what a founder finds in the archive.
-    const bytes = Math.round(row.bytes * (end - start) / (row.end - row.start))
+    const bytes = Math.round(extent.bytes * (end - start) / (extent.end - extent.start))
     async function* parts () {
       for await (const [part] of reader.read([span])) yield part
     }
-    return { start, end, bytes, parts, times: () => row }
+    return { start, end, bytes, parts, times: () => extent }
   }
 
   /** An import has replaced the aborted batches with gaps, so its chunks have no transactions. */
-  #planImport ({ logStart }: PartitionCopy, chunks: readonly Chunk[]): PlannedRow {
+  #planImport ({ logStart }: PartitionCopy, chunks: readonly Chunk[]): PlannedExtent {
     const { sources: { store }, manifest: { createdMs } } = this.#options
     let [maxTimestamp, newestMs] = [-1, 0]
     return {
@@ -136,7 +137,7 @@ export class RestoredHistory {
     }
   }
 
-  async #writeRow (folder: string, planned: PlannedRow, onChunk: () => void): Promise<ArchiveIndex> {
+  async #writeExtent (folder: string, planned: PlannedExtent, onChunk: () => void): Promise<ArchiveIndex> {
     const { archive } = this.#options
     const { start, end, bytes } = planned
     const name = objectName(start, end, restoredMark, 'json')
@@ -153,7 +154,7 @@ export class RestoredHistory {
         onChunk()
       }
     }
-    const index = { row: { ...planned.times(), start, end, bytes, index: name } as ArchiveRow, chunks }
+    const index = { row: { ...planned.times(), start, end, bytes, index: name } as ArchiveExtent, chunks }
     // An index with losses gives way only to one with fewer, as from a founder that can reach the original's archive.
     const other = await find()
     if (other !== undefined && countLost(other) <= countLost(index)) return other
@@ -178,7 +179,7 @@ const timesOf = (batches: Uint8Array): IteratorObject<number> =>
   batchesOf(batches).filter(batch => !isControl(batch, 0)).map(batch => maxTimestampOf(batch, 0))
 const largestTime = (batches: Uint8Array): number => timesOf(batches).reduce((max, ms) => Math.max(max, ms), -1)
 
-/** The rows end where the log begins, so that a gap for a lost object can hide none of the log's messages. */
+/** The extents end where the log begins, so that a gap for a lost object can hide none of the log's messages. */
 function endingAt (chunk: ArchiveChunk & { readonly batches: Uint8Array }, end: number): typeof chunk {
   if (chunk.end <= end) return chunk
   const batches = trimBatches(chunk.batches, { start: chunk.start, end }, chunk.name)

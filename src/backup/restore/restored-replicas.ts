@@ -21,7 +21,7 @@ import { groupOf, type Offset, type Term } from '../../base/ids.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { generationOf, isTiered } from '../../config/tiering.ts'
 import type { Disk } from '../../storage/disk/disk.ts'
-import type { ArchiveRow } from '../../protocol/domain/archive.ts'
+import type { ArchiveExtent } from '../../protocol/domain/archive.ts'
 import { groupsTopic, heldBy, isInternal, jobsTopic, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
 import { PendingStatus } from '../../protocol/domain/pending-status.ts'
 import { EntryWriter } from '../../storage/pending/entries.ts'
@@ -241,7 +241,7 @@ export class RestoredReplicas {
   async #writePartition (group: Group): Promise<void> {
     const { store, config, manifest, membership, logger } = this.#options
     const generation = generationOf(group.config)
-    const { local: copy = group.copy, rows = [], losses } = await this.#historyOf(group)?.write({
+    const { local: copy = group.copy, rows: extents = [], losses } = await this.#historyOf(group)?.write({
       copy: group.copy!,
       generation,
       turn: group.voters.indexOf(membership.member) / group.voters.length,
@@ -252,7 +252,7 @@ export class RestoredReplicas {
     const amend = amender(outcomes)
     const state = new PartitionState(partitionConfig(config, group.config).dedup)
     if (copy !== undefined) await load(store, copy.state, state)
-    state.archive = listOf(generation, rows)
+    state.archive = listOf(generation, extents)
     const log = await this.#createLog(group, copy ?? emptyAt(0 as Offset, 0 as Term))
     const append = async (batches: IteratorObject<Uint8Array>): Promise<void> => {
       await log.append(batches.map(batch => {
@@ -267,7 +267,7 @@ export class RestoredReplicas {
       if (chunk.start > log.end) break
       checkChunk(bytes, chunk)
       const batches = batchesOf(trimBatches(bytes, { start: log.end, end: copy!.end }, chunk.name))
-      await append(amend(batches).map(withoutMembers).map(withoutRow))
+      await append(amend(batches).map(withoutMembers).map(withoutExtent))
       this.#advance(chunk.bytes)
     }
     if (copy !== undefined && log.end !== copy.end) {
@@ -276,11 +276,11 @@ export class RestoredReplicas {
     }
     const added = copy === undefined ? [] : this.#transactions.markersFor(copy, state, outcomes)
     const holdsJobs = heldBy(group) === jobsTopic.holds
-    added.push(...endRows(outcomes?.ended ?? [], holdsJobs, manifest.createdMs))
+    added.push(...endSlots(outcomes?.ended ?? [], holdsJobs, manifest.createdMs))
     if (holdsJobs) added.push(skipJobIds(state, this.#metadata, this.#options))
-    // A replica that is added later gets no snapshot if the log begins at 0, so it needs the rows as entries.
+    // A replica that is added later gets no snapshot if the log begins at 0, so it needs the extents as entries.
     if (copy?.firstOffset === 0) {
-      added.push(...rows.map(row => archivedBatch({ generation, row, offset: rows[0]!.start })))
+      added.push(...extents.map(extent => archivedBatch({ generation, row: extent, offset: extents[0]!.start })))
     }
     // The log may end between a delivery's entry and its batch. A record of the same term would pass for that batch.
     for (const [index, batch] of added.entries()) stamp(batch, 0, log.end + index, log.lastTerm + 1)
@@ -308,8 +308,10 @@ export class RestoredReplicas {
   }
 }
 
-const listOf = (generation: number, rows: readonly ArchiveRow[]): ArchiveList | undefined =>
-  rows.length === 0 ? undefined : new ArchiveList([{ generation, rows, end: rows.at(-1)!.end, begunAt: -1 }, []])
+const listOf = (generation: number, extents: readonly ArchiveExtent[]): ArchiveList | undefined =>
+  extents.length === 0
+    ? undefined
+    : new ArchiveList([{ generation, rows: extents, end: extents.at(-1)!.end, begunAt: -1 }, []])
 
 /** Yields each chunk with its bytes. The next chunk is downloaded and hashed while the caller writes this one. */
 async function* download (store: Store, chunks: readonly Chunk[]): AsyncGenerator<[Chunk, Uint8Array]> {
@@ -339,7 +341,7 @@ function skipJobIds (
 }
 
 /** Yields the batches that remove pending messages or jobs. */
-function* endRows (ids: readonly number[], holdsJobs: boolean, timestampMs: number): Generator<Uint8Array> {
+function* endSlots (ids: readonly number[], holdsJobs: boolean, timestampMs: number): Generator<Uint8Array> {
   for (let at = 0; at < ids.length; at += endsPerBatch) {
     const entries = new EntryWriter(holdsJobs)
     for (const id of ids.slice(at, at + endsPerBatch)) entries.finish(id, PendingStatus.unknown, 0)
@@ -367,8 +369,8 @@ function withoutMembers (batch: Uint8Array): Uint8Array {
   return gapBatch({ offset, endOffset, term: leaderEpochOf(batch, 0), forgottenMax: -1 })
 }
 
-/** Keeps only the start that the entry of an upload sets, because its row names objects of the original cluster. */
-function withoutRow (batch: Uint8Array): Uint8Array {
+/** Keeps only the start that the entry of an upload sets, because its extent names objects of the original cluster. */
+function withoutExtent (batch: Uint8Array): Uint8Array {
   const entry = hiddenTypeOf(batch, 0) === ControlType.archived ? controlRecordOf(batch) : undefined
   if (entry?.type !== ControlType.archived) return batch
   const replacement = logStartBatch(entry.offset)

@@ -34,7 +34,7 @@ export async function planTiering (
   for (const { topicId, history } of manifest.partitions.filter(copy => spansOf(copy).length > 0)) {
     generations.set(topicId, Math.max(generations.get(topicId) ?? 0, history!.generation))
   }
-  // The metadata of a repair or salvage may be older than the rows.
+  // The metadata of a repair or salvage may be older than the extents.
   const topics = saved.topics.map(topic => {
     const generation = generations.get(topic.id) ?? 0
     const tiering = { 'cleanup.policy': 'delete', [tieringSetting]: 'true', [generationKey]: String(generation) }

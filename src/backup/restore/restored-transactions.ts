@@ -7,8 +7,8 @@ import type { OffsetsEnded } from '../../actors/coordinator/groups/group-entry.t
 import type { StagedOffsets } from '../../actors/coordinator/groups/staged-offsets.ts'
 import type { PartitionState } from '../../actors/partition/partition-state.ts'
 import type {
-  SavedRow,
-  TransactionRow,
+  SavedMetadata,
+  TransactionMetadata,
   TransactionTable
 } from '../../actors/coordinator/transactions/transaction-table.ts'
 import type { Manifest, Outcomes, PartitionName } from '../../backup/manifest.ts'
@@ -18,7 +18,7 @@ export class RestoredTransactions {
   /** The time of the backup. Every founder must write the same bytes, so none may read its own clock. */
   readonly #at: number
   /** The transactions that the coordinators have yet to end, by producer id and epoch. */
-  readonly #ending = new Map<string, TransactionRow>()
+  readonly #ending = new Map<string, TransactionMetadata>()
 
   constructor ({ createdMs }: Manifest) {
     this.#at = createdMs
@@ -26,20 +26,20 @@ export class RestoredTransactions {
 
   /** Aborts a coordinator's open transactions, and notes all outcomes. Call it for every coordinator first. */
   rewrite (table: TransactionTable): void {
-    for (const { id, number, phase, writer, identity, previous } of table.rows.values()) {
+    for (const { id, number, phase, writer, identity, previous } of table.byId.values()) {
       if (writer === null) continue
       if (phase === 'open') {
         const abort = { isCommit: false, cause: 'replaced', markerEpoch: writer.epoch + 1 } as const
         table.apply({ kind: 'ending', id, number, ...abort, next: identity, previous, at: this.#at })
       }
-      const row = table.rows.get(id)!
-      if (row.phase === 'ending') this.#ending.set(`${writer.producerId}/${writer.epoch}`, row)
+      const metadata = table.byId.get(id)!
+      if (metadata.phase === 'ending') this.#ending.set(`${writer.producerId}/${writer.epoch}`, metadata)
     }
-    table.restore([table.snapshot()[0].map(row => this.withoutOwners(row))])
+    table.restore([table.snapshot()[0].map(metadata => this.withoutOwners(metadata))])
   }
 
   /** Rejects the original cluster's producers. One of them could otherwise commit the second half of a transaction. */
-  withoutOwners ([id, timeoutMs, at, _identity, _previous, ...transaction]: SavedRow): SavedRow {
+  withoutOwners ([id, timeoutMs, at, _identity, _previous, ...transaction]: SavedMetadata): SavedMetadata {
     return [id, timeoutMs, at, null, null, ...transaction]
   }
 

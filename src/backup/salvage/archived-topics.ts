@@ -1,4 +1,4 @@
-/** Finds topics in an archive alone, by the names of its objects and by its notes. */
+/** Finds topics in an archive alone, by the names of its objects and by its manifests. */
 import { ArchivedPartition } from '../../backup/archived-partition.ts'
 import { lostHistory } from '../../backup/history.ts'
 import type { Loss } from '../../backup/losses.ts'
@@ -8,14 +8,14 @@ import type { Term, TopicId } from '../../base/ids.ts'
 import { forEach } from '../../base/overlap.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { tieringSetting } from '../../config/tiering.ts'
-import { generationFolder, partitionFolder, type TopicNote } from '../../protocol/domain/archive.ts'
+import { generationFolder, partitionFolder, type TopicManifest } from '../../protocol/domain/archive.ts'
 import { internalReplicas } from '../../protocol/domain/internal-topics.ts'
-import { type NotedDeletion, readArchiveNotes } from '../../storage/objects/archive-notes.ts'
+import { type RecordedDeletion, readArchiveManifests } from '../../storage/objects/archive-manifests.ts'
 import { BackupError, ifDamaged, SeveralCauses } from '../../storage/objects/backup-error.ts'
 import { EndMarks } from '../../storage/objects/end-marks.ts'
 import type { Store } from '../../storage/objects/store.ts'
 import { foreignReason } from './forks.ts'
-import { chainRows } from './row-chain.ts'
+import { chainExtents } from './extent-chain.ts'
 
 export interface ArchivedTopic {
   readonly clusterId: string
@@ -27,9 +27,9 @@ export interface ArchivedTopic {
   /** The date of the last upload. */
   modifiedMs: number
   /** Undefined if only version 0.5.0 has archived the topic. */
-  described?: TopicNote | undefined
+  described?: TopicManifest | undefined
   /** Set if its last generation has ended. */
-  ended?: NotedDeletion | undefined
+  ended?: RecordedDeletion | undefined
 }
 
 const [topicsAtOnce, choicesMax] = [8, 100]
@@ -60,7 +60,7 @@ export async function listArchivedTopics (
   await forEach([...topics.values()], topicsAtOnce, async topic => {
     for (const generation of topic.generations) {
       const read = async (part: string) =>
-        await readArchiveNotes(archive, `${topic.clusterId}/`, generationFolder(topic.topicId, generation) + part)
+        await readArchiveManifests(archive, `${topic.clusterId}/`, generationFolder(topic.topicId, generation) + part)
           .catch(ifDamaged(({ message }) => warn(message)))
       topic.described = (await read('topic/'))?.[0]?.described ?? topic.described
       topic.ended = (await read('all/'))?.[0]?.ended
@@ -133,22 +133,23 @@ export async function asStoredTopic (
     let reached = 0
     for (const generation of generations) {
       const folder = new ArchivedPartition(archive, clusterId, name, generation)
-      const { rows, foreign } = await chainRows(folder, reached)
+      const { rows: extents, foreign } = await chainExtents(folder, reached)
       losses.push(...lostHistory(name, foreign, foreignReason))
       const deletedEnd =
-        await folder.deletedEnd(rows).catch(skipsDeleted ? undefined : ifDamaged(({ message }) => warn(message))) ?? 0
+        await folder.deletedEnd(extents).catch(skipsDeleted ? undefined : ifDamaged(({ message }) => warn(message))) ??
+          0
       if (skipsDeleted) skippedEnd = deletedEnd
-      if (rows.length === 0) continue
+      if (extents.length === 0) continue
       // An index outlives the first of its chunks, and their removal is no loss.
       const stored = (await folder.objects()).reduce(
         (min, { isIndex, start }) => isIndex ? min : Math.min(min, start),
         deletedEnd
       )
       const [start, { end }] = [
-        Math.max(reached, rows[0]!.row.start, skipsDeleted ? deletedEnd : stored),
-        rows.at(-1)!.row
+        Math.max(reached, extents[0]!.row.start, skipsDeleted ? deletedEnd : stored),
+        extents.at(-1)!.row
       ]
-      hasDeleted ||= Math.max(reached, rows[0]!.row.start, stored) < Math.min(end, deletedEnd)
+      hasDeleted ||= Math.max(reached, extents[0]!.row.start, stored) < Math.min(end, deletedEnd)
       if (start >= end) continue
       if (reached === 0) noteAbsent(0, start)
       else {
@@ -156,7 +157,7 @@ export async function asStoredTopic (
           ...lostHistory(name, [{ start: reached, end: start }], 'have never reached the archive, or have left it')
         )
       }
-      const history = { generation, store: archive.url, start, rows }
+      const history = { generation, store: archive.url, start, rows: extents }
       copies.push({ ...name, ...snapshotBounds(end, 0 as Term), state: noState, chunks: [], cleanEnd: 0, history })
       reached = end
     }

@@ -7,7 +7,7 @@ import type { Range } from '../../storage/objects/batches.ts'
 import { type ListedBackup, listRecoverable, nextBackupId } from '../../backup/catalog.ts'
 import { allLogs, type Loss } from '../../backup/losses.ts'
 import { isCut, type Manifest } from '../../backup/manifest.ts'
-import type { ClusterPort } from '../../backup/source.ts'
+import type { ClusterIo } from '../../backup/source.ts'
 import type { Store } from '../../storage/objects/store.ts'
 import { systemClock } from '../../base/clock.ts'
 import { version } from '../../base/package-version.ts'
@@ -45,7 +45,7 @@ export async function finishSalvage (
   store: Store,
   wantedCluster: string | undefined,
   warn: (text: string) => void,
-  { clock, random }: Pick<ClusterPort, 'clock' | 'random'> = { clock: systemClock, random: cryptoRandom },
+  { clock, random }: Pick<ClusterIo, 'clock' | 'random'> = { clock: systemClock, random: cryptoRandom },
   skipsInterrupted = false,
   archive?: Sources['archive']
 ): Promise<Finished> {

@@ -1,5 +1,5 @@
 /**
- * Keeps the rows of one history. A cluster that was put back uses offsets again, and the uploads that it has undone
+ * Keeps the extents of one history. A cluster that was put back uses offsets again, and the uploads that it has undone
  * stay in the archive. Those of deposed leaders overlap the others too, but hold the same batches.
  */
 import { isThinned } from '../../backup/assembly/compacted-pieces.ts'
@@ -14,9 +14,9 @@ export interface Copy extends Range {
 }
 
 export interface Candidate extends Copy {
-  /** The row, with those of its chunks that a backup holds. */
+  /** The extent, with those of its chunks that a backup holds. */
   readonly held: ArchiveIndex
-  /** Only the chosen log's rows are certain to be of its history. */
+  /** Only the chosen log's extents are certain to be of its history. */
   readonly source: 'chosen log' | 'other log' | 'index' | 'chunk'
   /** When the store received it. NaN if the store lacks it. */
   readonly modifiedMs: number
@@ -38,7 +38,7 @@ export async function oneHistory (candidates: readonly Candidate[], log: ChosenL
     for (const one of kept) {
       if (isCertain(one) || one.end <= from || (winner !== undefined && !seemsOlder(one, winner))) continue
       kept.delete(one)
-      // Both histories share the beginning of a row that one of them has extended.
+      // Both histories share the beginning of an extent that one of them has extended.
       const isShared = one.start < from && (await one.chunks()).some(({ end }) => end === from)
       if (isShared) heads.push({ ...one, end: from })
       foreign.push({ start: isShared ? from : one.start, end: one.end })
@@ -51,7 +51,7 @@ export async function oneHistory (candidates: readonly Candidate[], log: ChosenL
       if (!kept.has(one) || !kept.has(other) || (isCertain(one) && isCertain(other))) continue
       if (one.held.row.index === other.held.row.index || await findDifference(one, other) === undefined) continue
       const winner = replaces(one, other) ? one : replaces(other, one) ? other : undefined
-      // Without a winner, nothing tells which of the two the later rows continue.
+      // Without a winner, nothing tells which of the two the later extents continue.
       await leaveOut((winner ?? one).start, winner)
     }
     open.push(one)
@@ -68,11 +68,11 @@ const seemsOlder = (a: Candidate, b: Candidate): boolean =>
 
 const replaces = (a: Candidate, b: Candidate): boolean => !isCertain(b) && seemsOlder(b, a) && !seemsOlder(a, b)
 
-async function contradicts (log: ChosenLog, row: Candidate): Promise<boolean> {
-  const found = isCertain(row) ? undefined : await findDifference(log, row)
+async function contradicts (log: ChosenLog, extent: Candidate): Promise<boolean> {
+  const found = isCertain(extent) ? undefined : await findDifference(log, extent)
   if (found === undefined) return false
   const wasUncommitted = log.doubtedTerm < leaderEpochOf(found.theirs, 0) &&
-    maxTimestampOf(found.ours, 0) <= row.held.row.newestMs
+    maxTimestampOf(found.ours, 0) <= extent.held.row.newestMs
   return !wasUncommitted
 }
 

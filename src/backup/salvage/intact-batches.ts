@@ -15,10 +15,10 @@ import { gapBatch } from '../../protocol/record/gap-batch.ts'
 import { baseOffsetOf, batchBytesOf, leaderEpochOf, nextOffsetOf, stamp } from '../../protocol/record/record-batch.ts'
 
 /** The size of one read. */
-const extentBytes = 1 << 20
+const stretchBytes = 1 << 20
 
-/** Consecutive batches of one term in one file. Without a path, the extent stands for lost offsets. */
-interface Extent extends Range {
+/** Consecutive batches of one term in one file. Without a path, the stretch stands for lost offsets. */
+interface Stretch extends Range {
   end: Offset
   bytes: number
   term: Term
@@ -29,8 +29,8 @@ interface Extent extends Range {
 export class IntactBatches {
   readonly #disk: Disk
   readonly #epochs: LeaderEpochs
-  readonly #extents: Extent[] = []
-  /** The number of extents that precede the last batch and the hole before it. */
+  readonly #stretches: Stretch[] = []
+  /** The number of stretches that precede the last batch and the hole before it. */
   #settledCount = 0
   end: Offset
 
@@ -41,18 +41,18 @@ export class IntactBatches {
   }
 
   get bytes (): number {
-    return this.#extents.reduce((sum, { bytes }) => sum + bytes, 0)
+    return this.#stretches.reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   /** The lost offsets between intact batches. */
   get holes (): Range[] {
-    return this.#extents.filter(({ path }) => path === undefined).map(({ start, end }) => ({ start, end }))
+    return this.#stretches.filter(({ path }) => path === undefined).map(({ start, end }) => ({ start, end }))
   }
 
   /** The offsets that each term can have. A hole counts towards the term of the batch after it. */
   get terms (): TermRange[] {
-    const byTerm = Map.groupBy(this.#extents, ({ term }) => term)
-    return Array.from(byTerm, ([term, extents]) => ({ term, start: extents[0]!.start, end: extents.at(-1)!.end }))
+    const byTerm = Map.groupBy(this.#stretches, ({ term }) => term)
+    return Array.from(byTerm, ([term, stretches]) => ({ term, start: stretches[0]!.start, end: stretches.at(-1)!.end }))
   }
 
   /**
@@ -69,7 +69,7 @@ export class IntactBatches {
         // No checksum covers a batch's offset and term, so they must fit those of the batch before it.
         const fits = position > nextPosition || baseOffsetOf(batch, 0) === nextOffset()
         if (baseOffsetOf(batch, 0) === nextOffset()) this.capLastTerm(leaderEpochOf(batch, 0) as Term)
-        if (fits && leaderEpochOf(batch, 0) >= (this.#extents.at(-1)?.term ?? 0)) {
+        if (fits && leaderEpochOf(batch, 0) >= (this.#stretches.at(-1)?.term ?? 0)) {
           this.#add(path, position, batch)
           nextPosition = position + batch.length
           visit(batch)
@@ -87,39 +87,41 @@ export class IntactBatches {
    * later batches, and let this log win against intact copies.
    */
   capLastTerm (term: Term): void {
-    const before = this.#extents[this.#settledCount - 1]?.term ?? 0
-    if (before > term || (this.#extents.at(-1)?.term ?? 0) <= term) return
+    const before = this.#stretches[this.#settledCount - 1]?.term ?? 0
+    if (before > term || (this.#stretches.at(-1)?.term ?? 0) <= term) return
     // A delivered message must keep the term of the entry before it, or it is delivered again.
     const listed = Math.max(before, this.#epochs.termAt(this.end - 1 as Offset) ?? (before || term))
-    for (const extent of this.#extents.slice(this.#settledCount)) extent.term = Math.min(listed, term) as Term
+    for (const stretch of this.#stretches.slice(this.#settledCount)) stretch.term = Math.min(listed, term) as Term
   }
 
   #add (path: string, position: number, batch: Uint8Array): void {
     const [start, end] = [baseOffsetOf(batch, 0) as Offset, nextOffsetOf(batch, 0) as Offset]
     const term = leaderEpochOf(batch, 0) as Term
-    this.#settledCount = this.#extents.length
-    if (start > this.end) this.#extents.push({ start: this.end, end: start, term, path: undefined, position, bytes: 0 })
-    const last = this.#extents.at(-1)
+    this.#settledCount = this.#stretches.length
+    if (start > this.end) {
+      this.#stretches.push({ start: this.end, end: start, term, path: undefined, position, bytes: 0 })
+    }
+    const last = this.#stretches.at(-1)
     const continues = last?.path === path && last.term === term && last.position + last.bytes === position
-    if (continues && last.bytes < extentBytes) {
+    if (continues && last.bytes < stretchBytes) {
       last.end = end
       last.bytes += batch.length
-    } else this.#extents.push({ start, end, term, path, position, bytes: batch.length })
+    } else this.#stretches.push({ start, end, term, path, position, bytes: batch.length })
     this.end = end
   }
 
   termAt (offset: number): Term | undefined {
-    return this.#extentAt(offset)?.term
+    return this.#stretchAt(offset)?.term
   }
 
   /** Returns at least the batch that holds `offset`, and no batch that begins at or after `endOffset`. */
   async read (offset: Offset, endOffset: Offset): Promise<Uint8Array> {
-    const { path, position, bytes: size, start, end, term } = this.#extentAt(offset)!
+    const { path, position, bytes: size, start, end, term } = this.#stretchAt(offset)!
     if (path === undefined) return gapBatch({ offset, endOffset: end, term, forgottenMax: -1 })
     const bytes = new Uint8Array(size)
     const file = await this.#disk.open(path, 'read')
     await readAt(file, bytes, position).finally(() => file.close())
-    // Only the first batch of an extent can have had its term lowered.
+    // Only the first batch of a stretch can have had its term lowered.
     stamp(bytes, 0, start, term)
     let from = 0
     while (from < size && nextOffsetOf(bytes, from) <= offset) from += batchBytesOf(bytes, from)
@@ -128,8 +130,9 @@ export class IntactBatches {
     return bytes.subarray(from, to)
   }
 
-  #extentAt (offset: number): Extent | undefined {
-    const extent = this.#extents[partitionPoint(this.#extents.length, index => this.#extents[index]!.end <= offset)]
-    return extent !== undefined && extent.start <= offset ? extent : undefined
+  #stretchAt (offset: number): Stretch | undefined {
+    const stretch =
+      this.#stretches[partitionPoint(this.#stretches.length, index => this.#stretches[index]!.end <= offset)]
+    return stretch !== undefined && stretch.start <= offset ? stretch : undefined
   }
 }

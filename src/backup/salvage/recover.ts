@@ -20,8 +20,8 @@ import type { RandomSource } from '../../base/prng.ts'
 import { generationOf, isTiered } from '../../config/tiering.ts'
 import { type Noted, notesOf } from '../../protocol/domain/backup-note.ts'
 import { groupsTopic, heldBy, transactionsTopic } from '../../protocol/domain/internal-topics.ts'
-import { findRows } from './archived-rows.ts'
-import { type RecoveredLog, withIntactHistory, withRows } from './recovered-history.ts'
+import { findExtents } from './archived-extents.ts'
+import { type RecoveredLog, withIntactHistory, withExtents } from './recovered-history.ts'
 import { metadataEntries, replicaState } from './stored-states.ts'
 import { fitArchivedTopics, fitTopics } from './unnamed-partitions.ts'
 
@@ -73,8 +73,8 @@ export async function recover (
     let built: RecoveredLog = { copy: await winner?.build(put), losses: lossesOf(log, repaired) }
     if (repaired === undefined) {
       const generation = generationOf(state.topics.get(log.topicId)!.config)
-      const rows = await findRows(sources, clusterId, log, generation, built.copy)
-      built = await withRows(log, built, rows, put)
+      const extents = await findExtents(sources, clusterId, log, generation, built.copy)
+      built = await withExtents(log, built, extents, put)
     }
     const { copy, losses: own } = await withIntactHistory(sources, built)
     for (const loss of own) losses.push({ ...loss, topic, partition })

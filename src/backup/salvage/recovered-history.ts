@@ -1,5 +1,5 @@
 /** Joins the log of a repaired or salvaged partition to its archived history. */
-import { isLostRow } from '../../backup/archived-partition.ts'
+import { isLostExtent } from '../../backup/archived-partition.ts'
 import { type AssembledLog, holdingsOf, type Sources } from '../../backup/assembly/assembler.ts'
 import { holesIn, keyOf, type LogLoss } from '../../backup/assembly/holdings.ts'
 import { type PutChunk, putGaps } from '../../backup/assembly/log-assembly.ts'
@@ -8,7 +8,7 @@ import { copyTuning } from '../../backup/copy/tuning.ts'
 import { lostHistory, spansOf } from '../../backup/history.ts'
 import { archivedChunks, type PartitionCopy, snapshotBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'
-import type { FoundRows } from './archived-rows.ts'
+import type { FoundExtents } from './archived-extents.ts'
 import { foreignReason } from './forks.ts'
 
 export interface RecoveredLog {
@@ -21,10 +21,10 @@ export interface RecoveredLog {
  * Lets the archive serve the offsets that the log lacks. A log that ends below the archive grows by a gap, so that no
  * offset is used again. Its own batches stay below its start, because waiting messages have their bodies there.
  */
-export async function withRows (
+export async function withExtents (
   { topic, topicId, partition }: AssembledLog,
   { copy, losses }: RecoveredLog,
-  { history, last, foreign }: FoundRows,
+  { history, last, foreign }: FoundExtents,
   put: PutChunk
 ): Promise<RecoveredLog> {
   const [end, lastTerm] = [last?.end ?? 0, Math.max(last?.lastTerm ?? 0, copy?.lastTerm ?? 0)] as [Offset, Term]
@@ -45,10 +45,10 @@ export async function withRows (
   losses = [...losses, ...lostHistory({ topic, topicId, partition }, foreign, foreignReason)]
   if (copy === undefined) return { copy, losses }
   const spans = spansOf({ ...copy, history })
-  const rows = spans.map(({ row, chunks }) => ({ row, chunks }))
+  const extents = spans.map(({ row: extent, chunks }) => ({ row: extent, chunks }))
   return {
-    copy: { ...copy, history: rows.length === 0 ? undefined : { ...history!, rows } },
-    losses: [...losses, ...lostHistory(copy, spans.filter(isLostRow), 'are not in any row that was found')]
+    copy: { ...copy, history: extents.length === 0 ? undefined : { ...history!, rows: extents } },
+    losses: [...losses, ...lostHistory(copy, spans.filter(isLostExtent), 'are not in any row that was found')]
   }
 }
 
@@ -67,13 +67,13 @@ export async function withIntactHistory (sources: Sources, { copy, losses }: Rec
       names.set(chunk.sha256, chunk.name)
     })
   }
-  const rows = copy.history.rows.map(({ row, chunks }) => ({
-    row,
+  const extents = copy.history.rows.map(({ row: extent, chunks }) => ({
+    row: extent,
     chunks: chunks.flatMap(chunk => lacking.has(chunk.sha256) ? [] : { ...chunk, name: names.get(chunk.sha256)! })
   }))
   const lost = chunks.filter(({ sha256 }) => lacking.has(sha256))
   return {
-    copy: { ...copy, history: { ...copy.history, rows } },
+    copy: { ...copy, history: { ...copy.history, rows: extents } },
     losses: [...losses, ...lostHistory(copy, lost, 'are damaged, unless the archive still has them')]
   }
 }

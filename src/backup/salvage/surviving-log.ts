@@ -109,8 +109,8 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
   const cleanEnd = cleaned.cleanEnd || (hasGaps ? owner.purgeTo : 0) as Offset
   const mayLackEntry = lost.some(({ end }) => end > (snapshot?.offset ?? 0))
   const purgeEnd = Math.min(cleanEnd, Math.max(owner.purgeTo, mayLackEntry ? cleaned.agedEnd : 0))
-  // A row holds only committed batches, so it counts even if its entry is lost.
-  const rows = owner.archive?.known
+  // An extent holds only committed batches, so it counts even if its entry is lost.
+  const known = owner.archive?.known
   // The snapshot may cover batches that are lost.
   owner.truncate(end)
   owner.starts.commit(end)
@@ -131,7 +131,7 @@ export async function readPartition (files: SurvivingFiles): Promise<SurvivingPa
     batches,
     lost,
     owner,
-    history: rows && { ...rows, start: owner.starts.committed, end: visibleStart },
+    history: known && { ...known, start: owner.starts.committed, end: visibleStart },
     terms: termsOf(files, batches),
     cleanEnd,
     purgeEnd

@@ -16,7 +16,7 @@ import { heldBy, jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { JournalIndexes } from '../../storage/log/journal/journal-indexes.ts'
 import { JournalReplay } from '../../storage/log/journal/journal-replay.ts'
 import { bootHash } from '../../storage/log/recovery/checkpoint.ts'
-import { AmnesiaNotes } from '../../replication/replica/amnesia-notes.ts'
+import { LogLossMarkers } from '../../replication/replica/log-loss-markers.ts'
 import { coordinatedEntries } from '../../actors/coordinator/coordinated-entries.ts'
 import type { SalvagedLog } from './inventory.ts'
 import { coordinatorTopicOf, metadataEntries, type MetadataEntries } from './stored-states.ts'
@@ -127,12 +127,12 @@ export class Survivor {
     read: (files: SurvivingFiles) => Promise<Log>
   ): Promise<Array<Found<Log>>> {
     const current = join(this.directory.path, 'topics', keyOf(place))
-    const notes = new AmnesiaNotes(this.#disk, current, () => {})
+    const markers = new LogLossMarkers(this.#disk, current, () => {})
     const found: Array<Found<Log>> = []
-    for (const directory of await notes.keepsDamaged() ? [current, notes.damagedDirectory] : [current]) {
+    for (const directory of await markers.keepsDamaged() ? [current, markers.damagedDirectory] : [current]) {
       const files = await openSurvivingFiles(this.#disk, directory, this.#journals, bootHash(this.directory.bootId))
       const log = await read(files)
-      let lostEndReason = await notes.read() === undefined ? undefined : 'the broker was still catching up'
+      let lostEndReason = await markers.read() === undefined ? undefined : 'the broker was still catching up'
       if (files.checkpoint === undefined && log.bounds.end > 0) lostEndReason = 'its checkpoint is lost'
       if (files.torn !== undefined) lostEndReason = 'its last write is torn'
       if (files.hasLostJournal) lostEndReason = 'its journal is damaged'

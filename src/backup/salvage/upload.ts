@@ -18,7 +18,7 @@ import { type Inventory, type SalvagedLog, writeInventory } from './inventory.ts
 import { findCluster } from './lost-identity.ts'
 import type { FoundPartition, Place, Survivor } from './survivor.ts'
 
-const systemPort = { clock: systemClock, random: cryptoRandom, sleep: (ms: number) => realDelay(ms) }
+const systemIo = { clock: systemClock, random: cryptoRandom, sleep: (ms: number) => realDelay(ms) }
 
 /**
  * @param onProgress  receives the number of finished partitions, and the bytes that have been copied
@@ -28,7 +28,7 @@ export async function uploadSurvivor (
   survivor: Survivor,
   store: Store,
   onProgress: (partitions: number, bytes: number) => void,
-  port: CopierOptions['port'] = systemPort,
+  io: CopierOptions['io'] = systemIo,
   archive?: Store
 ): Promise<{ readonly inventory: Inventory, readonly uploadedBytes: number }> {
   const { directoryId, nodeNumber, founders } = survivor.directory.identity
@@ -40,8 +40,8 @@ export async function uploadSurvivor (
     onProgress(finished, copiedBytes)
   }
   const openRun = async (source: string): Promise<{ readonly draft: Draft, readonly copier: Copier }> => {
-    const draft = await Draft.open({ store, clusterId, port, source, notes: notesOf(entries.machine.state) })
-    return { draft, copier: new Copier(draft, { port, onCopied }) }
+    const draft = await Draft.open({ store, clusterId, io, source, notes: notesOf(entries.machine.state) })
+    return { draft, copier: new Copier(draft, { io, onCopied }) }
   }
 
   const intact = await openRun(directoryId)
@@ -54,7 +54,7 @@ export async function uploadSurvivor (
     broker: entries.machine.state.brokers.get(nodeNumber as NodeId)?.name ??
       founders.find(({ nodeId }) => nodeId === nodeNumber)?.nodeName ??
       `broker ${nodeNumber ?? `in ${survivor.directory.path}`}`,
-    createdMs: port.clock.wallMs(),
+    createdMs: io.clock.wallMs(),
     securityMode: await survivor.wasSecured() ? 'on' : 'off',
     metadata: {
       copy: { ...await intact.copier.storeState('metadata', entries.snapshot()), end, lastTerm },
@@ -97,10 +97,10 @@ export async function uploadSurvivor (
     const log = await upload(
       place,
       best!,
-      best!.lost.length === 0 ? intact : await (damaged ??= openRun(uuidHex(port.random)))
+      best!.lost.length === 0 ? intact : await (damaged ??= openRun(uuidHex(io.random)))
     )
     if (other !== undefined && other.bounds.end > (log.lost[0]?.start ?? log.copy.end)) {
-      spares.push(await upload(place, other, await (spare ??= openRun(uuidHex(port.random)))))
+      spares.push(await upload(place, other, await (spare ??= openRun(uuidHex(io.random)))))
     }
     onProgress(++finished, copiedBytes)
     return log

@@ -23,7 +23,7 @@ export function logText (json: string): string {
   const head = [String(time).slice(11, 23), node, String(level).padEnd(5), msg].filter(part => part !== undefined).map(
     part => printable(String(part))
   ).join(' ')
-  const below = stack?.split('\n').map(row => `\n    ${printable(row)}`).join('') ?? ''
+  const below = stack?.split('\n').map(frame => `\n    ${printable(frame)}`).join('') ?? ''
   return `${head}${fields.length > 0 ? `  ${fields.join(' ')}` : ''}${below}\n`
 }
 

@@ -33,7 +33,7 @@ export interface Dates {
   readonly wallMs: (now: number) => WallMs
   /** Returns the date for deliveries and timeouts. It counts a downtime at once. Default: `wallMs`. */
   readonly dueMs?: ((now: number) => DueMs) | undefined
-  /** Returns the date from which expiry counts back. It is earlier while the clock is in doubt. Default: `wallMs`. */
+  /** Returns the date from which expiry counts back. It is earlier during a clock jump. Default: `wallMs`. */
   readonly expiryMs?: ((now: number, retentionMs?: number) => ExpiryMs) | undefined
   /** Returns whether the dates go on from the last run, because the machine's clock is behind that. */
   readonly isDateEstimated?: (() => boolean) | undefined

@@ -1,9 +1,9 @@
 /** The gauges of a thread's tiered partitions. */
-import type { ArchiveParts } from '../../actors/partition/archive/parts.ts'
+import type { ArchiveDependencies } from '../../actors/partition/archive/dependencies.ts'
 import { Partition } from '../../actors/partition/partition.ts'
 import type { ArchiveFailure, ArchiveJob, ArchiveRequests, RunArchiveJob } from '../../storage/tiering/requests.ts'
 import type { Clock } from '../../base/clock.ts'
-import { archiveProblems, type MetricRow, metrics, outageCauses } from '../../runtime/metrics/metrics.ts'
+import { archiveProblems, type ThreadCounters, metrics, outageCauses } from '../../runtime/metrics/metrics.ts'
 import { type TopicCounts, topicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import type { Replica } from '../../replication/replica/replica.ts'
 import type { Actor } from '../../runtime/actor.ts'
@@ -22,16 +22,16 @@ interface FailedRead extends Failed {
 }
 
 export class ArchiveGauges {
-  readonly #row: MetricRow
-  readonly #allRows: readonly MetricRow[]
+  readonly #counters: ThreadCounters
+  readonly #allCounters: readonly ThreadCounters[]
   readonly #clock: Clock
   readonly #reads = new WeakMap<Replica, FailedRead>()
   readonly #ownJobs = new Map<ArchiveJob, Failed | undefined>()
   #topics = new Map<TopicCounts, { archived: number, backlog: number }>()
 
-  constructor (row: MetricRow, allRows: readonly MetricRow[], clock: Clock) {
-    this.#row = row
-    this.#allRows = allRows
+  constructor (counters: ThreadCounters, allCounters: readonly ThreadCounters[], clock: Clock) {
+    this.#counters = counters
+    this.#allCounters = allCounters
     this.#clock = clock
   }
 
@@ -41,9 +41,9 @@ export class ArchiveGauges {
   }
 
   /** Wraps the downloads of a partition's cold reads, so that their failures count. */
-  watchReads ({ replica, state }: ArchiveParts, run: RunArchiveJob): RunArchiveJob {
+  watchReads ({ replica, state }: ArchiveDependencies, run: RunArchiveJob): RunArchiveJob {
     return async (job, request) => {
-      const read = request as ArchiveRequests['index' | 'thaw']
+      const read = request as ArchiveRequests['index' | 'download']
       const { name, end } = 'chunk' in read ? read.chunk : { name: read.row.index, end: read.row.end }
       const outcome = await run(job, request)
       const last = this.#reads.get(replica)
@@ -88,19 +88,22 @@ export class ArchiveGauges {
       // The next measurement must reset these gauges if the thread then leads no partition of the topic.
       if (archived + backlog > 0) this.#topics.set(counts, { archived: 0, backlog: 0 })
     }
-    this.#row.set(metrics.archiveBytes, sum.archived)
-    this.#row.set(metrics.archiveBacklogBytes, sum.backlog)
-    this.#row.set(metrics.archiveBacklogSeconds, sum.backlogMs / 1000)
+    this.#counters.set(metrics.archiveBytes, sum.archived)
+    this.#counters.set(metrics.archiveBacklogBytes, sum.backlog)
+    this.#counters.set(metrics.archiveBacklogSeconds, sum.backlogMs / 1000)
     for (const [index, name] of archiveProblems.entries()) {
-      const countOf = (row: MetricRow): number => row.at(metrics.archiveProblems, index)
-      const onOtherThreads = this.#allRows.reduce((sum, row) => sum + countOf(row), -countOf(this.#row))
+      const countOf = (counters: ThreadCounters): number => counters.at(metrics.archiveProblems, index)
+      const onOtherThreads = this.#allCounters.reduce(
+        (sum, counters) => sum + countOf(counters),
+        -countOf(this.#counters)
+      )
       const count = failures.filter(failure => failure?.problem === name).length
       const isOwn = own.some(failure => failure?.problem === name)
-      this.#row.set(metrics.archiveProblems, count || Number(isOwn && onOtherThreads === 0), index)
+      this.#counters.set(metrics.archiveProblems, count || Number(isOwn && onOtherThreads === 0), index)
     }
     const outages = [...own, ...failures].map(failure => failure?.problem === 'unavailable' && failure.outage)
     for (const [index, cause] of outageCauses.entries()) {
-      this.#row.set(metrics.archiveUnavailable, Number(outages.includes(cause)), index)
+      this.#counters.set(metrics.archiveUnavailable, Number(outages.includes(cause)), index)
     }
   }
 }

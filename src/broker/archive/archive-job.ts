@@ -5,7 +5,7 @@ import { isBucketUrl, openStore } from '../../storage/objects/open-store.ts'
 import type { S3Retries } from '../../storage/objects/s3-store.ts'
 import { systemClock } from '../../base/clock.ts'
 import { memoryUses } from '../../runtime/metrics/memory-uses.ts'
-import { MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { checkVersion } from '../load-late.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { RealDisk } from '../../storage/disk/real-disk.ts'
@@ -19,7 +19,7 @@ export interface HelperSetup {
   readonly version: string
   readonly url: string
   /** Undefined for the default folder, which comes and goes with the data folder. */
-  readonly notePath: string | undefined
+  readonly pointerPath: string | undefined
   readonly clusterId: string
   readonly poolSize: number
   readonly isPrivate: boolean
@@ -30,7 +30,7 @@ export interface HelperSetup {
 /** Partitions repeat what has failed, so the store gives up soon and lets them report the cause. */
 const retries: S3Retries = { attemptsMax: 3, backOff: { firstMs: 100, msMax: 1000 }, idleMs: 10_000 }
 
-/** What the chunks of all slots can take. Claims would block clients while a store hangs, so jobs adapt instead. */
+/** What the chunks of all slots can take. Allocations would block clients while a store hangs, so jobs adapt. */
 const chunksBytesMax = 160 * 2 ** 20
 
 let service: ArchiveService | undefined
@@ -43,26 +43,26 @@ export async function run (
 }
 
 function openService (
-  { version, url, notePath, clusterId, poolSize, isPrivate, metrics: words, memoryBoard }: HelperSetup
+  { version, url, pointerPath, clusterId, poolSize, isPrivate, metrics: words, memoryBoard }: HelperSetup
 ): ArchiveService {
   checkVersion(version)
   lowerThreadPriority()
-  // The main thread never writes the archive's metrics, so each word of its row still has one writer.
-  const row = new MetricRow(words, 0)
+  // The main thread never writes the archive's metrics, so each of its counters still has one writer.
+  const counters = new ThreadCounters(words, 0)
   const board = new MemoryBoard(memoryBoard)
   const pressure = new MemoryPressure(board, undefined, undefined)
   checkMemory = () => {
     pressure.check()
-    row.set(metrics.memoryUseBytes, pressure.bytes, memoryUses.indexOf('archive'))
+    counters.set(metrics.memoryUseBytes, pressure.bytes, memoryUses.indexOf('archive'))
   }
   board.listen(checkMemory)
   return new ArchiveService({
     openStore: signal => openStore(url, { create: true, retries, signal }),
     clusterId,
     folderRequestsMax: isBucketUrl(url) ? undefined : Math.max(1, Math.floor(poolSize / 4)),
-    notePath: isBucketUrl(url) ? undefined : notePath,
+    pointerPath: isBucketUrl(url) ? undefined : pointerPath,
     later: nodeScheduler.later,
-    metrics: row,
+    metrics: counters,
     isMemoryShort: () => board.spareBytes < chunksBytesMax,
     disk: new RealDisk({ syncsMax: 1, readsMax: 1, restMax: 1 }, undefined, { isPrivate }),
     random: cryptoRandom,

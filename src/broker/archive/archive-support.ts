@@ -2,7 +2,7 @@
 import { Archiver } from '../../actors/partition/archive/archiver.ts'
 import { ColdFiles, type ColdFilesOptions } from '../../actors/partition/archive/cold-files.ts'
 import { ColdReads } from '../../actors/partition/archive/cold-reads.ts'
-import type { ArchiveParts } from '../../actors/partition/archive/parts.ts'
+import type { ArchiveDependencies } from '../../actors/partition/archive/dependencies.ts'
 import type { LoadedArchive } from '../../actors/partition/archive/tiering.ts'
 import type { ArchiveHelper } from '../../storage/tiering/archive-service.ts'
 import type {
@@ -15,7 +15,7 @@ import type {
 } from '../../storage/tiering/requests.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { archiveProblems, type MetricRow, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import { archiveProblems, type ThreadCounters, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
 import { coldFolderOf } from '../../storage/disk/data-directory.ts'
@@ -33,7 +33,7 @@ export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' |
   readonly clock: Clock
   readonly disk: Disk
   readonly logger: Logger
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly decompress: Decompress
   readonly metadata: () => MetadataCache | undefined
   readonly history: () => Pick<Sharers, 'mayHaveHistory' | 'keepers'>
@@ -41,16 +41,16 @@ export interface ArchiveSupportOptions extends Pick<ColdFilesOptions, 'thread' |
 
 /**
  * The most checks that a thread has at the helper. All partitions ask for one at a start, and each request copies all
- * rows of its partition to the other threads.
+ * extents of its partition to the other threads.
  */
 export const sentChecksMax = 8
 
 const failureTexts: Record<ArchiveJob, string> = {
   upload: 'cannot upload to the archive; the local files stay',
   index: 'cannot read an index in the archive',
-  look: 'cannot look for objects in the archive; the local files stay',
+  existence: 'cannot look for objects in the archive; the local files stay',
   check: 'cannot check the archive',
-  thaw: 'cannot download archived messages',
+  download: 'cannot download archived messages',
   remove: 'cannot remove objects from the archive',
   note: 'cannot write a note about a topic to the archive',
   announce: "cannot confirm that this broker uses the cluster's archive"
@@ -70,7 +70,7 @@ export class ArchiveSupport {
     this.#options = options
     this.#helper = helper
     this.#warnings = new RateLimitedLogger(options.logger)
-    this.gauges = new ArchiveGauges(options.metrics, metricRows(options.init.metrics), options.clock)
+    this.gauges = new ArchiveGauges(options.metrics, countersByThread(options.init.metrics), options.clock)
     this.probe = new StoreProbe(options.clock, async () => (await this.run('announce', null)).failure)
     const { dataDir, archiveCacheBytes } = options.init.config
     this.#coldFiles = new ColdFiles({
@@ -84,13 +84,17 @@ export class ArchiveSupport {
     })
   }
 
-  open (topic: string, parts: ArchiveParts): LoadedArchive {
-    const run: RunArchiveJob = (job, request) => this.#run(job, request, { topic, partition: parts.partition })
-    const archiver = new Archiver(parts, run)
-    const cold = new ColdReads(parts, this.gauges.watchReads(parts, archiver.checks.watchReads(run)), this.#coldFiles)
+  open (topic: string, dependencies: ArchiveDependencies): LoadedArchive {
+    const run: RunArchiveJob = (job, request) => this.#run(job, request, { topic, partition: dependencies.partition })
+    const archiver = new Archiver(dependencies, run)
+    const cold = new ColdReads(
+      dependencies,
+      this.gauges.watchReads(dependencies, archiver.checks.watchReads(run)),
+      this.#coldFiles
+    )
     archiver.checks.onIntact = () => {
       this.#coldFiles.indexes.forget(cold)
-      this.gauges.forgetReads(parts.replica)
+      this.gauges.forgetReads(dependencies.replica)
     }
     return { archiver, cold }
   }
@@ -98,7 +102,7 @@ export class ArchiveSupport {
   /** Runs a job that belongs to no partition. */
   readonly run: RunArchiveJob = async (job, request) => {
     const outcome = await this.#run(job, request, {})
-    // Not every note is repeated, so nothing might end its alert.
+    // Not every such job is repeated, so nothing might end its alert.
     if (job !== 'note') this.gauges.noteOwnJob(job, outcome.failure)
     return outcome
   }
@@ -110,13 +114,13 @@ export class ArchiveSupport {
   }
 
   async #run<Job extends ArchiveJob> (job: Job, request: ArchiveRequests[Job], fields: object) {
-    const { clock, metrics: row } = this.#options
+    const { clock, metrics: counters } = this.#options
     const places = job === 'check' ? this.#checks : undefined
     if (places !== undefined) await places.acquire()
     const outcome = await this.#call(job, request).finally(() => places?.release())
     if (outcome.failure !== undefined && !this.#isClosed) {
       const { problem, message: reason } = outcome.failure
-      row.add(metrics.archiveFailures, 1, archiveProblems.indexOf(problem))
+      counters.add(metrics.archiveFailures, 1, archiveProblems.indexOf(problem))
       this.#warnings.warn(`${job} ${problem}`, clock.monotonicMs(), { ...fields, problem, reason }, failureTexts[job])
     }
     if (job === 'check' && outcome.result) this.#logCheck(outcome.result as ArchiveResults['check'], fields)
@@ -143,7 +147,7 @@ export class ArchiveSupport {
       }
     }
     // Brokers write their markers only once they have seen a tiered topic.
-    const needsMarkers = ['upload', 'look', 'check', 'note'].includes(job) || metadata()?.hasSeenTiering
+    const needsMarkers = ['upload', 'existence', 'check', 'note'].includes(job) || metadata()?.hasSeenTiering
     const brokers = metadata()?.cluster.brokers.map(({ member, name, storeTag }) => ({ member, name, storeTag })) ?? []
     if (needsMarkers && brokers.length === 0) return unavailable("the cluster's brokers are not known yet")
     const featureLevel = metadata()?.cluster.featureLevel ?? 0

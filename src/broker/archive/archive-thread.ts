@@ -6,7 +6,7 @@ import { type NodeFlags, threadFlags } from '../../base/node-flags.ts'
 import { entryUrl } from '../../base/package-files.ts'
 import { version } from '../../base/package-version.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
-import { archiveNoteOf } from '../../storage/disk/data-directory.ts'
+import { storePointerOf } from '../../storage/disk/data-directory.ts'
 import { Offload } from '../../runtime/threads/offload.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { HelperSetup } from './archive-job.ts'
@@ -27,11 +27,11 @@ export class ArchiveThread implements ArchiveHelper {
   constructor (init: ReactorInit, flags: NodeFlags = threadFlags()) {
     const { config, broker: { clusterId }, poolSize, metrics, memoryBoard } = init
     const isPrivate = config.securityMode !== 'off'
-    const notePath = config.archiveStore === '' ? undefined : archiveNoteOf(config.dataDir)
+    const pointerPath = config.archiveStore === '' ? undefined : storePointerOf(config.dataDir)
     this.#setup = {
       version,
       url: archiveUrlOf(config)!,
-      notePath,
+      pointerPath,
       clusterId,
       poolSize,
       isPrivate,

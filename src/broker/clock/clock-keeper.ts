@@ -134,7 +134,7 @@ export class ClockKeeper implements ComparedClock {
     return this.#machine.monotonicMs() - this.#comparingSince >= readyMsMax
   }
 
-  get isInDoubt (): boolean {
+  get waitsForJump (): boolean {
     return !this.#hasMajority || this.#isCorrected || !this.read().isConfirmed
   }
 

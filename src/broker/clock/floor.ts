@@ -25,7 +25,7 @@ export class Floor {
   #isStale = false
   #isStarting = true
 
-  /** @param passedMs  the date by which the last run deleted. A later one was still in doubt, and may be taken back. */
+  /** @param passedMs  the date by which the last run deleted. A later one was unconfirmed, and may be taken back. */
   constructor (passedMs: number, earliestMs: number, lastRunMs = -Infinity) {
     this.#passedMs = passedMs
     this.#earliestMs = earliestMs

@@ -52,7 +52,7 @@ export function createClockWords (): SharedArrayBuffer {
 export const isControlledByTest = (machine: Clock): boolean => machine instanceof ManualClock || hasFakeDate()
 
 /** The true date may be any later one, and arrive at any time. */
-function openDoubt (dateMs: number, now: number, leadMs: number): UnconfirmedJump {
+function openJump (dateMs: number, now: number, leadMs: number): UnconfirmedJump {
   return { dateMs, leftMs: Infinity, offsetMs: dateMs - now, latestMs: dateMs, leadMs }
 }
 
@@ -118,12 +118,12 @@ export class GuardedClock implements Clock {
     const now = this.#machine.monotonicMs()
     const dateMs = this.#dateOf(ClockWord.dueOffset, ownMs, now)
     const leadMs = Math.max(0, Math.ceil(dateMs - now - machineOffset))
-    if (isEstimate) return openDoubt(dateMs, now, leadMs)
+    if (isEstimate) return openJump(dateMs, now, leadMs)
     // In a cluster, not even timestamps follow a jump until the peers have responded.
     const latestMs = Math.max(this.#wallMs(ownMs, now), this.#words[ClockWord.mode] === ClockMode.compared ? ownMs : 0)
     if (latestMs - dateMs <= clockToleranceMs) {
       const isUnset = dateMs < this.#words[ClockWord.unsetBeforeMs]! && !isControlledByTest(this.#machine)
-      return isUnset || leadMs > 0 ? openDoubt(dateMs, now, leadMs) : undefined
+      return isUnset || leadMs > 0 ? openJump(dateMs, now, leadMs) : undefined
     }
     // Without an end, the keeper has not seen the jump yet.
     const endsAt = this.#words[ClockWord.jumpEndsAt]!

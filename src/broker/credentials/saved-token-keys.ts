@@ -11,7 +11,7 @@ import type { BrokerConfig } from '../../config/config.ts'
 import { readChecked, writeChecked } from '../../storage/disk/checked-file.ts'
 import { RealDisk } from '../../storage/disk/real-disk.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
-import type { WatchParts } from './security-files-watch.ts'
+import type { ReloadDependencies } from './security-files-reloader.ts'
 
 const formatVersion = 1
 const answerMsMax = 2000
@@ -21,7 +21,7 @@ export async function keepTokenKeys (
   { dataDir, oauthIssuer, oauthJwksUrl }: BrokerConfig,
   files: SecurityFiles,
   firstLoad: Promise<void>,
-  { logger, signal }: WatchParts
+  { logger, signal }: ReloadDependencies
 ): Promise<void> {
   const disk = new RealDisk(undefined, undefined, { isPrivate: true })
   const path = join(dataDir, 'meta', 'token-keys')

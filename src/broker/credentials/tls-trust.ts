@@ -139,8 +139,8 @@ export function reviewTrust ({ lists, clients }: Trust, nowMs: number): { faults
       faults.push(`${list} was replaced by an older one, and applies only until a restart; put the newest list back`)
     } else if (isMissing) {
       // If no trusted CA signed the missing list, only warn, because the list's CA may have been retired.
-      const notes = signer === undefined ? warnings : faults
-      notes.push(`${list} has vanished, and applies only until a restart; put it back if its CA is still in use`)
+      const findings = signer === undefined ? warnings : faults
+      findings.push(`${list} has vanished, and applies only until a restart; put it back if its CA is still in use`)
     } else if (expiresAtMs < nowMs && !isOutdated(one, lists)) {
       faults.push(`${list} has expired, so later revocations are unknown; get the current list from the CA`)
     } else if (signer === undefined) {

@@ -1,20 +1,20 @@
 /** Lets a start wait for the partitions that are opening. The broker serves those that are open meanwhile. */
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type Metric, type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type Metric, type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 
 const pollMs = 5
 /** The wait ends if no partition has opened for this long, because a long recovery must not hold up the start. */
 const stallMs = 5000
 const reportMs = 5000
 
-/** @param rows  the metrics of all threads, beginning with the main thread's */
+/** @param allCounters  the metrics of all threads, beginning with the main thread's */
 export async function awaitPartitions (
-  rows: readonly MetricRow[],
+  allCounters: readonly ThreadCounters[],
   logger: Pick<Logger, 'info' | 'warn'>,
   signal?: AbortSignal
 ): Promise<void> {
-  const total = (metric: Metric): number => rows.reduce((sum, row) => sum + row.at(metric), 0)
+  const total = (metric: Metric): number => allCounters.reduce((sum, counters) => sum + counters.at(metric), 0)
   let [mostOpen, stalledMs, waitedMs] = [0, 0, 0]
   while (total(metrics.openingPartitions) > 0 && stalledMs < stallMs && signal?.aborted !== true) {
     await new Promise(resolve => realTimers.setTimeout(resolve, pollMs))
@@ -27,5 +27,5 @@ export async function awaitPartitions (
   }
   const count = total(metrics.openingPartitions)
   if (count > 0) logger.warn({ count }, 'some partitions are still opening; the others are served')
-  rows[0]!.set(metrics.started, 1)
+  allCounters[0]!.set(metrics.started, 1)
 }

@@ -1,6 +1,6 @@
 /** Stops a broker's threads, and allows for the time that many partitions need to find new leaders. */
 import { realTimers } from '../../base/host/real-timers.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { leaveMsMax } from '../../protocol/domain/stop-times.ts'
 import { drainMsMax } from '../../replication/replica/drain.ts'
 
@@ -10,18 +10,18 @@ const checkMs = 500
 /** @returns whether all actors have closed without an error */
 export async function closeRuntime (
   runtime: { close(extraMs: number): Promise<boolean> },
-  rows: readonly MetricRow[],
+  allCounters: readonly ThreadCounters[],
   onProgress: (() => void) | undefined
 ): Promise<boolean> {
-  const countLed = (): number => rows.reduce((sum, row) => sum + row.at(metrics.leaderPartitions), 0)
+  const countLed = (): number => allCounters.reduce((sum, counters) => sum + counters.at(metrics.leaderPartitions), 0)
   let fewest = countLed()
-  const watch = realTimers.setInterval(() => {
+  const watchdog = realTimers.setInterval(() => {
     const led = countLed()
     if (led < fewest) onProgress?.()
     fewest = Math.min(fewest, led)
   }, checkMs)
-  const drainMs = rows.some(row => row.at(metrics.shareAcquired) > 0) ? drainMsMax : 0
+  const drainMs = allCounters.some(counters => counters.at(metrics.shareAcquired) > 0) ? drainMsMax : 0
   return await runtime.close(Math.min(drainMs + fewest * transferMsMax, leaveMsMax)).finally(() =>
-    realTimers.clearInterval(watch)
+    realTimers.clearInterval(watchdog)
   )
 }

@@ -5,7 +5,7 @@ import type { BrokerConfig } from '../../config/config.ts'
 import { defaultJobsListenerName, defaultListenerName } from '../../config/listener-names.ts'
 import { advertisedHost, type ListenerConfig, listenersOf } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { claimSharing, holdPort, reservePort } from '../../net/listener.ts'
+import { lockSharing, holdPort, reservePort } from '../../net/listener.ts'
 import { jobsPortTaken } from '../log-lines/jobs-port.ts'
 
 const portMax = 65_535
@@ -75,7 +75,7 @@ export async function reserveListeners (config: BrokerConfig, options: ReserveOp
       // So a broker may use that option only if it gets a lock. Take the lock before checking the port, because its
       // previous holder is listening by then. With two threads, only one listens, so no lock is needed.
       const isExclusive = listener.protocol === 'jobs' && bind.port !== 0 && threads > 2 &&
-        heldPorts.add(await claimSharing(bind.port)) === undefined
+        heldPorts.add(await lockSharing(bind.port)) === undefined
       const port = await reserve(bind.port)
       const threadPorts: number[] = []
       for (const wanted of wantedThreadPorts(listener, threads, owners)) threadPorts.push(await reserve(wanted))

@@ -1,7 +1,7 @@
 /**
  * Decides whether a key blocks a share group that is ordered by key. A key's *head* is its first unfinished record.
  *
- * A leader reports a full window as soon as a busy key has failed once, so the watch also requires that the heads stay
+ * A leader reports a full window as soon as a busy key has failed once, so the watchdog also needs the heads to stay
  * the same. It times them itself, because a new leader knows nothing of earlier failures, and a handler that hangs
  * while its lock is renewed never fails. A window that leaves members without work counts although its heads move.
  *
@@ -68,7 +68,7 @@ type Limits = Pick<MonitorConfig, 'alertsForMs' | 'alertsKeyBlockedMs'>
 /** This many hung handlers count as all, because a leader lists only some of its locks. */
 const hungLocksMin = 50
 
-export class KeyWatch {
+export class KeyWatchdog {
   readonly #limits: Limits
   #watched = new Map<string, Watched>()
 

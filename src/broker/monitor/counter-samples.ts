@@ -6,7 +6,7 @@ import {
   loginOutcomes,
   type Metric,
   metricList,
-  type MetricRow,
+  type ThreadCounters,
   metrics,
   outageCauses
 } from '../../runtime/metrics/metrics.ts'
@@ -27,12 +27,14 @@ export type TopicOf = (id: TopicId) => { readonly name: string, readonly holdsDe
 
 const wordCount = metricList.reduce((sum, { width }) => sum + width, 0)
 
-export function totalsOf (rows: readonly MetricRow[]): Float64Array {
+export function totalsOf (allCounters: readonly ThreadCounters[]): Float64Array {
   const totals = new Float64Array(wordCount)
-  for (const row of rows) {
+  for (const counters of allCounters) {
     for (const metric of metricList) {
       for (let index = 0, at = metric.slot; index < metric.width; index++, at++) {
-        totals[at] = metric.isMax ? Math.max(totals[at]!, row.at(metric, index)) : totals[at]! + row.at(metric, index)
+        totals[at] = metric.isMax
+          ? Math.max(totals[at]!, counters.at(metric, index))
+          : totals[at]! + counters.at(metric, index)
       }
     }
   }

@@ -33,7 +33,7 @@ interface GroupReading {
   readonly lag: number
   readonly lagSeconds: number
   readonly lostCount?: number | undefined
-  /** How much the lag has grown over about the last `stepMs` of {@link GroupWatch}; NaN if that is unknown. */
+  /** How much the lag has grown over about the last `stepMs` of {@link LagTracker}; NaN if that is unknown. */
   readonly growth: number
   /** For each topic, the sum of the group's committed offsets, and the number of partitions in that sum. */
   readonly committed: ReadonlyMap<string, readonly [sum: number, partitions: number]>
@@ -55,7 +55,7 @@ export interface Offsets {
 const lagsPerStep = 10
 
 /** Computes each consumer group's lag, its age and its growth, and keeps the past readings needed for that. */
-export class GroupWatch {
+export class LagTracker {
   readonly #stepMs: number
   #ends = new Map<string, PartitionEnds[]>()
   /** The lag of each consumer group at earlier times, oldest first. */

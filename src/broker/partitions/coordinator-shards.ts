@@ -31,7 +31,7 @@ export type Shard =
   CoordinatorShard<GroupEntry, GroupTable, GroupCoordinator> |
   CoordinatorShard<TransactionEntry, TransactionTable, TransactionCoordinator>
 
-export interface ShardParts {
+export interface ShardDependencies {
   readonly config: BrokerConfig
   readonly random: RandomSource
   readonly clock: GuardedClock
@@ -44,7 +44,7 @@ export interface ShardParts {
 export function openShard (
   entries: CoordinatedEntries,
   options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>,
-  { config, random, clock, network, catalog, stateMemory, memory }: ShardParts
+  { config, random, clock, network, catalog, stateMemory, memory }: ShardDependencies
 ): Shard {
   const { controller, partition, replica, topicId } = options
   const dates = { wallMs: () => clock.wallMs(), dueMs: clock.dueMs, expiryMs: clock.expiryMs }

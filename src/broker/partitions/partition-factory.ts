@@ -1,6 +1,6 @@
 /** Creates the partitions of a reactor thread: opens and replays each log, and wires it to the thread's services. */
 import { TableMemory } from '../../actors/partition/table-memory.ts'
-import { CheckpointPace } from '../../actors/partition/checkpoint-pace.ts'
+import { CheckpointThrottle } from '../../actors/partition/checkpoint-throttle.ts'
 import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
 import type { TopicCatalog } from '../../actors/coordinator/groups/assigned/topic-index.ts'
 import type { TubeRights } from '../../actors/partition/jobs/job-access.ts'
@@ -8,7 +8,7 @@ import { jobLimitsOf } from '../../actors/partition/jobs/job-limits.ts'
 import type { PendingJobs } from '../../actors/partition/jobs/pending-jobs.ts'
 import type { ScheduleSupport } from '../../actors/partition/pending/pending.ts'
 import { readsOf } from '../../actors/partition/pending/reads.ts'
-import type { OwnerRights } from '../../actors/partition/pending/schedules/parts.ts'
+import type { OwnerRights } from '../../actors/partition/pending/schedules/dependencies.ts'
 import type { Schedules } from '../../actors/partition/pending/schedules/schedules.ts'
 import type { ArchiveLoader } from '../archive/archive-loader.ts'
 import { deliveryShare } from '../reactor/delivery-share.ts'
@@ -34,8 +34,7 @@ import type { ActorId, RaftGroupKey } from '../../base/ids.ts'
 import { visibleOffsetsLevel } from '../../protocol/domain/versions.ts'
 import type { Descriptors } from '../../storage/disk/descriptors.ts'
 import type { SegmentReader } from '../../storage/log/reading/segment-reader.ts'
-import type { AmnesiaNotes } from '../../replication/replica/amnesia-notes.ts'
-import { metrics } from '../../runtime/metrics/metrics.ts'
+import type { LogLossMarkers } from '../../replication/replica/log-loss-markers.ts'
 import { controllerId, networkId, wheelId, type ReactorInit } from '../actor-specs.ts'
 import type { ReactorLogs } from './reactor-logs.ts'
 import type { ReplicaFactory } from './replica-factory.ts'
@@ -54,7 +53,6 @@ const pendingBytesMax = 64 * 1024 * 1024
 /** The most bytes of produced batches, per thread, that may wait for a reply from their transaction coordinator. */
 const joinBytesMax = 4 * 1024 * 1024
 export const jobLimits = jobLimitsOf(jobHeapBytes(heapBytesMax(), memoryLimit())) // lower in simulations
-
 
 interface Handover extends PartitionHandover {
   readonly ofThread: { readonly scrub: MovedScrub | undefined, readonly hadScheduler: boolean }
@@ -155,17 +153,17 @@ export class PartitionFactory {
     if (handover?.ofThread.hadScheduler === true) await schedules.load()
     // A newly added replica replays the Raft log from the start. If this broker was a replica before, old member lists
     // in that log still name it. Mark the log as incomplete, so that it does not vote or lead because of those lists.
-    const notes = logs.notes(topicId, partition)
-    if (spec.initial.length === 0 && !await logs.exists(topicId, partition)) await notes.write('surely')
+    const markers = logs.markers(topicId, partition)
+    if (spec.initial.length === 0 && !await logs.exists(topicId, partition)) await markers.write('surely')
     // A lost log is fetched again only if there are other replicas. A partition with one replica restarts empty.
     const hasOthers = [...spec.initial, ...spec.voters].some(voter => voter !== context.init.membership.member)
-    if (hasOthers && await logs.isLost(topicId, partition, fresh) && await notes.read() !== 'surely') {
+    if (hasOthers && await logs.isLost(topicId, partition, fresh) && await markers.read() !== 'surely') {
       report.logMissing(spec)
-      await notes.write('surely')
+      await markers.write('surely')
     }
-    if (await notes.isDiverged()) {
+    if (await markers.isDiverged()) {
       await logs.giveUp(topicId, partition)
-      await notes.removeDiverged()
+      await markers.removeDiverged()
     }
     let derived = await this.#derivedOf(spec, config)
     let state = replicas.state(spec.initial, derived)
@@ -173,14 +171,14 @@ export class PartitionFactory {
     const open = async (handedOver?: Handover['snapshot']): ReturnType<ReactorLogs['open']> =>
       await logs.open(topicId, partition, config, state, {
         topic,
-        notes,
+        markers,
         handedOver,
         onExpired: (expired, limits) => {
           if (!isInternal(spec)) report.retention.add(topic, expired, limits)
         }
       })
     let opened = await open(handover?.snapshot)
-    if (opened.state === 'damaged' && await this.#isHeldByOthers(spec, notes, hasOthers)) {
+    if (opened.state === 'damaged' && await this.#isHeldByOthers(spec, markers, hasOthers)) {
       report.logDiscarded(spec, opened.damage)
       await logs.giveUp(topicId, partition)
       derived = await this.#derivedOf(spec, config)
@@ -191,13 +189,13 @@ export class PartitionFactory {
     if (opened.cutBytes > 0) report.logTruncated(spec, opened.cutBytes)
     // The log now fsyncs every write but did not before, so a power failure may have lost acknowledged entries. Save
     // that fact to disk now, because the next checkpoint erases the evidence of the earlier flush mode.
-    const isUnsure = context.init.amnesia && opened.relaxed && config.flush === 'always'
-    let amnesia
+    const isUnsure = context.init.mayHaveLogLoss && opened.relaxed && config.flush === 'always'
+    let logLoss
     let kept: string | undefined
     try {
-      if (isUnsure) await notes.write('maybe')
-      amnesia = await notes.read()
-      if (amnesia === 'surely' && await notes.keepsDamaged()) kept = notes.damagedDirectory
+      if (isUnsure) await markers.write('maybe')
+      logLoss = await markers.read()
+      if (logLoss === 'surely' && await markers.keepsDamaged()) kept = markers.damagedDirectory
     } catch (error) {
       await opened.log.abandon()
       throw error
@@ -211,7 +209,7 @@ export class PartitionFactory {
       `${topicId}-${partition}` as RaftGroupKey,
       opened.log,
       state,
-      { amnesia, notes, acceptsLoss },
+      { logLoss, markers, acceptsLoss },
       spec.voters,
       {
         quotaOf: follower => replicas.quotas.of(topicId, partition, follower),
@@ -236,8 +234,8 @@ export class PartitionFactory {
       // After a clean stop, the next start assumes that nothing was lost. If this replica may still lack writes from an
       // earlier failure, record that on disk.
       closed: async (): Promise<void> => {
-        if (replica.amnesia) await notes.write('maybe')
-        await notes.settled()
+        if (replica.hasLogLoss) await markers.write('maybe')
+        await markers.settled()
       }
     }
     const stateMemory = this.#stateMemory.of(replica)
@@ -276,7 +274,7 @@ export class PartitionFactory {
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
         onReplayBehind: isBehind => report.replayBehind(spec, isBehind),
         loadShareGroups: this.#shareGroups.loaderOf(topic, logs.directory(topicId, partition)),
-        loadArchive: async parts => (await this.#options.archive.load())?.open(topic, parts)
+        loadArchive: async dependencies => (await this.#options.archive.load())?.open(topic, dependencies)
       })
     if (actor instanceof Partition) {
       balancer.add({
@@ -315,10 +313,10 @@ export class PartitionFactory {
    *
    * @param hasOthers whether the controller's assignment has other voters
    */
-  async #isHeldByOthers (spec: PartitionSpec, notes: AmnesiaNotes, hasOthers: boolean): Promise<boolean> {
+  async #isHeldByOthers (spec: PartitionSpec, markers: LogLossMarkers, hasOthers: boolean): Promise<boolean> {
     const { topicId, partition } = spec
     const { context, logs, replicas } = this.#options
-    if (await notes.read() === 'surely') return true
+    if (await markers.read() === 'surely') return true
     const snapshot = await logs.newestSnapshot(topicId, partition)
     // Without a snapshot the voters are unknown. Only an internal topic's log may then be discarded, because nothing in
     // it could be recovered anyway.
@@ -368,7 +366,7 @@ const sharedByPartitions = (
   replayMemory: memory,
   tableMemory,
   joinCapacity: new JoinCapacity(joinBytesMax),
-  checkpoints: new CheckpointPace(),
+  checkpoints: new CheckpointThrottle(),
   share: deliveryShare(context),
   tubeRights,
   onDebouncedKick: (tube, count) => report.debouncedKick(tube, count)

@@ -10,15 +10,15 @@ import type { Shard } from './coordinator-shards.ts'
 import type { GuardedClock } from '../clock/guarded-clock.ts'
 import { isInternal } from '../../protocol/domain/internal-topics.ts'
 import type { Replica } from '../../replication/replica/replica.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { topicMetrics, type TopicCounts, type TopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { RetentionReportOptions } from '../../storage/maintenance/retention-lines.ts'
 import type { Actor } from '../../runtime/actor.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import { ShareSupport } from './share-support.ts'
-import { type Service, StallWatch } from '../watchdogs/stall-watch.ts'
-import { LimitWatch } from '../watchdogs/limit-watch.ts'
+import { type Service, StallWatchdog } from '../watchdogs/stall-watchdog.ts'
+import { LimitWatchdog } from '../watchdogs/limit-watchdog.ts'
 import type { PartitionReports } from './partition-reports.ts'
 
 /**
@@ -44,11 +44,11 @@ export interface PartitionGaugesOptions extends RetentionReportOptions {
 }
 
 export class PartitionGauges {
-  readonly limits: LimitWatch
+  readonly limits: LimitWatchdog
   readonly #options: PartitionGaugesOptions
   readonly #open = new Map<Replica, { readonly topic: string, readonly counts: TopicCounts, readonly actor: Actor }>()
   readonly #shards = new Set<Shard>()
-  readonly #stalls: StallWatch
+  readonly #stalls: StallWatchdog
   /** The number of partitions that could not reopen their logs, at the last measurement. */
   #unrecovered = 0
   #postponed = 0
@@ -56,26 +56,26 @@ export class PartitionGauges {
 
   constructor (options: PartitionGaugesOptions) {
     this.#options = options
-    this.limits = new LimitWatch(options)
-    this.#stalls = new StallWatch(options.logger)
+    this.limits = new LimitWatchdog(options)
+    this.#stalls = new StallWatchdog(options.logger)
   }
 
   /** Measures a partition until the returned function is called. */
   add (spec: PartitionSpec, replica: Replica, actor: Partition | Shard): () => void {
-    const { coordinators, memory, metrics: row, topics } = this.#options
+    const { coordinators, memory, metrics: counters, topics } = this.#options
     const counts = topics.of(spec.topicId)
     const shard = actor instanceof Partition ? undefined : actor
     const endReport = shard && coordinators().reportMemory(shard, memory)
     if (shard !== undefined) this.#shards.add(shard)
     this.#open.set(replica, { topic: spec.topic, counts, actor })
-    row.set(metrics.partitions, this.count)
+    counters.set(metrics.partitions, this.count)
     // The check of the archive's store relies on this gauge as soon as the partition is open.
-    if (hasHistory(actor)) row.add(metrics.archiveReplicas)
-    const endWatch = isInternal(spec) ? this.#stalls.add(serviceOf(spec, actor, replica)) : undefined
+    if (hasHistory(actor)) counters.add(metrics.archiveReplicas)
+    const stopWatching = isInternal(spec) ? this.#stalls.add(serviceOf(spec, actor, replica)) : undefined
     return () => {
-      endWatch?.()
+      stopWatching?.()
       this.#open.delete(replica)
-      row.set(metrics.partitions, this.count)
+      counters.set(metrics.partitions, this.count)
       if (shard !== undefined) this.#shards.delete(shard)
       endReport?.()
       // These gauges also cover the topic's other partitions on this thread. The next `measure` adds those back.
@@ -101,9 +101,9 @@ export class PartitionGauges {
 
   /** Updates the gauges of the partitions. Call it once a second. */
   measure (): void {
-    const { context: { system: { unrecoveredCount, postponedCount } }, metrics: row } = this.#options
-    row.set(metrics.stalledPartitions, this.#stalls.check())
-    row.add(metrics.refusingPartitions, unrecoveredCount - this.#unrecovered)
+    const { context: { system: { unrecoveredCount, postponedCount } }, metrics: counters } = this.#options
+    counters.set(metrics.stalledPartitions, this.#stalls.check())
+    counters.add(metrics.refusingPartitions, unrecoveredCount - this.#unrecovered)
     this.#unrecovered = unrecoveredCount
     this.countPostponed(postponedCount - this.#postponed)
     if (++this.#unmeasuredSeconds < Math.min(unmeasuredSecondsMax, this.count / measuredPerSecond)) return
@@ -118,7 +118,7 @@ export class PartitionGauges {
   }
 
   #measureAll (): void {
-    const { metrics: row } = this.#options
+    const { metrics: counters } = this.#options
     const topics = new Map<TopicCounts, { bytes: number, pending: number }>()
     const sum = { logBytes: 0, leaderless: 0, messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0, hanging: 0 }
     const conditions = { held: 0, signals: 0 }
@@ -153,38 +153,38 @@ export class PartitionGauges {
     const jobs = this.#open.values().map(({ actor }) => actor instanceof Partition ? actor.jobCounts : undefined).find(
       counts => counts !== undefined
     )
-    row.set(metrics.jobsReady, jobs?.ready ?? 0)
-    row.set(metrics.jobsDelayed, jobs?.delayed ?? 0)
-    row.set(metrics.jobsReserved, jobs?.reserved ?? 0)
-    row.set(metrics.jobsBuried, jobs?.buried ?? 0)
-    row.set(metrics.jobsBlocked, jobs?.blocked ?? 0)
-    row.set(metrics.jobsFailed, jobs?.failed ?? 0)
-    row.set(metrics.jobsDone, jobs?.done ?? 0)
-    row.set(metrics.jobsAwaited, jobs?.awaited ?? 0)
-    row.set(metrics.jobResultBytes, jobs?.resultBytes ?? 0)
-    row.set(metrics.jobResultsDropped, jobs?.droppedResults ?? 0)
-    row.set(metrics.jobResultsEvicted, jobs?.evictedResults ?? 0)
-    row.set(metrics.logBytes, sum.logBytes)
-    row.set(metrics.leaderlessReplicas, sum.leaderless)
-    row.set(metrics.pendingMessages, sum.messages)
-    row.set(metrics.halfMessagesInDoubt, sum.inDoubt)
-    row.set(metrics.pendingHeld, conditions.held)
-    row.set(metrics.signalsWaiting, conditions.signals)
-    row.set(metrics.pendingOverdueSeconds, overdueMs / 1000)
-    row.set(metrics.diskNeededBytes, neededBytes)
-    row.set(metrics.pendingBytes, sum.bytes)
-    row.set(metrics.pendingKeptBytes, sum.keptBytes)
-    row.set(metrics.transactionsHanging, sum.hanging)
+    counters.set(metrics.jobsReady, jobs?.ready ?? 0)
+    counters.set(metrics.jobsDelayed, jobs?.delayed ?? 0)
+    counters.set(metrics.jobsReserved, jobs?.reserved ?? 0)
+    counters.set(metrics.jobsBuried, jobs?.buried ?? 0)
+    counters.set(metrics.jobsBlocked, jobs?.blocked ?? 0)
+    counters.set(metrics.jobsFailed, jobs?.failed ?? 0)
+    counters.set(metrics.jobsDone, jobs?.done ?? 0)
+    counters.set(metrics.jobsAwaited, jobs?.awaited ?? 0)
+    counters.set(metrics.jobResultBytes, jobs?.resultBytes ?? 0)
+    counters.set(metrics.jobResultsDropped, jobs?.droppedResults ?? 0)
+    counters.set(metrics.jobResultsEvicted, jobs?.evictedResults ?? 0)
+    counters.set(metrics.logBytes, sum.logBytes)
+    counters.set(metrics.leaderlessReplicas, sum.leaderless)
+    counters.set(metrics.pendingMessages, sum.messages)
+    counters.set(metrics.halfMessagesInDoubt, sum.inDoubt)
+    counters.set(metrics.pendingHeld, conditions.held)
+    counters.set(metrics.signalsWaiting, conditions.signals)
+    counters.set(metrics.pendingOverdueSeconds, overdueMs / 1000)
+    counters.set(metrics.diskNeededBytes, neededBytes)
+    counters.set(metrics.pendingBytes, sum.bytes)
+    counters.set(metrics.pendingKeptBytes, sum.keptBytes)
+    counters.set(metrics.transactionsHanging, sum.hanging)
     this.#options.report.retention.setPaused(paused)
     this.#options.tableMemory.measure()
-    row.set(metrics.producers, this.#options.tableMemory.producerCount)
+    counters.set(metrics.producers, this.#options.tableMemory.producerCount)
     this.#measureSchedules(dateMs)
     this.#measureTransactions()
     this.#measureLimits()
     this.#options.shareSupport.measure(this.#open.values().map(({ actor }) => actor))
-    row.set(metrics.archiveReplicas, this.#open.values().filter(({ actor }) => hasHistory(actor)).toArray().length)
+    counters.set(metrics.archiveReplicas, this.#open.values().filter(({ actor }) => hasHistory(actor)).toArray().length)
     this.#options.archive.support?.gauges.measure(this.#open)
-    measureCompaction(row, this.#open.values().map(({ actor }) => actor))
+    measureCompaction(counters, this.#open.values().map(({ actor }) => actor))
   }
 
   /** Yields a warning for each schedule on this thread that has no owner or is suspended. */
@@ -195,44 +195,46 @@ export class PartitionGauges {
   }
 
   #measureSchedules (dateMs: number): void {
-    const { metrics: row } = this.#options
+    const { metrics: counters } = this.#options
     let [count, suspended, nextTickMs] = [0, 0, dateMs]
     for (const { scheduleStatus: status } of this.partitions()) {
       count += status?.count ?? 0
       suspended += status?.suspended ?? 0
       nextTickMs = Math.min(nextTickMs, status?.nextTickMs ?? Infinity)
     }
-    row.set(metrics.schedules, count)
-    row.set(metrics.schedulesSuspended, suspended)
-    if (this.#options.clock.monotonicMs() > this.#options.report.missedAt + missedTicksShownMs) row.set(metrics.scheduleMissedTicks, 0)
-    row.set(metrics.scheduleOverdueSeconds, (dateMs - nextTickMs) / 1000)
+    counters.set(metrics.schedules, count)
+    counters.set(metrics.schedulesSuspended, suspended)
+    if (this.#options.clock.monotonicMs() > this.#options.report.missedAt + missedTicksShownMs) {
+      counters.set(metrics.scheduleMissedTicks, 0)
+    }
+    counters.set(metrics.scheduleOverdueSeconds, (dateMs - nextTickMs) / 1000)
   }
 
   #measureLimits (): void {
-    this.limits.measure(note => {
+    this.limits.measure(report => {
       for (const { topic, actor } of this.#open.values()) {
-        if (actor instanceof Partition) actor.measureLimits(note, () => [[topic, 1]])
+        if (actor instanceof Partition) actor.measureLimits(report, () => [[topic, 1]])
       }
-      for (const { coordinator } of this.#shards) coordinator?.measureLimits(note)
-      this.#options.shareSupport.measureLimits(note)
+      for (const { coordinator } of this.#shards) coordinator?.measureLimits(report)
+      this.#options.shareSupport.measureLimits(report)
     })
   }
 
   #measureTransactions (): void {
-    const { clock, metrics: row } = this.#options
+    const { clock, metrics: counters } = this.#options
     const all = Array.from(this.#shards, shard => this.#options.coordinators().takeTransactionCounts(shard))
     const oldestAt = all.reduce((oldest, { oldestAt }) => Math.min(oldest, oldestAt), Infinity)
-    row.set(metrics.transactionsOpen, all.reduce((sum, { open }) => sum + open, 0))
-    row.set(
+    counters.set(metrics.transactionsOpen, all.reduce((sum, { open }) => sum + open, 0))
+    counters.set(
       metrics.transactionsOldestSeconds,
       oldestAt === Infinity ? 0 : Math.max(0, clock.wallMs() - oldestAt) / 1000
     )
-    row.add(metrics.transactionsCommitted, all.reduce((sum, { committed }) => sum + committed, 0))
-    row.add(metrics.transactionsAborted, all.reduce((sum, { aborted }) => sum + aborted, 0))
+    counters.add(metrics.transactionsCommitted, all.reduce((sum, { committed }) => sum + committed, 0))
+    counters.add(metrics.transactionsAborted, all.reduce((sum, { aborted }) => sum + aborted, 0))
   }
 }
 
-const hasHistory = (actor: Actor): boolean => actor instanceof Partition && actor.hasArchivedRows
+const hasHistory = (actor: Actor): boolean => actor instanceof Partition && actor.hasArchivedExtents
 
 /** Wraps a partition of the job queue or of a coordinator for the watchdog that detects stuck leaders. */
 function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shard, replica: Replica): Service {
@@ -242,7 +244,7 @@ function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shar
     : { ...common, isServing: () => actor.coordinator !== undefined, appliedEnd: () => replica.highWatermark }
 }
 
-function measureCompaction (row: MetricRow, actors: Iterable<Actor>): void {
+function measureCompaction (counters: ThreadCounters, actors: Iterable<Actor>): void {
   let [dirtyShare, tombstones, awaitingMember] = [0, 0, 0]
   for (const actor of actors) {
     const status = actor instanceof Partition ? actor.compactionStatus : undefined
@@ -251,7 +253,7 @@ function measureCompaction (row: MetricRow, actors: Iterable<Actor>): void {
     tombstones += status.tombstones
     if (status.awaitsMember) awaitingMember++
   }
-  row.set(metrics.compactionDirtyRatio, dirtyShare)
-  row.set(metrics.compactionTombstones, tombstones)
-  row.set(metrics.compactionAwaitingMember, awaitingMember)
+  counters.set(metrics.compactionDirtyRatio, dirtyShare)
+  counters.set(metrics.compactionTombstones, tombstones)
+  counters.set(metrics.compactionAwaitingMember, awaitingMember)
 }

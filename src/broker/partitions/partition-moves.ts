@@ -3,11 +3,11 @@ import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import type { ActorSpec, ThreadContext } from '../../runtime/program.ts'
 import { partitionName, type ReactorInit } from '../actor-specs.ts'
 import { Balancer, type MovablePartition } from '../thread-balance/balancer.ts'
-import type { Pacing } from '../thread-balance/lanes.ts'
+import type { Backoff } from '../thread-balance/lanes.ts'
 import { LoadBoard } from '../../runtime/threads/load-board.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import { packedSizeMax } from '../main/capacity.ts'
@@ -24,21 +24,26 @@ export function packingOf (init: ReactorInit): (() => ActorSpec['packing']) | un
 }
 
 /** Publishes the number of active threads, and logs a change. Thread 0 calls it once a second. */
-export function reportActiveThreads (active: number, init: ReactorInit, row: MetricRow, logger: Logger): void {
-  const before = row.at(metrics.activeThreads) || 1
-  row.set(metrics.activeThreads, active)
+export function reportActiveThreads (
+  active: number,
+  init: ReactorInit,
+  counters: ThreadCounters,
+  logger: Logger
+): void {
+  const before = counters.at(metrics.activeThreads) || 1
+  counters.set(metrics.activeThreads, active)
   if (active === before || !isPacking(init)) return
   logger.info({ active, before }, `partitions are active on ${active} of ${init.threads} threads`)
 }
 
-interface BalancerPorts extends Pick<Pacing, 'sleep'> {
+interface BalancerIo extends Pick<Backoff, 'sleep'> {
   readonly clock: Clock
-  readonly watchStarvation?: () => Pacing['starvedShare']
+  readonly watchStarvation?: () => Backoff['starvedShare']
 }
 
 export function openBalancer (
   { init, system, thread, threads }: ThreadContext<ReactorInit>,
-  { clock, sleep, watchStarvation }: BalancerPorts,
+  { clock, sleep, watchStarvation }: BalancerIo,
   logger: Logger
 ): Balancer {
   const balancer = new Balancer({
@@ -47,7 +52,7 @@ export function openBalancer (
     board: new LoadBoard(init.loadBoard, threads),
     sizeMax: isPacking(init) ? packedSizeMax(heapBytesMax()) : undefined,
     now: () => clock.monotonicMs(),
-    pacing: watchStarvation && { starvedShare: watchStarvation(), sleep },
+    backoff: watchStarvation && { starvedShare: watchStarvation(), sleep },
     onShed: (utilization, moves) =>
       logger.info(
         { utilization: Number(utilization.toFixed(2)), moves },
@@ -66,13 +71,13 @@ export function lagOf ({ init, system, threads }: ThreadContext<ReactorInit>): (
 
 export function moverOf (
   { topicId, topic, partition }: PartitionSpec,
-  { context, logger, metrics: row }: { context: ThreadContext, logger: Logger, metrics: MetricRow }
+  { context, logger, metrics: counters }: { context: ThreadContext, logger: Logger, metrics: ThreadCounters }
 ): MovablePartition['move'] {
   return async (to, reason) => {
     try {
       await context.placer.move(partitionName(topicId, partition), to as ThreadIndex)
-      row.add(metrics.partitionMoves)
-      if (reason === 'load') row.add(metrics.partitionsShed)
+      counters.add(metrics.partitionMoves)
+      if (reason === 'load') counters.add(metrics.partitionsShed)
       logger.debug({ topic, partition, to, reason }, 'moved the partition to another thread')
     } catch (error) {
       logger.warn({ topicId, partition, to, error }, 'cannot move the partition to another thread')

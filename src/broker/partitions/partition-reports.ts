@@ -7,8 +7,8 @@ import { PendingStatus } from '../../protocol/domain/pending-status.ts'
 import type { PartitionMetrics } from '../../actors/partition/partition.ts'
 import type { GuardedClock } from '../clock/guarded-clock.ts'
 import type { LostLeaders } from '../watchdogs/lost-leaders.ts'
-import type { BulkWatch } from '../../runtime/linux/bulk-watch.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import type { BulkDetector } from '../../runtime/linux/bulk-detector.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { topicMetrics, type TopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import { RetentionReport, type RetentionReportOptions } from '../../storage/maintenance/retention-lines.ts'
 import type { RoundOutcome } from '../../storage/log/compaction/round.ts'
@@ -18,7 +18,7 @@ const kickLogPauseMs = 1000
 
 export interface PartitionReportsOptions extends RetentionReportOptions {
   readonly clock: GuardedClock
-  readonly bulk: BulkWatch
+  readonly bulk: BulkDetector
   readonly topics: TopicMetrics
   readonly leaders: LostLeaders
 }
@@ -49,10 +49,10 @@ export class PartitionReports {
 
   /** Counts the partition as quarantined, until the returned function is called. */
   quarantined ({ topic, partition }: PartitionSpec, damage: object): () => void {
-    const { logger, metrics: row } = this.#options
-    row.add(metrics.quarantinedPartitions)
+    const { logger, metrics: counters } = this.#options
+    counters.add(metrics.quarantinedPartitions)
     logger.error({ topic, partition, ...damage }, 'partition quarantined: its log is damaged')
-    return () => row.add(metrics.quarantinedPartitions, -1)
+    return () => counters.add(metrics.quarantinedPartitions, -1)
   }
 
   logTruncated ({ topic, partition }: PartitionSpec, bytes: number): void {
@@ -77,42 +77,42 @@ export class PartitionReports {
 
   /** @param closes  returns whether the partition is closing, which is not logged as a loss of leadership */
   metricsOf ({ topic, topicId, partition }: PartitionSpec, closes: () => boolean): PartitionMetrics {
-    const { clock, leaders, logger, metrics: row, topics } = this.#options
+    const { clock, leaders, logger, metrics: counters, topics } = this.#options
     const counts = topics.of(topicId)
     return {
       appended: (batches, records, bytes) => {
-        row.add(metrics.appendedBatches, batches)
-        row.add(metrics.appendedRecords, records)
-        row.add(metrics.appendedBytes, bytes)
+        counters.add(metrics.appendedBatches, batches)
+        counters.add(metrics.appendedRecords, records)
+        counters.add(metrics.appendedBytes, bytes)
         counts.add(topicMetrics.appendedRecords, records)
         counts.add(topicMetrics.appendedBytes, bytes)
         this.#options.bulk.stored(batches, bytes)
       },
       replicated: (records, bytes) => {
-        row.add(metrics.replicatedRecords, records)
-        row.add(metrics.replicatedBytes, bytes)
+        counters.add(metrics.replicatedRecords, records)
+        counters.add(metrics.replicatedBytes, bytes)
         this.#options.bulk.stored(1, bytes)
       },
       leading: leads => {
-        row.add(metrics.leaderPartitions, leads ? 1 : -1)
+        counters.add(metrics.leaderPartitions, leads ? 1 : -1)
         if (!leads && !closes()) leaders.lost(`${topic}-${partition}`)
       },
-      duplicate: () => row.add(metrics.duplicateBatches),
-      repeated: records => row.add(metrics.repeatedRecords, records),
+      duplicate: () => counters.add(metrics.duplicateBatches),
+      repeated: records => counters.add(metrics.repeatedRecords, records),
       delivered: lateMs => {
-        row.add(metrics.pendingDelivered)
-        row.observe(metrics.pendingLateSeconds, lateMs / 1000)
+        counters.add(metrics.pendingDelivered)
+        counters.observe(metrics.pendingLateSeconds, lateMs / 1000)
       },
-      compacted: outcome => countRound(row, outcome, clock.wallMs()),
+      compacted: outcome => countRound(counters, outcome, clock.wallMs()),
       cancelled: outcome => {
-        if (outcome === PendingStatus.replaced) row.add(metrics.pendingReplaced)
-        else row.add(outcome === PendingStatus.expired ? metrics.pendingExpired : metrics.pendingCancelled)
+        if (outcome === PendingStatus.replaced) counters.add(metrics.pendingReplaced)
+        else counters.add(outcome === PendingStatus.expired ? metrics.pendingExpired : metrics.pendingCancelled)
       },
       signalled: (action, hasTarget) => {
-        row.add(metrics.signals)
-        if (!hasTarget && action !== SignalAction.replace) row.add(metrics.signalsUnmatched)
+        counters.add(metrics.signals)
+        if (!hasTarget && action !== SignalAction.replace) counters.add(metrics.signalsUnmatched)
       },
-      undelivered: count => row.add(metrics.pendingRetried, count),
+      undelivered: count => counters.add(metrics.pendingRetried, count),
       abortedLost: (producerId, epoch) =>
         logger.warn(
           { topic, partition, producerId, epoch },
@@ -124,11 +124,11 @@ export class PartitionReports {
           'partition rejects new transactions: too many are open or were aborted'
         ),
       rejecting: (reason, error) => {
-        row.add(metrics.refusingPartitions)
+        counters.add(metrics.refusingPartitions)
         logger.error({ topic, partition, reason, error }, 'partition rejects writes; reads still work')
       },
       accepting: () => {
-        row.add(metrics.refusingPartitions, -1)
+        counters.add(metrics.refusingPartitions, -1)
         if (!closes()) logger.info({ topic, partition }, 'partition accepts writes again')
       }
     }
@@ -155,14 +155,14 @@ export class PartitionReports {
   }
 
   scheduleEventsOf ({ topic, partition }: PartitionSpec): ScheduleSupport['events'] {
-    const { clock, logger, metrics: row } = this.#options
+    const { clock, logger, metrics: counters } = this.#options
     return {
       ticked: (runs, droppedTicks) => {
-        row.add(metrics.scheduleRuns, runs)
-        row.add(metrics.scheduleDroppedTicks, droppedTicks)
+        counters.add(metrics.scheduleRuns, runs)
+        counters.add(metrics.scheduleDroppedTicks, droppedTicks)
       },
       missed: ticks => {
-        row.add(metrics.scheduleMissedTicks, ticks)
+        counters.add(metrics.scheduleMissedTicks, ticks)
         this.missedAt = clock.monotonicMs()
       },
       warn: ({ name: schedule, tube }, problem) =>
@@ -174,13 +174,13 @@ export class PartitionReports {
   }
 }
 
-function countRound (row: MetricRow, outcome: RoundOutcome, wallMs: number): void {
+function countRound (counters: ThreadCounters, outcome: RoundOutcome, wallMs: number): void {
   if (outcome.state === 'stopped') return
-  if (outcome.state !== 'done') return row.add(metrics.compactionFailedRounds)
-  row.add(metrics.compactionRounds)
-  row.add(metrics.compactionSeconds, outcome.tookMs / 1000)
+  if (outcome.state !== 'done') return counters.add(metrics.compactionFailedRounds)
+  counters.add(metrics.compactionRounds)
+  counters.add(metrics.compactionSeconds, outcome.tookMs / 1000)
   // Compaction can enlarge a log, because a removed batch leaves a placeholder that may be larger than the batch. Count
   // that as 0, because a counter must never decrease.
-  row.add(metrics.compactionRemovedBytes, Math.max(0, outcome.bytesBefore - outcome.bytesAfter))
-  row.set(metrics.compactionLastRound, wallMs / 1000)
+  counters.add(metrics.compactionRemovedBytes, Math.max(0, outcome.bytesBefore - outcome.bytesAfter))
+  counters.set(metrics.compactionLastRound, wallMs / 1000)
 }

@@ -10,7 +10,7 @@ import { isPlainId } from '../../base/plain-name.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { BlockPool, type PoolLimits } from '../../storage/log/writing/block-pool.ts'
 import { type Borrow, borrowingDisk } from '../../storage/disk/borrowing-disk.ts'
 import { type Disk, isDiskFull } from '../../storage/disk/disk.ts'
@@ -18,7 +18,7 @@ import { readVotedGroups } from '../../storage/disk/hard-state-store.ts'
 import type { ThreadJournals } from '../../storage/log/journal/thread-journals.ts'
 import { Log, type LogConfig, spaceBytesMin } from '../../storage/log/log.ts'
 import { restartName } from '../../storage/log/recovery/log-restart.ts'
-import { AmnesiaNotes } from '../../replication/replica/amnesia-notes.ts'
+import { LogLossMarkers } from '../../replication/replica/log-loss-markers.ts'
 import { type ReplicaState, visibleStartIn } from '../../replication/replica/replica-state.ts'
 import { type ProducerStates, StateSnapshots } from '../../storage/log/recovery/state-snapshots.ts'
 import { removeLogFolder } from '../../storage/disk/folder-removal.ts'
@@ -47,14 +47,14 @@ export interface ReactorLogsOptions {
   readonly savesSpans?: () => boolean
   readonly scans: Scans
   readonly cleaner: Cleaner
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly logger: Logger
 }
 
 interface LogOwner {
   readonly topic?: string
   readonly onExpired?: OnExpired
-  readonly notes?: AmnesiaNotes
+  readonly markers?: LogLossMarkers
   readonly handedOver?: ProducerStates | undefined
 }
 
@@ -83,9 +83,9 @@ export class ReactorLogs {
     partition: number,
     config: LogConfig,
     state: ReplicaState,
-    { topic, onExpired, handedOver, notes = this.notes(topicId, partition) }: LogOwner = {}
+    { topic, onExpired, handedOver, markers = this.markers(topicId, partition) }: LogOwner = {}
   ): ReturnType<typeof Log.open> {
-    const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: row } = this.#options
+    const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: counters } = this.#options
     const replay = { ...state.replay(), handedOver }
     const opened = await Log.open({
       directory: this.#checkedDirectory(topicId, partition),
@@ -107,20 +107,20 @@ export class ReactorLogs {
       onRound: roundLogger(
         logger,
         { topic, partition, group: `${topicId}-${partition}` },
-        () => row.add(metrics.damagedSegments)
+        () => counters.add(metrics.damagedSegments)
       ),
       visibleStartIn,
       unmarked: this.#unmarked,
       onRepaired: () => logger.info({ topic, partition }, 'replaced the files of a log after a failed sync'),
       onLoss: async loss => {
         if (loss !== undefined) logger.error({ topic, partition, ...loss }, 'the log has lost records')
-        await notes.write('maybe')
+        await markers.write('maybe')
       },
       keptFrom: () => state.keptFrom,
       ...onExpired === undefined ? {} : { onExpired },
       onGroup: (bytes, tookMs, synced) => {
-        row.observe(metrics.groupCommitBytes, bytes)
-        if (synced) row.observe(metrics.syncSeconds, tookMs / 1000)
+        counters.observe(metrics.groupCommitBytes, bytes)
+        if (synced) counters.observe(metrics.syncSeconds, tookMs / 1000)
       }
     }, replay)
     if (opened.state === 'damaged') return opened
@@ -210,9 +210,9 @@ export class ReactorLogs {
     return held
   }
 
-  notes (topicId: string, partition: number): AmnesiaNotes {
+  markers (topicId: string, partition: number): LogLossMarkers {
     const { disk, logger } = this.#options
-    return new AmnesiaNotes(
+    return new LogLossMarkers(
       disk,
       this.#checkedDirectory(topicId, partition),
       error =>
@@ -231,19 +231,19 @@ export class ReactorLogs {
   }
 
   /**
-   * Discards a damaged log, so that the next open finds an empty one. The loss is first noted durably. The damaged
+   * Discards a damaged log, so that the next open finds an empty one. The loss is first marked durably. The damaged
    * files are kept until the new log has caught up.
    */
   async giveUp (topicId: string, partition: number): Promise<void> {
     const { disk } = this.#options
-    const notes = this.notes(topicId, partition)
-    await notes.write('surely')
+    const markers = this.markers(topicId, partition)
+    await markers.write('surely')
     // Only one damaged log is kept. If there is one already, delete the current log instead: it was copied from other
     // replicas after the first damage, so they still have its data.
-    if (await notes.keepsDamaged()) {
+    if (await markers.keepsDamaged()) {
       return await removeLogFolder(disk, this.#checkedDirectory(topicId, partition))
     }
-    await disk.rename(this.#checkedDirectory(topicId, partition), notes.damagedDirectory)
+    await disk.rename(this.#checkedDirectory(topicId, partition), markers.damagedDirectory)
     await disk.syncFolder(this.topicsDirectory)
   }
 
@@ -252,7 +252,7 @@ export class ReactorLogs {
     const { disk } = this.#options
     for (const partition of partitions) {
       await removeLogFolder(this.borrowingDisk, this.#checkedDirectory(topicId, partition))
-      await this.notes(topicId, partition).remove()
+      await this.markers(topicId, partition).remove()
     }
     await disk.syncFolder(this.topicsDirectory)
   }

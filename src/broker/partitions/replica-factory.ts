@@ -1,6 +1,6 @@
 /** Creates a thread's Raft replicas, and wires each to the broker's vote storage, peer connections and disk reader. */
 import { responseMs } from '../../net/peers/liveness.ts'
-import { ThreadGathering } from '../../replication/replica/pacing/thread-gathering.ts'
+import { ThreadLinger } from '../../replication/replica/pacing/thread-linger.ts'
 import { metadataLinks, ThreadLinks } from '../../replication/replica/pacing/thread-links.ts'
 import { ReplicaState, type DerivedState } from '../../replication/replica/replica-state.ts'
 import { metadataGroupKey } from '../../actors/controller/options.ts'
@@ -9,11 +9,11 @@ import type { BrokerConfig } from '../../config/config.ts'
 import { Replica, type ReplicaOptions, type ReplicaTiming } from '../../replication/replica/replica.ts'
 import type { RaftGroupKey, MemberId, ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import { sealedTransfersLevel } from '../../protocol/domain/versions.ts'
 import type { Log } from '../../storage/log/log.ts'
-import type { AmnesiaNote, AmnesiaNotes } from '../../replication/replica/amnesia-notes.ts'
+import type { LogLossMarker, LogLossMarkers } from '../../replication/replica/log-loss-markers.ts'
 import type { ReadThrottle } from '../../storage/log/reading/read-throttle.ts'
 import type { SegmentReader } from '../../storage/log/reading/segment-reader.ts'
 import { peersId, votesId, type ReactorInit } from '../actor-specs.ts'
@@ -46,14 +46,14 @@ export interface ReplicasOptions {
   readonly every: LinkCreditOptions['every']
   /** Returns this thread's copy of the metadata, once it has one. */
   readonly metadata: () => MetadataCache | undefined
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly logger: Logger
 }
 
 export class ReplicaFactory {
   readonly quotas: ReplicationQuotas
   readonly links: ThreadLinks
-  readonly gathering: ThreadGathering
+  readonly linger: ThreadLinger
   readonly #options: ReplicasOptions
   readonly #timing: ReplicaTiming
   readonly #limits: RaftLimits
@@ -71,7 +71,7 @@ export class ReplicaFactory {
     const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
     const { thread, clock, every, throttle } = options
-    this.gathering = new ThreadGathering(clock, every)
+    this.linger = new ThreadLinger(clock, every)
     const readRate = throttle && config.replicationThrottleBytes
     this.#creditTo = linkCredits({ memory: options.init.linkWindows, thread, clock, every, readRate })
     // Token buckets limit the replication rate. They keep the tokens that accrue while a leader waits for a response.
@@ -89,23 +89,23 @@ export class ReplicaFactory {
   }
 
   /**
-   * @param amnesia          set if a file on disk says that the log has or may have lost entries; see {@link Raft}
+   * @param logLoss          set if a file on disk says that the log has or may have lost entries; see {@link Raft}
    * @param intendedMembers  the members that the controller wants the group to have
    */
   make (
     group: RaftGroupKey,
     log: Log,
     state: ReplicaState,
-    { amnesia, notes, acceptsLoss }: {
-      amnesia: AmnesiaNote | undefined
-      notes: AmnesiaNotes
+    { logLoss, markers, acceptsLoss }: {
+      logLoss: LogLossMarker | undefined
+      markers: LogLossMarkers
       acceptsLoss?: () => boolean
     },
     intendedMembers: readonly MemberId[] = [],
     catchUp: Pick<ReplicaOptions, 'quotaOf' | 'isInternal' | 'wasAway' | 'handover'> = { isInternal: true }
   ): Replica {
-    const { init, thread, random, reader, throttle, metrics: row, logger } = this.#options
-    const isWhole = amnesia === undefined && log.logEndOffset === catchUp.handover?.endOffset
+    const { init, thread, random, reader, throttle, metrics: counters, logger } = this.#options
+    const isWhole = logLoss === undefined && log.logEndOffset === catchUp.handover?.endOffset
     const isMetadata = group === metadataGroupKey
     const links = isMetadata ? metadataLinks : this.links
     return new Replica({
@@ -117,7 +117,7 @@ export class ReplicaFactory {
       peers: peersId(init.threads, thread),
       // The links cannot keep an election timeout that is shorter than their own.
       links: this.#timing.electionTicks * this.#timing.tickMs < responseMs ? undefined : links,
-      gathering: isMetadata ? undefined : this.gathering,
+      linger: isMetadata ? undefined : this.linger,
       random,
       timing: this.#timing,
       limits: this.#limits,
@@ -129,8 +129,8 @@ export class ReplicaFactory {
       ...catchUp,
       handover: isWhole ? catchUp.handover : undefined,
       creditTo: this.#creditTo,
-      onBehind: isBehind => row.add(metrics.catchingUpReplicas, isBehind ? 1 : -1),
-      onElection: () => row.add(metrics.elections),
+      onBehind: isBehind => counters.add(metrics.catchingUpReplicas, isBehind ? 1 : -1),
+      onElection: () => counters.add(metrics.elections),
       onDamage: (offset, from) => {
         if (from !== init.membership.member) {
           logger.warn(
@@ -146,10 +146,10 @@ export class ReplicaFactory {
       },
       intendedMembers,
       alwaysSynced: group === metadataGroupKey,
-      amnesia: amnesia ?? (init.amnesia && !isWhole && log.config.flush !== 'always' ? 'maybe' : undefined),
-      notes,
+      logLoss: logLoss ?? (init.mayHaveLogLoss && !isWhole && log.config.flush !== 'always' ? 'maybe' : undefined),
+      markers,
       acceptsLoss,
-      noted: amnesia !== undefined
+      isMarked: logLoss !== undefined
     })
   }
 }

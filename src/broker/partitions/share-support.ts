@@ -2,17 +2,17 @@
 import { Partition } from '../../actors/partition/partition.ts'
 import type { LoadShareGroups } from '../../actors/partition/reading/share-loader.ts'
 import { ShareMemory } from '../../actors/partition/share/memory.ts'
-import type { ShareClock, ShareEvents } from '../../actors/partition/share/ports.ts'
+import type { ShareClock, ShareEvents } from '../../actors/partition/share/io.ts'
 import type { ShareGroups } from '../../actors/partition/share/share-groups.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { AcknowledgeType } from '../../protocol/record/acknowledge-type.ts'
 import type { SegmentReader } from '../../storage/log/reading/segment-reader.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { Actor } from '../../runtime/actor.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
-import type { NoteLimit } from '../../runtime/metrics/shared-limits.ts'
+import type { ReportLimit } from '../../runtime/metrics/shared-limits.ts'
 import { shareLimits } from '../../actors/partition/share/limits.ts'
 
 export interface ShareSupportOptions {
@@ -21,7 +21,7 @@ export interface ShareSupportOptions {
   readonly clock: Clock & ShareClock
   readonly memory: MemoryBudget
   readonly logger: Logger
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
 }
 
 const skipTexts = {
@@ -41,15 +41,15 @@ export class ShareSupport {
   }
 
   loaderOf (topic: string, directory: string): LoadShareGroups {
-    return async ports => {
+    return async io => {
       const { shareGroups, reader, clock } = this.#options
       try {
         const Groups = await shareGroups()
         return new Groups({
-          ...ports,
+          ...io,
           clock,
           memory: this.#memory,
-          events: this.#eventsOf(topic, ports.partition),
+          events: this.#eventsOf(topic, io.partition),
           read: (plan, bytesMax, done) => reader.read(directory, plan, bytesMax, true, done)
         })
       } catch (error) {
@@ -61,7 +61,7 @@ export class ShareSupport {
 
   /** Updates the gauges. @param actors  the actors of all partitions of the thread */
   measure (actors: Iterable<Actor>): void {
-    const { clock, metrics: row } = this.#options
+    const { clock, metrics: counters } = this.#options
     const { windowBytes, cacheBytes } = this.#memory
     let [fullCount, failingMs] = [0, 0]
     for (const actor of windowBytes > 0 ? actors : []) {
@@ -71,31 +71,31 @@ export class ShareSupport {
         failingMs = Math.max(failingMs, blockage.failingMs)
       }
     }
-    row.set(metrics.shareWindowsFull, fullCount)
-    row.set(metrics.shareFailingSeconds, failingMs / 1000)
-    row.set(metrics.shareMemoryBytes, windowBytes + cacheBytes)
+    counters.set(metrics.shareWindowsFull, fullCount)
+    counters.set(metrics.shareFailingSeconds, failingMs / 1000)
+    counters.set(metrics.shareMemoryBytes, windowBytes + cacheBytes)
   }
 
-  measureLimits (note: NoteLimit): void {
-    note('share_windows', this.#memory.windowBytes, shareLimits.windowBytesMax)
+  measureLimits (report: ReportLimit): void {
+    report('share_windows', this.#memory.windowBytes, shareLimits.windowBytesMax)
   }
 
   #eventsOf (topic: string, partition: number): ShareEvents {
-    const { clock, metrics: row } = this.#options
+    const { clock, metrics: counters } = this.#options
     return {
-      acquired: count => row.add(metrics.shareAcquired, count),
+      acquired: count => counters.add(metrics.shareAcquired, count),
       acknowledged: (type, count) => {
-        if (type <= AcknowledgeType.renew) row.add(metrics.shareAcknowledged, count, type)
+        if (type <= AcknowledgeType.renew) counters.add(metrics.shareAcknowledged, count, type)
       },
-      expired: count => row.add(metrics.shareLocksExpired, count),
+      expired: count => counters.add(metrics.shareLocksExpired, count),
       lost: (group, count, logStart) => {
-        row.add(metrics.shareLost, count)
+        counters.add(metrics.shareLost, count)
         const fields = { group, topic, partition, count, logStart }
         const text = 'share group has lost records that were deleted before it had finished them'
         this.#warnings.warn(`lost ${topic} ${partition} ${group}`, clock.monotonicMs(), fields, text)
       },
       skipped: (group, offset, reason) => {
-        if (reason === 'exhausted') row.add(metrics.shareExhausted)
+        if (reason === 'exhausted') counters.add(metrics.shareExhausted)
         const fields = { group, topic, partition, offset }
         this.#warnings.warn(`${reason} ${group}`, clock.monotonicMs(), fields, skipTexts[reason])
       }

@@ -1,7 +1,7 @@
 /** Decides whether the responses of an event loop turn are sent together through io_uring, and sets that up. */
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { SendRing, sendRingProblem } from '../../runtime/linux/send-ring.ts'
 import { WriteBatch } from '../../net/write-batch.ts'
 import { directIoProblem } from '../main/direct-io-problem.ts'
@@ -11,16 +11,16 @@ export function batchedSendsProblem (config: Pick<BrokerConfig, 'io'>): string |
   return directIoProblem(config) ?? sendRingProblem()
 }
 
-export function openWriteBatch (row: MetricRow, logger: Logger): WriteBatch {
-  row.set(metrics.uringThreads, 1)
+export function openWriteBatch (counters: ThreadCounters, logger: Logger): WriteBatch {
+  counters.set(metrics.uringThreads, 1)
   return new WriteBatch({
     openSender: memoryBytes => new SendRing(memoryBytes),
     onSent: writes => {
-      row.add(metrics.uringCalls)
-      row.add(metrics.uringSends, writes)
+      counters.add(metrics.uringCalls)
+      counters.add(metrics.uringSends, writes)
     },
     onUnavailable: reason => {
-      row.set(metrics.uringThreads, 0)
+      counters.set(metrics.uringThreads, 0)
       logger.info({ reason }, 'io_uring is unavailable, so this thread sends its responses one by one')
     }
   })

@@ -2,7 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { memoryUses } from '../../runtime/metrics/memory-uses.ts'
-import { type Metric, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import { type Metric, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import { version } from '../../base/package-version.ts'
 import type { Disk } from '../../storage/disk/disk.ts'
 import type { ResponseOf } from '../../protocol/api.ts'
@@ -12,15 +12,15 @@ import type { ReactorInit } from '../actor-specs.ts'
 export async function brokerFacts (init: ReactorInit, disk: Disk): Promise<ResponseOf<typeof describeBroker>> {
   const { dataDir } = init.config
   const usage = dataDir === 'memory' ? undefined : await disk.usage?.(dataDir).catch(() => undefined)
-  const rows = metricRows(init.metrics)
+  const allCounters = countersByThread(init.metrics)
   const total = (metric: Metric, index = 0): number =>
-    Math.round(rows.reduce((sum, row) => sum + row.at(metric, index), 0))
+    Math.round(allCounters.reduce((sum, counters) => sum + counters.at(metric, index), 0))
   return {
     errorCode: ErrorCode.NONE,
     version,
     startedMs: Math.round(systemClock.wallMs() - process.uptime() * 1000),
-    // The first row of metrics is the main thread's, which has no connections.
-    threads: rows.slice(1).map(row => ({ connections: row.at(metrics.connections) })),
+    // The first counters are those of the main thread, which has no connections.
+    threads: allCounters.slice(1).map(counters => ({ connections: counters.at(metrics.connections) })),
     dataDir,
     ...usage && { totalBytes: usage.usedBytes + usage.freeBytes, freeBytes: usage.freeBytes },
     memory: {

@@ -1,6 +1,6 @@
 /** Creates the actors that a broker has only once. Threads other than theirs never load this code. */
 import { join } from 'node:path'
-import { type Metric, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import { type Metric, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import { capacityOf } from '../main/capacity.ts'
 import { Capacities } from '../../actors/controller/capacities.ts'
@@ -22,7 +22,7 @@ import { groupConfig, groupConfigDefaults } from '../../actors/coordinator/group
 import { GroupsInMemory } from '../../actors/coordinator/groups/groups-in-memory.ts'
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { featureRange, twinsLevel } from '../../protocol/domain/versions.ts'
+import { featureRange, duplicateBrokersLevel } from '../../protocol/domain/versions.ts'
 import { agreedGrace } from '../../config/agreed-retention.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
@@ -38,16 +38,16 @@ import { openMetadata } from './metadata-opening.ts'
 import { packingOf } from '../partitions/partition-moves.ts'
 import { partitionPlacer } from '../partitions/partition-placer.ts'
 import type { ReactorLogs } from '../partitions/reactor-logs.ts'
-import type { ReactorParts } from './reactor-parts.ts'
+import type { ReactorDependencies } from './reactor-dependencies.ts'
 import type { ReplicaFactory } from '../partitions/replica-factory.ts'
-import { ruleOutTwin } from './rule-out-twin.ts'
+import { ruleOutDuplicate } from './rule-out-duplicate.ts'
 import { reachableThreads } from './request-settings.ts'
 import { measureClusterLimits, topicsOf } from '../../actors/controller/metadata/cluster-limits.ts'
-import type { LimitWatch } from '../watchdogs/limit-watch.ts'
+import type { LimitWatchdog } from '../watchdogs/limit-watchdog.ts'
 
-export interface ControllerParts extends ReactorParts {
+export interface ControllerDependencies extends ReactorDependencies {
   readonly logs: ReactorLogs
-  readonly limits: LimitWatch
+  readonly limits: LimitWatchdog
   readonly replicas: ReplicaFactory
   readonly disk: DiskHealth
   readonly clock: ComparedClock
@@ -57,10 +57,10 @@ export interface ControllerParts extends ReactorParts {
 }
 
 /** @param disk  may use the reserve, because a partition must be able to elect a leader, if only to serve reads */
-export async function openVotes ({ context, logger }: ReactorParts, disk: Disk): Promise<Actor> {
+export async function openVotes ({ context, logger }: ReactorDependencies, disk: Disk): Promise<Actor> {
   const folder = join(context.init.config.dataDir, 'meta')
   const store = await HardStateStore.open(disk, folder)
-  const isUnsure = store.mayLackStates(context.init.amnesia)
+  const isUnsure = store.mayLackStates(context.init.mayHaveLogLoss)
   if (isUnsure) {
     logger.warn(
       { file: join(folder, 'hard-state') },
@@ -70,13 +70,13 @@ export async function openVotes ({ context, logger }: ReactorParts, disk: Disk):
   return new Votes(store, controllerId(context.threads), isUnsure)
 }
 
-export function openGroups ({ context, ports, logger }: ReactorParts): GroupsInMemory {
+export function openGroups ({ context, io, logger }: ReactorDependencies): GroupsInMemory {
   return new GroupsInMemory({
     config: groupConfig(context.init.config),
     controller: controllerId(context.threads),
-    random: ports.random,
-    wallMs: () => ports.clock.wallMs(),
-    expiryMs: ports.clock.expiryMs,
+    random: io.random,
+    wallMs: () => io.clock.wallMs(),
+    expiryMs: io.clock.expiryMs,
     warn: (fields, text) => logger.warn(fields, text)
   })
 }
@@ -86,9 +86,9 @@ const lackedStore = ({ dataDir, nodeId }: Readonly<Record<'dataDir' | 'nodeId', 
     ? 'a data_dir on disk, but this broker keeps its data in memory'
     : `a bucket or folder that all brokers share, but broker ${nodeId} has none; set archive.store on every broker`
 
-/** @throws Unstartable  this version of the broker is too old for its cluster, or the broker is a twin */
+/** @throws Unstartable  this version of the broker is too old for its cluster, or the broker is a duplicate */
 export async function openController (
-  { context, ports, logger, logs, replicas, disk, clock, usedBytes, archive, limits }: ControllerParts
+  { context, io, logger, logs, replicas, disk, clock, usedBytes, archive, limits }: ControllerDependencies
 ): Promise<Actor> {
   const { init, thread, threads } = context
   const { config, membership, broker, raftAddress, directoryId, incarnation } = init
@@ -113,7 +113,7 @@ export async function openController (
   const reportRejection = (reason: string, isServing: boolean): void => {
     context.askMain?.({ kind: 'report-removal', reason, isServing } satisfies MainRequest).catch(() => {})
   }
-  const notes = logs.notes(metadataTopicId, 0)
+  const markers = logs.markers(metadataTopicId, 0)
   const { log, state, entries } = await openMetadata({ config, membership, registration, logs, replicas, logger })
     .catch(error => {
       if (!(error instanceof TooOld)) throw error
@@ -122,20 +122,24 @@ export async function openController (
       reportRejection(error.message, true)
       throw new Unstartable(error.message)
     })
-  const twinOptions = await ruleOutTwin({ context, ports, logger }, entries, reason => reportRejection(reason, true))
-  const { descriptors } = ports
-  const rows = metricRows(init.metrics)
-  const total = (metric: Metric): number => rows.reduce((sum, row) => sum + row.at(metric), 0)
+  const duplicateOptions = await ruleOutDuplicate(
+    { context, io, logger },
+    entries,
+    reason => reportRejection(reason, true)
+  )
+  const { descriptors } = io
+  const allCounters = countersByThread(init.metrics)
+  const total = (metric: Metric): number => allCounters.reduce((sum, counters) => sum + counters.at(metric), 0)
   const capacity = descriptors &&
     (() => capacityOf({ ...init, descriptors, connections: total(metrics.connections), heapBytes: heapBytesMax() }))
-  const replica = replicas.make(metadataGroupKey, log, state, { amnesia: await notes.read(), notes })
-  limits.surveyBroker = note => {
+  const replica = replicas.make(metadataGroupKey, log, state, { logLoss: await markers.read(), markers })
+  limits.surveyBroker = report => {
     const { state: metadata } = entries.machine
     const replicasMax = capacity?.().replicasMax ?? Infinity
-    note('connections', total(metrics.connections), config.maxConnections)
-    note('job_connections', total(metrics.jobConnections), config.maxConnections)
-    note('replicas', metadata.loadOf(membership.member).replicas, replicasMax, topicsOf(metadata))
-    if (replica.role === 'leader') measureClusterLimits(metadata, note)
+    report('connections', total(metrics.connections), config.maxConnections)
+    report('job_connections', total(metrics.jobConnections), config.maxConnections)
+    report('replicas', metadata.loadOf(membership.member).replicas, replicasMax, topicsOf(metadata))
+    if (replica.role === 'leader') measureClusterLimits(metadata, report)
   }
   return new Controller({
     replica,
@@ -152,7 +156,7 @@ export async function openController (
       context.system.scheduler,
       logger,
       logs,
-      change => rows[1 + thread]!.add(metrics.openingPartitions, change),
+      change => allCounters[1 + thread]!.add(metrics.openingPartitions, change),
       packingOf(init)
     ),
     groups: groupsId(threads),
@@ -168,7 +172,7 @@ export async function openController (
     member: membership.member,
     registration,
     incarnation,
-    ...twinOptions,
+    ...duplicateOptions,
     threads: reachableThreads(context),
     founders: membership.metadataInitialVoters,
     knownPeers: membership.peers,
@@ -190,10 +194,10 @@ export async function openController (
             membership,
             request: {
               ...registration,
-              ...loggedLevel(entries) >= twinsLevel && { incarnation },
+              ...loggedLevel(entries) >= duplicateBrokersLevel && { incarnation },
               ...yields && { yields }
             },
-            calls: ports.calls
+            calls: io.calls
           },
           peers
         )
@@ -201,13 +205,13 @@ export async function openController (
           .then(back => post<JoinAttempted>({ kind: 'join-attempted', ...back }))
       }
     }),
-    random: ports.random,
+    random: io.random,
     defaultPartitions: config.numPartitions,
     defaultReplicas: init.choosesReplicas === true ? undefined : config.defaultReplicationFactor,
     controllerVoters: config.controllerVoters,
     partitionsMax,
     shortageFor: partitions => descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
-    memory: ports.memory,
+    memory: io.memory,
     capacities: capacity && new Capacities(membership.member, capacity),
     archive: {
       lacks: archiveUrlOf(config) === undefined ? lackedStore(config) : undefined,
@@ -220,6 +224,6 @@ export async function openController (
     disk,
     clock,
     warn: (fields, text) => logger.warn(fields, text),
-    note: (fields, text) => logger.info(fields, text)
+    info: (fields, text) => logger.info(fields, text)
   })
 }

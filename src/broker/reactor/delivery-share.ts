@@ -1,6 +1,6 @@
 /** Decides which client requests take priority over a thread's deliveries of pending messages. */
 import { type ClientLoad, TurnShare, yieldingBudget } from '../../actors/partition/pending/turn-share.ts'
-import { apiIndex, type MetricRow, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import { apiIndex, type ThreadCounters, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
@@ -11,10 +11,10 @@ import type { ReactorInit } from '../actor-specs.ts'
  * Consumers of other topics are still protected, because their producers' requests shrink the budget.
  */
 export function deliveryShare ({ init, system, thread }: ThreadContext<ReactorInit>): TurnShare {
-  const rows = metricRows(init.metrics)
-  const own = rows[1 + thread]!
+  const allCounters = countersByThread(init.metrics)
+  const own = allCounters[1 + thread]!
   const measure = (): ClientLoad => ({
-    brokerRequests: rows.reduce((sum, row) => sum + requestsIn(row), 0),
+    brokerRequests: allCounters.reduce((sum, counters) => sum + requestsIn(counters), 0),
     threadRequests: requestsIn(own),
     threadBytes: own.at(metrics.appendedBytes)
   })
@@ -23,6 +23,6 @@ export function deliveryShare ({ init, system, thread }: ThreadContext<ReactorIn
 
 const consuming = [apis.fetch, apis.shareFetch, apis.shareAcknowledge].map(({ key }) => apiIndex(key))
 
-const requestsIn = (row: MetricRow): number =>
-  row.sum(metrics.requests) + row.sum(metrics.jobCommands) -
-  consuming.reduce((sum, index) => sum + row.at(metrics.requests, index), 0)
+const requestsIn = (counters: ThreadCounters): number =>
+  counters.sum(metrics.requests) + counters.sum(metrics.jobCommands) -
+  consuming.reduce((sum, index) => sum + counters.at(metrics.requests, index), 0)

@@ -48,7 +48,7 @@ export async function openMetadata (opening: MetadataOpening): Promise<OpenedMet
       {},
       'metadata log is missing; fetching it again from the other brokers, and not voting until it is complete'
     )
-    await logs.notes(metadataTopicId, 0).write('surely')
+    await logs.markers(metadataTopicId, 0).write('surely')
   }
   let opened = await open(opening)
   let isNew = isGone

@@ -1,6 +1,6 @@
 /** Provides what a thread needs to move client connections to other threads: actor placement and thread loads. */
 import type { ThreadIndex } from '../../base/ids.ts'
-import { metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import { countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import { copySocket, nameSocket } from '../../runtime/linux/socket-copy.ts'
 import type { MoveOptions } from '../../net/kafka/moves/connection-moves.ts'
 import type { ThreadLoad } from '../../runtime/threads/thread-load.ts'
@@ -12,13 +12,13 @@ import type { ReactorInit } from '../actor-specs.ts'
 export function moveOptions (context: ThreadContext<ReactorInit>, load: ThreadLoad): MoveOptions | undefined {
   const { init: { movesConnections, listenerConfigs, metrics: words }, system, thread, openPort } = context
   if (movesConnections !== true || openPort === undefined) return undefined
-  const [, ...rows] = metricRows(words)
+  const [, ...allCounters] = countersByThread(words)
   return {
     thread,
     listeners: listenerConfigs,
     threadOf: actor => threadOf(system.placement.lookup(actor)),
-    utilizationOf: other => rows[other]!.at(metrics.loopUtilization),
-    isOverloaded: other => rows[other]!.at(metrics.overloaded) === 1,
+    utilizationOf: other => allCounters[other]!.at(metrics.loopUtilization),
+    isOverloaded: other => allCounters[other]!.at(metrics.overloaded) === 1,
     load,
     nameSocket,
     copySocket,

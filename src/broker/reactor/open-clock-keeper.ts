@@ -1,9 +1,9 @@
 /** Runs the {@link ClockKeeper} on thread 0: ticks it, stores its state, and reports what it decides. */
-import { MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { clockLevel, dateGapsLevel } from '../../protocol/domain/versions.ts'
 import { clockToleranceMs, earliestDateMs } from '../../base/timing/dates.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import type { ReactorPorts } from './reactor-ports.ts'
+import type { ReactorIo } from './reactor-io.ts'
 import { ClockFile } from '../clock/clock-file.ts'
 import { ClockKeeper } from '../clock/clock-keeper.ts'
 import { GuardedClock } from '../clock/guarded-clock.ts'
@@ -17,9 +17,9 @@ export interface OpenClockKeeper {
   close(featureLevel: number): Promise<void>
 }
 
-export async function openClockKeeper (init: ReactorInit, ports: ReactorPorts): Promise<OpenClockKeeper> {
+export async function openClockKeeper (init: ReactorInit, io: ReactorIo): Promise<OpenClockKeeper> {
   const { config: { dataDir, logClockJumpWaitMs: deletionWaitMs }, clockWords: words } = init
-  const { clock: machine, disk, log: { logger } } = ports
+  const { clock: machine, disk, log: { logger } } = io
   const file = dataDir === 'memory' ? undefined : new ClockFile(disk, dataDir)
   const isClustered = init.raftAddress !== undefined
   const lastRun = await file?.read(machine.wallMs())
@@ -27,18 +27,21 @@ export async function openClockKeeper (init: ReactorInit, ports: ReactorPorts): 
   const earliestMs = file === undefined ? -Infinity : earliestDateMs
   const keeper = new ClockKeeper({ machine, words, deletionWaitMs, isClustered, lastRun, earliestMs })
   const clock = new GuardedClock(machine, words)
-  const row = new MetricRow(init.metrics, 1)
+  const counters = new ThreadCounters(init.metrics, 1)
   let ticks = 0
   let wasEstimate = false
 
-  // Earlier versions ignore the file. Below its level it is created only for a doubt, which a restart must not end.
+  // Earlier versions ignore the file. Below its level it is created only for a jump, which a restart must not end.
   const save = async (featureLevel: number): Promise<void> => {
     if (featureLevel < clockLevel && file?.exists !== true && !keeper.isWaiting && !keeper.isEstimate) return
     await file?.write({ ...keeper.lastRun, ...featureLevel < dateGapsLevel && { gaps: undefined } })
   }
   const report = (): void => {
     const [aheadSeconds, lagSeconds] = [Math.round(keeper.differenceMs / 1000), deletionLagSeconds(clock)]
-    const [differed, lagged] = [row.at(metrics.clockDifferenceSeconds) !== 0, row.at(metrics.deletionLagSeconds) > 0]
+    const [differed, lagged] = [
+      counters.at(metrics.clockDifferenceSeconds) !== 0,
+      counters.at(metrics.deletionLagSeconds) > 0
+    ]
     if (keeper.isEstimate && !wasEstimate) {
       logger.error(
         { machineDate: new Date(machine.wallMs()).toISOString(), brokerDate: new Date(clock.wallMs()).toISOString() },
@@ -55,8 +58,8 @@ export async function openClockKeeper (init: ReactorInit, ports: ReactorPorts): 
       logger.info({ lagSeconds }, 'retention and expiry use an earlier date for now, in case the clock is wrong')
     }
     if (lagSeconds === 0 && lagged) logger.info({}, 'retention and expiry use the present date again')
-    row.set(metrics.clockDifferenceSeconds, aheadSeconds)
-    row.set(metrics.deletionLagSeconds, lagSeconds)
+    counters.set(metrics.clockDifferenceSeconds, aheadSeconds)
+    counters.set(metrics.deletionLagSeconds, lagSeconds)
   }
   return {
     keeper,

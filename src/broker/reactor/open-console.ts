@@ -2,30 +2,30 @@
 import type { HostPort } from '../../base/address.ts'
 import { protocolRange } from '../../protocol/domain/versions.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
-import { ConsoleGate, type ConsoleGateParts } from '../../net/http/console/console-gate.ts'
+import { ConsoleGate, type ConsoleGateDependencies } from '../../net/http/console/console-gate.ts'
 import { DialPort, type DialTargets } from '../../net/http/console/dial-port.ts'
 import { FrameKey, helloFrame, Purpose } from '../../net/peers/frames.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { DialResponse, LinkRoute } from '../../security/delegation.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import type { GuardedPorts } from './reactor-ports.ts'
+import type { GuardedIo } from './reactor-io.ts'
 
-export interface ConsoleParts extends Pick<DialTargets, 'accept'> {
+export interface ConsoleDependencies extends Pick<DialTargets, 'accept'> {
   readonly init: ReactorInit
-  readonly ports: Pick<GuardedPorts, 'clock' | 'resolver' | 'securityFiles'>
+  readonly io: Pick<GuardedIo, 'clock' | 'resolver' | 'securityFiles'>
   readonly gateway: Gateway
 }
 
-export async function openConsole (parts: ConsoleParts): Promise<ConsoleGate> {
-  const { init, gateway, accept } = parts
-  const [{ logins, signIn }, tlsOf] = await Promise.all([openLogins(parts), linkTls(parts)])
-  const dialPort = new DialPort({ route: (to, caller) => route(parts, to, caller, tlsOf()), accept })
+export async function openConsole (dependencies: ConsoleDependencies): Promise<ConsoleGate> {
+  const { init, gateway, accept } = dependencies
+  const [{ logins, signIn }, tlsOf] = await Promise.all([openLogins(dependencies), linkTls(dependencies)])
+  const dialPort = new DialPort({ route: (to, caller) => route(dependencies, to, caller, tlsOf()), accept })
   await dialPort.listen()
   const gate = new ConsoleGate({
     socket: init.consoleSocket!,
     dialAt: dialPort.socket,
     broker: init.broker,
-    clockCorrectionMs: () => parts.ports.clock.correctionMs,
+    clockCorrectionMs: () => dependencies.io.clock.correctionMs,
     hosts: init.config.httpHosts,
     metadata: gateway.metadata,
     publicUrl: init.config.httpPublicUrl,
@@ -43,8 +43,8 @@ export async function openConsole (parts: ConsoleParts): Promise<ConsoleGate> {
 }
 
 async function openLogins (
-  { init, ports, gateway: { logins, audit } }: ConsoleParts
-): Promise<Pick<ConsoleGateParts, 'logins' | 'signIn'>> {
+  { init, io, gateway: { logins, audit } }: ConsoleDependencies
+): Promise<Pick<ConsoleGateDependencies, 'logins' | 'signIn'>> {
   if (logins === undefined) return { logins }
   const { config } = init
   const [{ ConsoleLogins }, { Cookies }, signing] = await Promise.all([
@@ -54,18 +54,18 @@ async function openLogins (
   ])
   // A standalone broker may have no cluster secret. Its cookies then use this key, and are invalid after a restart.
   const own = [Buffer.from(init.consoleSocket!.key)]
-  const wallMs = (): number => ports.clock.wallMs()
+  const wallMs = (): number => io.clock.wallMs()
   const cookies = new Cookies({
     clusterId: init.broker.clusterId,
     loginMs: config.httpLoginMs,
-    secrets: () => ports.securityFiles.current.clusterSecrets ?? own,
+    secrets: () => io.securityFiles.current.clusterSecrets ?? own,
     stampOf: caller => logins.stampOf(caller),
     wallMs
   })
   const publicUrl = config.httpPublicUrl
   return {
     logins: new ConsoleLogins({ logins, audit, cookies, wallMs, publicUrl, hasSignIn: signing !== undefined }),
-    signIn: signing && new signing.SignIn({ settings: config, files: ports.securityFiles, logins, cookies })
+    signIn: signing && new signing.SignIn({ settings: config, files: io.securityFiles, logins, cookies })
   }
 }
 
@@ -73,19 +73,19 @@ async function openLogins (
  * Returns a function that gives the console's TLS settings for connecting to other brokers. Each call rereads the
  * cluster secret, because the secret can be rotated. Unlike brokers, the console never falls back to plaintext.
  */
-async function linkTls ({ init: { config, raftAddress }, ports }: ConsoleParts): Promise<() => LinkRoute['tls']> {
+async function linkTls ({ init: { config, raftAddress }, io }: ConsoleDependencies): Promise<() => LinkRoute['tls']> {
   if (raftAddress === undefined || config.securityMode === 'off' || config.securityLinks === 'plain') {
     return () => undefined
   }
   const { contextOptions: options, linkKeyOf } = await import('../../net/peers/link-security.ts')
   return () => {
-    const { identity, psk } = linkKeyOf(ports.securityFiles.current.clusterSecrets![0]!)
+    const { identity, psk } = linkKeyOf(io.securityFiles.current.clusterSecrets![0]!)
     return { options, identity, psk: Buffer.from(psk).toString('base64') }
   }
 }
 
 function route (
-  { init, gateway, ports }: ConsoleParts,
+  { init, gateway, io }: ConsoleDependencies,
   to: HostPort,
   caller: Caller,
   tls: LinkRoute['tls']
@@ -111,7 +111,7 @@ function route (
   return {
     kind: 'elsewhere',
     // This thread's link to that broker keeps the addresses current.
-    address: { host: broker.raftHost, port: broker.raftPort, addresses: ports.resolver?.known(broker.raftHost) },
+    address: { host: broker.raftHost, port: broker.raftPort, addresses: io.resolver?.known(broker.raftHost) },
     hello: Buffer.from(hello).toString('base64'),
     welcomeKey: FrameKey.welcome,
     tls

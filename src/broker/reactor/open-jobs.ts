@@ -1,7 +1,7 @@
 import { hostname, machine, version as osVersion } from 'node:os'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import type { Metric, MetricRow } from '../../runtime/metrics/metrics.ts'
+import type { Metric, ThreadCounters } from '../../runtime/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { Descriptors } from '../../storage/disk/descriptors.ts'
 import type { Admit } from '../../net/beanstalk/admission.ts'
@@ -19,7 +19,7 @@ const memoryBytes = 64 << 20
 
 export interface OpenJobsOptions {
   readonly init: ReactorInit
-  readonly ports: {
+  readonly io: {
     readonly clock: Clock
     readonly random: RandomSource
     readonly sockets: ClientSockets
@@ -28,7 +28,7 @@ export interface OpenJobsOptions {
   readonly gateway: Gateway
   /** Identifies a new job client, so that its rights can be checked. Undefined if security is off. */
   readonly admit: Admit | undefined
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly logger: Logger
   /** Returns the sum of a metric over all threads. */
   readonly total: (metric: Metric, index?: number) => number
@@ -37,7 +37,7 @@ export interface OpenJobsOptions {
 export function openJobs (
   {
     init,
-    ports: { clock, random, sockets, descriptors },
+    io: { clock, random, sockets, descriptors },
     gateway,
     admit,
     metrics,
@@ -63,7 +63,7 @@ export function openJobs (
       total
     },
     {
-      port: leader,
+      io: leader,
       metrics,
       logger,
       sockets,

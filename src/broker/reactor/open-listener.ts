@@ -7,11 +7,11 @@ import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import { Unstartable } from '../../runtime/actors/cell.ts'
 import type { ReactorSpec } from '../actor-specs.ts'
 import { jobsPortTaken } from '../log-lines/jobs-port.ts'
-import type { ReactorPorts } from './reactor-ports.ts'
+import type { ReactorIo } from './reactor-io.ts'
 
-export interface ListenerParts {
+export interface ListenerDependencies {
   readonly config: ListenerConfig
-  readonly ports: Pick<ReactorPorts, 'listen' | 'clock'>
+  readonly io: Pick<ReactorIo, 'listen' | 'clock'>
   readonly logger: Logger
   readonly accept: (handle: unknown, remote: string) => void
   /** Whether the broker is starting, so that no client relies on the port yet. */
@@ -24,12 +24,12 @@ export interface ListenerParts {
  */
 export async function openListener (
   { host, port, reusePort, optional, isFirst, ofThread }: Extract<ReactorSpec, { type: 'listener' }>,
-  parts: ListenerParts
+  dependencies: ListenerDependencies
 ): Promise<{ close(): void } | undefined> {
-  const { config, ports, logger, accept, isStart } = parts
-  const proxied = config.proxies.length === 0 ? undefined : await behindProxies(parts)
+  const { config, io, logger, accept, isStart } = dependencies
+  const proxied = config.proxies.length === 0 ? undefined : await behindProxies(dependencies)
   try {
-    const listener = await ports.listen({
+    const listener = await io.listen({
       host,
       port,
       reusePort,
@@ -59,7 +59,7 @@ export async function openListener (
   }
 }
 
-async function behindProxies ({ config, ports, logger, accept }: ListenerParts): Promise<ProxiedConnections> {
+async function behindProxies ({ config, io, logger, accept }: ListenerDependencies): Promise<ProxiedConnections> {
   const { ProxiedConnections } = await import('../../net/proxied-connections.ts')
   const warnings = new RateLimitedLogger(logger)
   return new ProxiedConnections({
@@ -68,7 +68,7 @@ async function behindProxies ({ config, ports, logger, accept }: ListenerParts):
     onRejected: (remote, reason) =>
       warnings.warn(
         reason,
-        ports.clock.monotonicMs(),
+        io.clock.monotonicMs(),
         { remote, listener: config.name },
         `connection from an address in proxies closed: ${reason}`
       )

@@ -5,7 +5,7 @@ import { gaugesOf } from '../monitor/gauges.ts'
 import { Monitor } from '../monitor/monitor.ts'
 import { MonitorFiles } from '../monitor/monitor-files.ts'
 import type { MonitorQuery } from '../../net/gateway/monitor-queries.ts'
-import { Sampler, type SamplerParts } from './sampler.ts'
+import { Sampler, type SamplerDependencies } from './sampler.ts'
 
 export interface OpenMonitor {
   respond(query: MonitorQuery): Promise<object>
@@ -14,8 +14,8 @@ export interface OpenMonitor {
   close(): Promise<void>
 }
 
-export function openMonitor (parts: SamplerParts, logger: Logger): OpenMonitor {
-  const { init: { config, broker: { clusterId, nodeId } }, clock, disk, gateway } = parts
+export function openMonitor (dependencies: SamplerDependencies, logger: Logger): OpenMonitor {
+  const { init: { config, broker: { clusterId, nodeId } }, clock, disk, gateway } = dependencies
   const isController = (): boolean => gateway()?.metadata.cluster.controller === nodeId
   // This is not awaited, so that reading the monitor's files does not delay the broker's start.
   const opened = Monitor.open({
@@ -24,7 +24,7 @@ export function openMonitor (parts: SamplerParts, logger: Logger): OpenMonitor {
     clock,
     logger,
     files: config.dataDir === 'memory' ? undefined : new MonitorFiles(disk, join(config.dataDir, 'meta'), logger),
-    sampler: new Sampler(parts),
+    sampler: new Sampler(dependencies),
     cluster: () => ({ isController: isController(), silences: gateway()?.metadata.cluster.silences ?? [] })
   })
   opened.then(async monitor => await monitor.run(), error => logger.error({ error }, 'cannot start history and alerts'))

@@ -3,7 +3,7 @@ import { electionTimeoutMs } from '../../config/config.ts'
 import type { ActorId } from '../../base/ids.ts'
 import { discoveredOf, originOf } from '../../net/discovery/membership.ts'
 import { readJoinRequest } from '../../net/discovery/responses.ts'
-import { findOriginal, withEpoch } from '../../net/discovery/twins.ts'
+import { findOriginal, withEpoch } from '../../net/discovery/duplicate-brokers.ts'
 import type { PreparedHandle } from '../../net/client-socket.ts'
 import { PeerLinks } from '../../net/peers/peer-links.ts'
 import { peerLimits } from '../../net/peers/peer-links-options.ts'
@@ -11,12 +11,12 @@ import type { ListenAt } from '../../net/peers/transport.ts'
 import type { Actor } from '../../runtime/actor.ts'
 import { controllerId, peersId } from '../actor-specs.ts'
 import { isPacking } from '../partitions/partition-moves.ts'
-import type { ReactorParts } from './reactor-parts.ts'
+import type { ReactorDependencies } from './reactor-dependencies.ts'
 import { remoteKinds } from './remote-kinds.ts'
 import { peerIdleBytes, usualRequestBytes } from './thread-budgets.ts'
 
 export async function openPeers (
-  { context, ports, metrics, logger, threadLinks, brokers, onBeat }: ReactorParts,
+  { context, io, metrics, logger, threadLinks, brokers, onBeat }: ReactorDependencies,
   listen: ListenAt | undefined,
   self: ActorId,
   acceptClient: (handle: PreparedHandle) => void
@@ -40,7 +40,7 @@ export async function openPeers (
       ...threadLinks.tellsIncarnation && { incarnation }
     }),
     findOriginal: async (address, hello) => {
-      const reason = await findOriginal(ports.calls, address, hello)
+      const reason = await findOriginal(io.calls, address, hello)
       const broker = brokers().find(({ member }) => member === hello.from)
       // An address that only a join request has named may be that of the copy.
       const isRegistered = broker?.raftHost === address.host && broker.raftPort === address.port
@@ -56,10 +56,10 @@ export async function openPeers (
     runtime: system,
     shared: threadLinks,
     onBeat,
-    transport: ports.transport,
-    resolver: ports.resolver,
+    transport: io.transport,
+    resolver: io.resolver,
     acceptClient,
-    random: ports.random,
+    random: io.random,
     metrics,
     logger
   })

@@ -1,6 +1,6 @@
 /** The quotas of one reactor thread. Without security, a reactor loads this module only once a quota exists. */
 import type { Clock } from '../../base/clock.ts'
-import type { MetricRow } from '../../runtime/metrics/metrics.ts'
+import type { ThreadCounters } from '../../runtime/metrics/metrics.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { Quotas } from '../../net/gateway/quotas.ts'
 import { SecurityCache } from '../../net/gateway/security-cache.ts'
@@ -12,7 +12,7 @@ export function openQuotas (
   { init, thread, threads }: ThreadContext<ReactorInit>,
   gateway: Gateway,
   clock: Pick<Clock, 'monotonicMs'>,
-  metrics: MetricRow
+  metrics: ThreadCounters
 ): void {
   const security = gateway.security ?? new SecurityCache(gateway.securitySource())
   const gateways = Array.from({ length: threads }, (_, index) => networkId(index))

@@ -5,7 +5,7 @@ import type { Descriptors } from '../../storage/disk/descriptors.ts'
 import type { FileLimits } from '../../storage/log/reading/open-files.ts'
 import { SegmentReader } from '../../storage/log/reading/segment-reader.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import type { ReactorPorts } from './reactor-ports.ts'
+import type { ReactorIo } from './reactor-io.ts'
 import { keptOpenMax } from './thread-budgets.ts'
 
 /** An open file takes about 2 KiB, so the files take at most a 64th of the memory, as the indexes do. */
@@ -18,7 +18,7 @@ export const shortageMs = 60_000
 export function openReader (
   { init, thread, threads }: { readonly init: ReactorInit, readonly thread: number, readonly threads: number },
   { disk, clock, pageCache, descriptors, memory }: Pick<
-    ReactorPorts,
+    ReactorIo,
     'disk' | 'clock' | 'pageCache' | 'descriptors' | 'memory'
   >,
   coldDirectory: string | undefined

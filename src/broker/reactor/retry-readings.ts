@@ -2,7 +2,7 @@
 import type { TopicImage } from '../../actors/controller/messages.ts'
 import type { PendingCounted } from '../../actors/partition/messages.ts'
 import { pendingCountLevel } from '../../protocol/domain/versions.ts'
-import { claimSetting, isDerivedName, parseClaim, retrySuffix } from '../../protocol/domain/dead-letters.ts'
+import { retrySourceKey, isDerivedName, parseRetrySource, retrySuffix } from '../../protocol/domain/dead-letters.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { addressTo, leaderOf } from '../../net/gateway/partition-leaders.ts'
@@ -38,8 +38,8 @@ export async function readRetries (
 }
 
 function retryingGroupOf ({ name, config }: TopicImage): string | undefined {
-  const claim = name.endsWith(retrySuffix) ? parseClaim(config[claimSetting] ?? '') : undefined
-  return claim !== undefined && isDerivedName(name, claim) ? claim.group : undefined
+  const source = name.endsWith(retrySuffix) ? parseRetrySource(config[retrySourceKey] ?? '') : undefined
+  return source !== undefined && isDerivedName(name, source) ? source.group : undefined
 }
 
 async function askLeader (gateway: Gateway, topic: TopicImage, index: number): Promise<number> {

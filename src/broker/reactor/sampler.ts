@@ -9,18 +9,18 @@ import type { TopicId } from '../../base/ids.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
 import { isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
-import { type MetricRow, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import { residentBytes } from '../../runtime/metrics/resident-memory.ts'
 import { addTopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import { nextTurn, realTimers } from '../../base/host/real-timers.ts'
 import type { Disk, DiskUsage } from '../../storage/disk/disk.ts'
-import { KeyWatch } from '../monitor/blocked-keys.ts'
+import { KeyWatchdog } from '../monitor/blocked-keys.ts'
 import { type Counters, sampleBroker, sampleTopics, totalsOf } from '../monitor/counter-samples.ts'
-import { GroupWatch, type Offsets, sampleOffsets } from '../monitor/offset-samples.ts'
+import { LagTracker, type Offsets, sampleOffsets } from '../monitor/offset-samples.ts'
 import { lagStepMs } from '../monitor/rules.ts'
 import { Sample } from '../monitor/sample.ts'
 import { offlinePartitions, replicasBehindByBroker, risksOf } from '../../net/gateway/cluster-status.ts'
-import { settingsInForce } from '../../net/gateway/claims.ts'
+import { settingsInForce } from '../../net/gateway/retry-owners.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { GroupLagReader } from '../../net/http/group-lag.ts'
 import { partitionRanges } from '../../net/gateway/partition-ranges.ts'
@@ -51,7 +51,7 @@ interface Readings {
   readonly sample: Sample
 }
 
-export interface SamplerParts {
+export interface SamplerDependencies {
   readonly init: ReactorInit
   readonly clock: Clock
   readonly disk: Disk
@@ -60,10 +60,10 @@ export interface SamplerParts {
 }
 
 export class Sampler {
-  readonly #parts: SamplerParts
-  readonly #rows: readonly MetricRow[]
-  readonly #groups: GroupWatch
-  readonly #keys: KeyWatch
+  readonly #dependencies: SamplerDependencies
+  readonly #allCounters: readonly ThreadCounters[]
+  readonly #groups: LagTracker
+  readonly #keys: KeyWatchdog
   readonly #lagReaders = new WeakMap<Gateway, GroupLagReader>()
   #regular: Promise<Readings>
   #fresh: Readings | undefined
@@ -72,18 +72,18 @@ export class Sampler {
   #partitionsRead = 0
   #sliceStartMs = 0
 
-  constructor (parts: SamplerParts) {
-    this.#parts = parts
-    this.#rows = metricRows(parts.init.metrics)
-    this.#groups = new GroupWatch(lagStepMs(parts.init.config))
-    this.#keys = new KeyWatch(parts.init.config)
+  constructor (dependencies: SamplerDependencies) {
+    this.#dependencies = dependencies
+    this.#allCounters = countersByThread(dependencies.init.metrics)
+    this.#groups = new LagTracker(lagStepMs(dependencies.init.config))
+    this.#keys = new KeyWatchdog(dependencies.init.config)
     const unread = { tubes: undefined, offsets: undefined, offsetsBefore: undefined, sample: new Sample() }
     this.#regular = this.#counters().then(counters => ({ counters, ...unread }))
   }
 
   async next (): Promise<Sample> {
     const before = await this.#regular
-    const everyMs = (intervalsPerOffsets - 0.5) * this.#parts.init.config.monitorIntervalMs
+    const everyMs = (intervalsPerOffsets - 0.5) * this.#dependencies.init.config.monitorIntervalMs
     const after = await this.#read(before, everyMs, before.offsets)
     this.#regular = Promise.resolve(after)
     if (this.#ageMs(this.#fresh?.counters) > everyMs) this.#fresh = undefined
@@ -91,7 +91,7 @@ export class Sampler {
   }
 
   async fresh (): Promise<Sample> {
-    const { monitorIntervalMs: intervalMs } = this.#parts.init.config
+    const { monitorIntervalMs: intervalMs } = this.#dependencies.init.config
     const regular = await this.#regular
     const isNewer = this.#ageMs(this.#fresh?.counters) < this.#ageMs(regular.counters)
     const before = isNewer ? this.#fresh! : regular
@@ -109,7 +109,7 @@ export class Sampler {
 
   /** @param base the earlier offsets with which the new ones are compared to compute rates */
   async #read (before: Readings, offsetsEveryMs: number, base: Offsets | undefined): Promise<Readings> {
-    const gateway = this.#parts.gateway()
+    const gateway = this.#dependencies.gateway()
     const isReady = gateway?.metadata.ready === true
     const counters = await this.#counters()
     const isDue = isReady && this.#ageMs(before.offsets) >= offsetsEveryMs
@@ -121,19 +121,19 @@ export class Sampler {
     const [offsetsBefore, offsets] = isDue ? [base, read] : [before.offsetsBefore, before.offsets]
 
     const sample = new Sample()
-    sampleBroker(sample, before.counters, counters, this.#parts.clock.wallMs())
+    sampleBroker(sample, before.counters, counters, this.#dependencies.clock.wallMs())
     sample.set('broker.memory', residentBytes())
-    for (const [thread, row] of this.#rows.slice(1).entries()) {
-      sample.set('thread.utilization', row.at(metrics.loopUtilization), String(thread))
+    for (const [thread, ofThread] of this.#allCounters.slice(1).entries()) {
+      sample.set('thread.utilization', ofThread.at(metrics.loopUtilization), String(thread))
     }
     if (usage !== undefined) {
       sample.set('broker.diskUsed', usage.usedBytes / (usage.usedBytes + usage.freeBytes))
       sample.set('broker.diskFree', usage.freeBytes)
     }
     sample.set('hasNoController', Number((gateway?.metadata.cluster.controller ?? noNode) === noNode))
-    sample.set('isExpirySuspended', Number(suspendsExpiry(this.#parts.init.config)))
+    sample.set('isExpirySuspended', Number(suspendsExpiry(this.#dependencies.init.config)))
     if (isReady) {
-      sampleCluster(sample, gateway, this.#parts.clock.wallMs())
+      sampleCluster(sample, gateway, this.#dependencies.clock.wallMs())
       await this.#pause()
       sampleTopics(sample, before.counters, counters, id => {
         const topic = gateway.metadata.byId(id)
@@ -151,11 +151,11 @@ export class Sampler {
   }
 
   async #counters (): Promise<Counters> {
-    const { init: { topicMetrics, threads }, clock } = this.#parts
+    const { init: { topicMetrics, threads }, clock } = this.#dependencies
     const { user, system } = process.cpuUsage()
     const topics = new Map<TopicId, number[]>()
     const monotonicMs = this.#sliceStartMs = clock.monotonicMs()
-    const counters = { monotonicMs, totals: totalsOf(this.#rows), topics, cpuSeconds: (user + system) / 1e6 }
+    const counters = { monotonicMs, totals: totalsOf(this.#allCounters), topics, cpuSeconds: (user + system) / 1e6 }
     for (let thread = 0; thread < threads; thread++) {
       addTopicMetrics(topics, topicMetrics, thread, threads)
       await this.#pause()
@@ -165,7 +165,7 @@ export class Sampler {
 
   /** Reads the disk usage. Concurrent calls share one request, so that requests do not pile up if the disk hangs. */
   async #diskUsage (): Promise<DiskUsage | undefined> {
-    const { disk, init } = this.#parts
+    const { disk, init } = this.#dependencies
     this.#usage ??= disk.usage?.(init.config.dataDir).catch(() => undefined).finally(() => {
       this.#usage = undefined
     })
@@ -175,7 +175,7 @@ export class Sampler {
   /** Returns each tube's job counts: an empty map if another broker leads the job queue, undefined if unknown. */
   async #tubes (gateway: Gateway): Promise<Map<string, TubeCounts> | undefined> {
     const { metadata } = gateway
-    const { metricsTubes } = this.#parts.init.config
+    const { metricsTubes } = this.#dependencies.init.config
     const leader = metadata.byName(jobsTopic.name)?.partitions[0]?.leader
     if (metricsTubes === 0 || (leader !== metadata.cluster.self && leader !== noNode)) return new Map()
     const listed = await readTubes(gateway, metricsTubes)
@@ -183,7 +183,7 @@ export class Sampler {
   }
 
   async #offsets (gateway: Gateway): Promise<Offsets> {
-    const { init: { config }, clock } = this.#parts
+    const { init: { config }, clock } = this.#dependencies
     const reader = this.#lagReaders.get(gateway) ?? new GroupLagReader(gateway, config.metricsGroupPartitions)
     this.#lagReaders.set(gateway, reader)
     const ordered = orderedTopics(gateway.metadata.topics())
@@ -210,7 +210,7 @@ export class Sampler {
   }
 
   #pause (): Promise<void> | undefined {
-    const { clock } = this.#parts
+    const { clock } = this.#dependencies
     if (clock.monotonicMs() - this.#sliceStartMs < sliceMs) return undefined
     return nextTurn().then(() => {
       this.#sliceStartMs = clock.monotonicMs()
@@ -218,7 +218,7 @@ export class Sampler {
   }
 
   #ageMs (reading: { readonly monotonicMs: number } | undefined): number {
-    return this.#parts.clock.monotonicMs() - (reading?.monotonicMs ?? -Infinity)
+    return this.#dependencies.clock.monotonicMs() - (reading?.monotonicMs ?? -Infinity)
   }
 }
 

@@ -1,7 +1,7 @@
 /** Decides whether a broker sends large fetches with `sendfile`, and wires that into a reactor thread. */
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { BulkSockets } from '../../runtime/linux/bulk-sockets.ts'
 import { PageCache } from '../../runtime/linux/page-cache.ts'
 import { directIoProblem } from '../main/direct-io-problem.ts'
@@ -15,13 +15,13 @@ export function openBulkSockets (config: BrokerConfig): BulkSockets | undefined 
   return sendfileProblem(config) === undefined ? new BulkSockets() : undefined
 }
 
-export function openPageCache (config: BrokerConfig, row: MetricRow, logger: Logger): PageCache | undefined {
+export function openPageCache (config: BrokerConfig, counters: ThreadCounters, logger: Logger): PageCache | undefined {
   if (sendfileProblem(config) !== undefined) return undefined
-  row.set(metrics.sendfileThreads, 1)
+  counters.set(metrics.sendfileThreads, 1)
   return new PageCache({
-    onSent: bytes => row.add(metrics.sendfileBytes, bytes),
+    onSent: bytes => counters.add(metrics.sendfileBytes, bytes),
     onUnavailable: reason => {
-      row.set(metrics.sendfileThreads, 0)
+      counters.set(metrics.sendfileThreads, 0)
       logger.info({ reason }, 'sendfile is unavailable, so this thread copies the records that clients fetch')
     }
   })

@@ -1,9 +1,9 @@
 /** Keeps a reactor thread in step with the main thread's measurements, and sets its gauges of memory. */
 import { memoryUses } from '../../runtime/metrics/memory-uses.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { MemoryBoard } from '../../runtime/memory-board.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import type { ReactorPorts } from './reactor-ports.ts'
+import type { ReactorIo } from './reactor-io.ts'
 
 /** What a replica typically takes at rest. */
 const replicaBytes = 64 * 1024
@@ -16,8 +16,8 @@ interface Holders {
 /** `tick` must be called once a second. The main thread wakes this one when that is not enough. */
 export function followMemory (
   init: ReactorInit,
-  { memory, memoryPressure }: ReactorPorts,
-  row: MetricRow,
+  { memory, memoryPressure }: ReactorIo,
+  counters: ThreadCounters,
   { logs, partitions }: Holders
 ): { tick(): void, close(): void } {
   memory.onPressure(() => logs.shrinkCache())
@@ -32,9 +32,9 @@ export function followMemory (
     tick: () => {
       follow()
       const uses = memory.uses()
-      for (const [index, use] of memoryUses.entries()) row.set(metrics.memoryUseBytes, uses.get(use) ?? 0, index)
-      row.set(metrics.memoryClaimedBytes, memory.claimedBytes)
-      row.set(metrics.memoryWaitingClaims, memory.waiting)
+      for (const [index, use] of memoryUses.entries()) counters.set(metrics.memoryUseBytes, uses.get(use) ?? 0, index)
+      counters.set(metrics.memoryClaimedBytes, memory.allocatedBytes)
+      counters.set(metrics.memoryWaitingClaims, memory.waiting)
     },
     close: () => stopListening?.()
   }

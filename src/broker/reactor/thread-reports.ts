@@ -3,11 +3,11 @@ import { noNode } from '../../actors/controller/messages.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import type { BrokerPages } from '../../net/http/broker-pages.ts'
-import { type Metric, type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type Metric, type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { RuntimeEvent } from '../../runtime/runtime-event.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import { CrashWatch } from '../watchdogs/crash-watch.ts'
+import { CrashWatchdog } from '../watchdogs/crash-watchdog.ts'
 import { LostLeaders } from '../watchdogs/lost-leaders.ts'
 import { logRuntimeEvents } from '../watchdogs/runtime-events.ts'
 
@@ -16,7 +16,7 @@ const leaderlessEveryS = 10
 
 interface ThreadReportsOptions {
   readonly context: ThreadContext<ReactorInit>
-  readonly row: MetricRow
+  readonly counters: ThreadCounters
   /** Returns the sum of a metric over all threads. */
   readonly total: (metric: Metric) => number
   readonly logger: Logger
@@ -32,23 +32,23 @@ interface ThreadState {
 export class ThreadReports {
   readonly leaders: LostLeaders
   readonly #options: ThreadReportsOptions
-  readonly #crashes = new CrashWatch()
+  readonly #crashes = new CrashWatchdog()
   readonly #logEvent: (event: RuntimeEvent) => void
 
   constructor (options: ThreadReportsOptions) {
     this.#options = options
     this.leaders = new LostLeaders(options.logger)
-    this.#logEvent = logRuntimeEvents(options.logger, options.row)
+    this.#logEvent = logRuntimeEvents(options.logger, options.counters)
   }
 
   /** Call it once a second. */
   measure ({ openFiles, wheelEntries, groupMembers, isOverloaded }: ThreadState): void {
-    const { row } = this.#options
-    row.set(metrics.openFiles, openFiles)
-    row.set(metrics.wheelEntries, wheelEntries)
-    row.set(metrics.groupMembers, groupMembers)
-    row.set(metrics.overloaded, Number(isOverloaded))
-    row.set(metrics.crashingActors, this.#crashes.check())
+    const { counters } = this.#options
+    counters.set(metrics.openFiles, openFiles)
+    counters.set(metrics.wheelEntries, wheelEntries)
+    counters.set(metrics.groupMembers, groupMembers)
+    counters.set(metrics.overloaded, Number(isOverloaded))
+    counters.set(metrics.crashingActors, this.#crashes.check())
     this.leaders.writeLost()
   }
 
@@ -66,12 +66,12 @@ export class ThreadReports {
   }
 
   segmentDamaged (): void {
-    this.#options.row.add(metrics.damagedSegments)
+    this.#options.counters.add(metrics.damagedSegments)
   }
 
   journalWritten (groups: number): void {
-    this.#options.row.add(metrics.journalWrites)
-    this.#options.row.add(metrics.journalGroups, groups)
+    this.#options.counters.add(metrics.journalWrites)
+    this.#options.counters.add(metrics.journalGroups, groups)
   }
 
   journalFailed (error: unknown): void {
@@ -93,6 +93,6 @@ export class ThreadReports {
   }
 
   listeningForJobs (): void {
-    this.#options.row.set(metrics.jobListeners, 1)
+    this.#options.counters.set(metrics.jobListeners, 1)
   }
 }

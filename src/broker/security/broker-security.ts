@@ -1,6 +1,6 @@
 /** Provides this broker's security state to the security APIs, and its ACL checks to the job queue and schedules. */
 import type { TubeRights } from '../../actors/partition/jobs/job-access.ts'
-import type { OwnerRights } from '../../actors/partition/pending/schedules/parts.ts'
+import type { OwnerRights } from '../../actors/partition/pending/schedules/dependencies.ts'
 import { Operation, resourceText, ResourceType, tubeResource } from '../../protocol/domain/acl.ts'
 import { type Metric, metrics } from '../../runtime/metrics/metrics.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'

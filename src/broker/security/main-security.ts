@@ -4,31 +4,41 @@ import type { ResolveHost } from '../../base/destination.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { listenersOf } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import type { PeerCalls } from '../../net/discovery/peer-calls.ts'
 import { nodeScheduler } from '../../runtime/actors/scheduler.ts'
 import { noAudit } from '../../security/audit.ts'
 import { SecurityFiles } from '../../security/security-files.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import type { WatchParts } from '../credentials/security-files-watch.ts'
+import type { ReloadDependencies } from '../credentials/security-files-reloader.ts'
 
 /** The memory limit for partly received messages from other brokers, while this broker looks for its cluster. */
 const callBytesMax = 1024 * 1024
 
 /** Reads the files in `security.dir`, and keeps them current. @throws Error  a file is missing or invalid */
-export async function watchSecurityFiles (config: BrokerConfig, parts: WatchParts): Promise<SecurityFiles> {
+export async function watchSecurityFiles (
+  config: BrokerConfig,
+  dependencies: ReloadDependencies
+): Promise<SecurityFiles> {
   if (config.securityDir === '') return new SecurityFiles()
-  const { SecurityFilesWatch } = await import('../credentials/security-files-watch.ts')
-  return (await SecurityFilesWatch.start(config, parts)).files
+  const { SecurityFilesReloader } = await import('../credentials/security-files-reloader.ts')
+  return (await SecurityFilesReloader.start(config, dependencies)).files
 }
 
 /** Keeps the gauge up to date that counts the configured login methods with which nobody can log in. */
-export async function watchLogins (config: BrokerConfig, files: SecurityFiles, row: MetricRow): Promise<void> {
+export async function watchLogins (
+  config: BrokerConfig,
+  files: SecurityFiles,
+  counters: ThreadCounters
+): Promise<void> {
   if (config.securityMode === 'off') return
   const { checkLogins } = await import('../../security/login-checks.ts')
   const policy = { listeners: listenersOf(config), hasSignIn: config.oauthClientId !== '' }
   const count = (): void =>
-    row.set(metrics.loginsUnavailable, checkLogins(policy, files.current).filter(({ fault }) => fault !== '').length)
+    counters.set(
+      metrics.loginsUnavailable,
+      checkLogins(policy, files.current).filter(({ fault }) => fault !== '').length
+    )
   files.onChange(count)
   count()
 }
@@ -42,26 +52,31 @@ export async function watchTokenKeys (
   files: SecurityFiles,
   words: SharedArrayBuffer,
   folderOpened: Promise<unknown>,
-  parts: WatchParts & { readonly clock: Clock }
+  dependencies: ReloadDependencies & { readonly clock: Clock }
 ): Promise<void> {
   if (config.securityMode === 'off' || config.oauthJwksUrl === '') return
-  const { TokenKeysWatch } = await import('../credentials/token-keys-watch.ts')
-  const rows = metricRows(words)
-  const unknownKeys = (): number => rows.reduce((sum, row) => sum + row.at(metrics.unknownTokenKeys), 0)
+  const { TokenKeysReloader } = await import('../credentials/token-keys-reloader.ts')
+  const allCounters = countersByThread(words)
+  const unknownKeys = (): number =>
+    allCounters.reduce((sum, counters) => sum + counters.at(metrics.unknownTokenKeys), 0)
   const onProblem = (jwksProblem: string | undefined): void => files.update({ jwksProblem })
-  const watch = new TokenKeysWatch(config, { ...parts, files, unknownKeys, onProblem })
-  const firstLoad = watch.loadIfDue()
-  firstLoad.then(async () => await watch.run()).catch(() => {})
+  const reloader = new TokenKeysReloader(config, { ...dependencies, files, unknownKeys, onProblem })
+  const firstLoad = reloader.loadIfDue()
+  firstLoad.then(async () => await reloader.run()).catch(() => {})
   if (config.dataDir === 'memory') return
   const { keepTokenKeys } = await import('../credentials/saved-token-keys.ts')
-  folderOpened.then(async () => await keepTokenKeys(config, files, firstLoad, parts)).catch(() => {})
+  folderOpened.then(async () => await keepTokenKeys(config, files, firstLoad, dependencies)).catch(() => {})
 }
 
 /** Starts regular checks of the console's OAuth sign-in, if configured. Startup does not wait for the provider. */
-export async function watchSignIn (config: BrokerConfig, files: SecurityFiles, parts: WatchParts): Promise<void> {
+export async function watchSignIn (
+  config: BrokerConfig,
+  files: SecurityFiles,
+  dependencies: ReloadDependencies
+): Promise<void> {
   if (config.securityMode === 'off' || config.httpConsole === 'off' || config.oauthClientId === '') return
-  const { SignInWatch } = await import('../credentials/sign-in-watch.ts')
-  new SignInWatch(config, files, parts.logger).run(parts.signal).catch(() => {})
+  const { SignInWatchdog } = await import('../credentials/sign-in-watchdog.ts')
+  new SignInWatchdog(config, files, dependencies.logger).run(dependencies.signal).catch(() => {})
 }
 
 /** Sends the security files to all threads on each change, and at once if they have changed since `init` was built. */
@@ -84,7 +99,7 @@ export function shareSecurityFiles (
 export function peerCalls (
   config: BrokerConfig,
   files: SecurityFiles,
-  row: MetricRow,
+  counters: ThreadCounters,
   logger: Logger,
   resolveHost: ResolveHost
 ): PeerCalls {
@@ -96,7 +111,7 @@ export function peerCalls (
     const transport = new SocketTransport({ assemblyBytesMax: callBytesMax })
     if (config.securityMode !== 'off') {
       const { secureLinks } = await import('./open-tls.ts')
-      secureLinks(transport, config, { files, scheduler: nodeScheduler, metrics: row, logger, audit: noAudit })
+      secureLinks(transport, config, { files, scheduler: nodeScheduler, metrics: counters, logger, audit: noAudit })
     }
     return new PeerCalls({ transport, resolveHost, scheduler: nodeScheduler, logger })
   }

@@ -5,14 +5,14 @@
 import { join } from 'node:path'
 import { endTornLine, prepareLogFile, setLogFileModes, watchLogFile } from '../../base/logging/log-file.ts'
 import { LogWriter } from '../../base/logging/log-writer.ts'
-import { MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { Audit } from '../../security/audit.ts'
 import { AuditLog, mergeMs } from '../../security/audit-log.ts'
 import { adminPrincipal } from '../../security/caller.ts'
 import { secretFingerprint } from '../../security/secret-fingerprint.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import type { ReactorPorts } from '../reactor/reactor-ports.ts'
+import type { ReactorIo } from '../reactor/reactor-io.ts'
 
 /** The buffer size for audit lines about changes. One request can delete all 50,000 ACLs, with a line for each. */
 const changeCharsMax = 32 * 2 ** 20
@@ -33,7 +33,7 @@ export interface OpenedAudit {
 /** @throws if the file cannot be created, which is a configuration error */
 export function openAudit (
   { init, thread }: Pick<ThreadContext<ReactorInit>, 'init' | 'thread'>,
-  { clock, every, securityFiles, log }: Pick<ReactorPorts, 'clock' | 'every' | 'securityFiles' | 'log'>
+  { clock, every, securityFiles, log }: Pick<ReactorIo, 'clock' | 'every' | 'securityFiles' | 'log'>
 ): OpenedAudit {
   const { logDir, nodeId } = init.config
   const file = logDir === '' ? undefined : { ...init.logger.file!, path: join(logDir, 'audit.log') }
@@ -50,13 +50,13 @@ export function openAudit (
   const onDropped = (count: number): void => audit.lose(count)
   const changes = new LogWriter(file?.path, { charsMax: changeCharsMax, onDropped, mode })
   const others = new LogWriter(file?.path, { onDropped, mode })
-  const row = new MetricRow(init.metrics, 1 + thread)
+  const counters = new ThreadCounters(init.metrics, 1 + thread)
   const audit: AuditLog = new AuditLog({
     source: { node: nodeId, thread },
     wallMs: () => clock.wallMs(),
     writeChange: line => changes.write(line),
     writeOther: line => others.write(line),
-    countLost: count => row.add(metrics.auditLost, count)
+    countLost: count => counters.add(metrics.auditLost, count)
   })
   const reportPassword = (api: string, verifiers: readonly string[] | undefined): void => {
     if (verifiers === undefined) return

@@ -1,20 +1,20 @@
 /** Sets up client authentication for a thread. This module is loaded only if security is not off. */
-import type { MetricRow } from '../../runtime/metrics/metrics.ts'
+import type { ThreadCounters } from '../../runtime/metrics/metrics.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { KafkaLogins } from '../../net/kafka/login/kafka-logins.ts'
-import { strangerLimits } from '../../net/kafka/login/strangers.ts'
+import { unauthenticatedLimits } from '../../net/kafka/login/unauthenticated-connections.ts'
 import { Logins } from '../../net/login/logins.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import { SharedSlots } from '../../runtime/threads/shared-slots.ts'
 import type { ReactorInit } from '../actor-specs.ts'
-import type { ReactorPorts } from '../reactor/reactor-ports.ts'
+import type { ReactorIo } from '../reactor/reactor-io.ts'
 
-export type OpenLogins = (gateway: Gateway, metrics: MetricRow, requestMemoryBytes: number) => KafkaLogins
+export type OpenLogins = (gateway: Gateway, metrics: ThreadCounters, requestMemoryBytes: number) => KafkaLogins
 
 /** Returns a function that sets up authentication and `gateway.logins`. It runs each time the network actor starts. */
 export function loginOpener (
   { init, thread }: Pick<ThreadContext<ReactorInit>, 'init' | 'thread'>,
-  { clock, sleep, securityFiles }: Pick<ReactorPorts, 'clock' | 'sleep' | 'securityFiles'>
+  { clock, sleep, securityFiles }: Pick<ReactorIo, 'clock' | 'sleep' | 'securityFiles'>
 ): OpenLogins {
   const { config } = init
   const slots = new SharedSlots(init.loginSlots, thread)
@@ -30,6 +30,14 @@ export function loginOpener (
     )
     gateway.attach({ sweep: () => {}, end: logins.close })
     const reauthMs = config.securityReauthMs === -1 ? Infinity : config.securityReauthMs
-    return new KafkaLogins({ logins, gateway, clock, metrics, reauthMs, requestMemoryBytes, limits: strangerLimits })
+    return new KafkaLogins({
+      logins,
+      gateway,
+      clock,
+      metrics,
+      reauthMs,
+      requestMemoryBytes,
+      limits: unauthenticatedLimits
+    })
   }
 }

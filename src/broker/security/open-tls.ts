@@ -2,10 +2,10 @@
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import { limitChains } from '../../runtime/linux/chain-limits.ts'
-import { type LinkParts, LinkSecurity } from '../../net/peers/link-security.ts'
+import { type LinkDependencies, LinkSecurity } from '../../net/peers/link-security.ts'
 import type { SocketTransport } from '../../net/peers/socket-transport.ts'
-import { Acceptor, type AcceptorParts } from '../../net/tls/acceptor.ts'
-import { type ClientPortParts, ClientPorts } from '../../net/tls/client-ports.ts'
+import { Acceptor, type AcceptorDependencies } from '../../net/tls/acceptor.ts'
+import { type ClientPortDependencies, ClientPorts } from '../../net/tls/client-ports.ts'
 
 type Accept = (handle: unknown, remote: string) => void
 
@@ -18,9 +18,11 @@ export interface ClientTls {
   close(): void
 }
 
-export function openClientTls (parts: AcceptorParts & Omit<ClientPortParts, 'limitChains'>): ClientTls {
-  const acceptor = new Acceptor(parts)
-  const ports = new ClientPorts({ ...parts, limitChains })
+export function openClientTls (
+  dependencies: AcceptorDependencies & Omit<ClientPortDependencies, 'limitChains'>
+): ClientTls {
+  const acceptor = new Acceptor(dependencies)
+  const ports = new ClientPorts({ ...dependencies, limitChains })
   return {
     before: (listener, accept) => {
       if (listener.tls === 'off') return accept
@@ -33,8 +35,8 @@ export function openClientTls (parts: AcceptorParts & Omit<ClientPortParts, 'lim
 }
 
 /** Turns on TLS between brokers, unless the settings ask for plaintext. `transport` must have no connections yet. */
-export function secureLinks (transport: SocketTransport, config: BrokerConfig, parts: LinkParts): void {
+export function secureLinks (transport: SocketTransport, config: BrokerConfig, dependencies: LinkDependencies): void {
   if (config.securityMode === 'off' || config.securityLinks === 'plain') return
   const allowsPlaintext = config.securityMode === 'migrate' || config.securityLinks === 'mixed'
-  transport.secure(new LinkSecurity({ allowsPlaintext }, parts))
+  transport.secure(new LinkSecurity({ allowsPlaintext }, dependencies))
 }

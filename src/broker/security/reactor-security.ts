@@ -3,7 +3,7 @@
  * only if security is not off, so that other brokers spend no memory on it.
  */
 import { listenersOf } from '../../config/listeners.ts'
-import { MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { admit, type Admit } from '../../net/beanstalk/admission.ts'
 import type { Gateway, GatewayOptions } from '../../net/gateway/gateway.ts'
 import { Rights } from '../../net/gateway/rights.ts'
@@ -18,16 +18,16 @@ import type { ReactorInit } from '../actor-specs.ts'
 import { openAudit } from './open-audit.ts'
 import { loginOpener } from './open-logins.ts'
 import { openQuotas } from '../reactor/open-quotas.ts'
-import type { ReactorPorts } from '../reactor/reactor-ports.ts'
+import type { ReactorIo } from '../reactor/reactor-io.ts'
 
 export interface ReactorSecurity {
   readonly audit: Audit
   readonly openRights: GatewayOptions['openRights']
   /**
    * Sets up quotas and authentication for a network actor that has just started or restarted.
-   * @returns the parts that its Kafka server needs
+   * @returns the dependencies of its Kafka server
    */
-  secure(gateway: Gateway, metrics: MetricRow, requestMemoryBytes: number): { guard: Guard, logins: KafkaLogins }
+  secure(gateway: Gateway, metrics: ThreadCounters, requestMemoryBytes: number): { guard: Guard, logins: KafkaLogins }
   /** Returns the function that identifies beanstalkd clients. Call {@link secure} for the gateway first. */
   admitToJobs(gateway: Gateway): Admit
   /** Flushes and closes the audit log. */
@@ -35,27 +35,27 @@ export interface ReactorSecurity {
 }
 
 /** @throws if the audit log cannot be created */
-export function openSecurity (context: ThreadContext<ReactorInit>, ports: ReactorPorts): ReactorSecurity {
+export function openSecurity (context: ThreadContext<ReactorInit>, io: ReactorIo): ReactorSecurity {
   const { securityMode, securitySuperUsers } = context.init.config
   const superUsers = securitySuperUsers.map(principal => respelled(principal, listenersOf(context.init.config)))
   const policy = { isEnforced: securityMode === 'on', superUsers }
-  const { audit, close } = openAudit(context, ports)
-  const openLogins = loginOpener(context, ports)
+  const { audit, close } = openAudit(context, io)
+  const openLogins = loginOpener(context, io)
   // Gauges are summed over all threads, so only thread 0 sets the `adminOnly` gauge, to keep it at 0 or 1.
-  const row = policy.isEnforced && context.thread === 0 ? new MetricRow(context.init.metrics, 1) : undefined
+  const counters = policy.isEnforced && context.thread === 0 ? new ThreadCounters(context.init.metrics, 1) : undefined
   return {
     audit,
     openRights: source => {
-      row?.set(metrics.adminOnly, 1)
-      const security = new SecurityCache(source, () => row?.set(metrics.adminOnly, 0))
+      counters?.set(metrics.adminOnly, 1)
+      const security = new SecurityCache(source, () => counters?.set(metrics.adminOnly, 0))
       return { security, rights: new Rights(policy, security, audit) }
     },
     secure: (gateway, metrics, requestMemoryBytes) => {
-      openQuotas(context, gateway, ports.clock, metrics)
+      openQuotas(context, gateway, io.clock, metrics)
       return { guard, logins: openLogins(gateway, metrics, requestMemoryBytes) }
     },
-    admitToJobs: ({ logins, rights, quotas }) => (connection, listener, port, resume) =>
-      admit(connection, listener, { logins: logins!, rights: rights!, audit, quotas, port }, resume),
+    admitToJobs: ({ logins, rights, quotas }) => (connection, listener, jobsIo, resume) =>
+      admit(connection, listener, { logins: logins!, rights: rights!, audit, quotas, io: jobsIo }, resume),
     close
   }
 }

@@ -15,7 +15,7 @@
 import type { ActorId } from '../../base/ids.ts'
 import { calmLoadMax, calmSecondsMin } from '../../runtime/threads/thread-load.ts'
 import type { LoadBoard, ThreadFigures } from '../../runtime/threads/load-board.ts'
-import { type Pacing, runInLanes } from './lanes.ts'
+import { type Backoff, runInLanes } from './lanes.ts'
 import { backoffAfterSpreading, calmMsOf, largeSizeMin, planPacking, planSpreading, threadsNeeded } from './packing.ts'
 import { movesAtOnceMax, planShedding, targetLoadMax, workMin } from './shedding.ts'
 
@@ -43,7 +43,7 @@ export interface MovablePartition {
   /** The partition's name in log messages. */
   readonly name: string
   canMove(): boolean
-  /** Returns the partition's memory in units of a plain partition: 1, plus 1 for each 1,000 rows of state. */
+  /** Returns the partition's memory in units of a plain partition: 1, plus 1 for each 1,000 items of state. */
   size(): number
   /** Whether its size may grow until it cannot move. It is then not packed. */
   hasBacklog(): boolean
@@ -59,7 +59,7 @@ export interface BalancerOptions {
   readonly board: LoadBoard
   /** The size up to which partitions are packed on a thread. Without it, they are not packed. */
   readonly sizeMax?: number | undefined
-  readonly pacing?: Pacing | undefined
+  readonly backoff?: Backoff | undefined
   now(): number
   /** @param moves  the partitions that this overloaded thread gives away: each one's new thread, by name */
   onShed(utilization: number, moves: Record<string, number>): void
@@ -90,8 +90,8 @@ export class Balancer {
   #measuredAt: number
   /** The last time at which the load needed this thread. */
   #neededAt: number
-  /** The threads of the plan that is being carried out. A large plan would outlast claims that are not renewed. */
-  #claimed = new Set<number>()
+  /** The threads of the plan that is being carried out. A large plan would outlast locks that are not renewed. */
+  #locked = new Set<number>()
   /** The moves in flight, oldest first, and how much time each had lost to long turns at `notedAt`. */
   readonly #moves = new Set<{ heldMs: number, notedAt: number }>()
 
@@ -167,7 +167,7 @@ export class Balancer {
     this.#lastUtilization = utilization
     this.#takeHoldings(now)
     board.publish(thread, load, now)
-    for (const one of this.#claimed) board.renew(one)
+    for (const one of this.#locked) board.renew(one)
     const returns = new Map<Resident, number>()
     for (const resident of this.#residents.values()) {
       const { partition, wanted } = resident
@@ -180,7 +180,7 @@ export class Balancer {
       if (resident.calmSamples >= calmSecondsMin && resident.mayLeave) returns.set(resident, wanted!)
     }
     if (sizeMax !== undefined && spareCores > 0 && this.#unpack(board.activeThreads + spareCores, now)) return
-    // Once a rule has begun moves, its claim on this thread stops those that follow.
+    // Once a rule has begun moves, its lock on this thread stops those that follow.
     if (shouldShed) this.#shed(utilization, now)
     else if (returns.size > 0) this.#reunite(returns, now)
     if (sizeMax === undefined) return
@@ -275,7 +275,7 @@ export class Balancer {
     return this.#residents.values().filter(resident => isChosen(resident) && resident.partition.canMove()).toArray()
   }
 
-  /** Claims this thread and the targets that are free, moves partitions to those, and then ends the claims. */
+  /** Locks this thread and the targets that are free, moves partitions to those, and then unlocks them. */
   #rebalance (
     reason: MoveReason,
     now: number,
@@ -283,10 +283,10 @@ export class Balancer {
     planFor: (targets: ReadonlyMap<number, ThreadFigures>) => Plan
   ): void {
     const { board, thread } = this.#options
-    if (!board.claim(thread)) return
+    if (!board.tryLock(thread)) return
     const targets = new Map<number, ThreadFigures>()
     for (const [other, figures] of this.#figures(now).entries()) {
-      if (other !== thread && isTarget(other, figures) && board.claim(other)) targets.set(other, figures)
+      if (other !== thread && isTarget(other, figures) && board.tryLock(other)) targets.set(other, figures)
     }
     const plan = planFor(targets)
     const changed = new Set(plan.size === 0 ? [] : [thread, ...plan.values()])
@@ -298,7 +298,7 @@ export class Balancer {
       const moves = Array.from(plan, ([{ partition }, to]) => [partition.name, to] as const)
       this.#options.onShed(this.#lastUtilization, Object.fromEntries(moves))
     }
-    this.#claimed = changed
+    this.#locked = changed
     this.#carryOut(plan, reason).then(() => {
       for (const one of changed) board.release(one, true)
       changed.clear()
@@ -306,7 +306,7 @@ export class Balancer {
   }
 
   async #carryOut (plan: Plan, reason: MoveReason): Promise<void> {
-    const { now, pacing } = this.#options
+    const { now, backoff } = this.#options
     const endsAt = now() + planAgeMsMax
     const movesOf = (isLarge: boolean): IteratorObject<Promise<void>> =>
       plan.entries()
@@ -314,7 +314,7 @@ export class Balancer {
         // While it waited for its turn, a partition may have left, stopped or begun work that a move would lose.
         .filter(([resident]) => this.#residents.get(resident.partition.id) === resident && resident.partition.canMove())
         .map(async ([resident, to]) => await this.#move(resident, to, reason))
-    await Promise.all([Array.fromAsync(movesOf(true)), runInLanes(movesOf(false), plan.size, now, pacing)])
+    await Promise.all([Array.fromAsync(movesOf(true)), runInLanes(movesOf(false), plan.size, now, backoff)])
   }
 
   async #move ({ partition }: Resident, to: number, reason: MoveReason): Promise<void> {

@@ -18,9 +18,9 @@ const forgetting = 1.1
 /** Cores are scarce if the thread has waited for one for this share of a move. */
 const starvedShareMin = 0.2
 /** Pauses end this long after a plan has begun, so they delay it by no more than that. */
-const pacedMsMax = 5000
+const backoffMsMax = 5000
 
-export interface Pacing {
+export interface Backoff {
   /** Returns the share of the time since the last call in which this thread waited for a core. */
   starvedShare(): number
   sleep(ms: number): Promise<void>
@@ -31,10 +31,10 @@ export async function runInLanes (
   moves: Iterator<Promise<void>>,
   count: number,
   now: () => number,
-  pacing?: Pacing
+  backoff?: Backoff
 ): Promise<void> {
-  const pacedUntil = now() + pacedMsMax
-  pacing?.starvedShare()
+  const backoffUntil = now() + backoffMsMax
+  backoff?.starvedShare()
   let lanes = 0
   let quickestMs = Infinity
   const runLane = async (): Promise<void> => {
@@ -44,13 +44,13 @@ export async function runInLanes (
       const beganAlone = lanes === 1
       await move.value
       const tookMs = now() - beganAt
-      const pauseMs = Math.min(tookMs, pacedUntil - now())
-      const isStarved = pacing !== undefined && pauseMs > 0 && pacing.starvedShare() >= starvedShareMin
+      const pauseMs = Math.min(tookMs, backoffUntil - now())
+      const isStarved = backoff !== undefined && pauseMs > 0 && backoff.starvedShare() >= starvedShareMin
       const isQuick = tookMs <= quickMsMax ||
         (!isStarved && quickestMs < Infinity && tookMs <= slowdownMax * quickestMs)
       quickestMs = Math.min(tookMs, beganAlone ? forgetting * quickestMs : quickestMs)
       if (!isQuick && lanes > 1) break
-      if (!isQuick && isStarved) await pacing.sleep(pauseMs)
+      if (!isQuick && isStarved) await backoff.sleep(pauseMs)
       if (isQuick && lanes < Math.min(movesAtOnceMax, count * tookMs / planMsMax)) opened.push(runLane())
     }
     lanes--

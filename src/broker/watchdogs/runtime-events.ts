@@ -1,10 +1,10 @@
 /** Turns the lifecycle events of actors and threads into log lines and counters. */
 import { noteCrash } from '../../base/crash-log.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import type { OnRuntimeEvent } from '../../runtime/runtime-event.ts'
 
-export function logRuntimeEvents (logger: Logger, row: MetricRow): OnRuntimeEvent {
+export function logRuntimeEvents (logger: Logger, counters: ThreadCounters): OnRuntimeEvent {
   return event => {
     const { kind, ...fields } = event
     if ('error' in event) noteCrash(`${kind}: ${String(event.error)}`)
@@ -13,14 +13,14 @@ export function logRuntimeEvents (logger: Logger, row: MetricRow): OnRuntimeEven
         logger.debug(fields, 'actor runs')
         break
       case 'actor-crashed':
-        row.add(metrics.actorRestarts)
+        counters.add(metrics.actorRestarts)
         logger.error(fields, 'actor crashed; restarting it')
         break
       case 'actors-closed':
         logger.debug(fields, 'actors closed')
         break
       case 'thread-replaced':
-        row.add(metrics.threadRestarts)
+        counters.add(metrics.threadRestarts)
         logger.warn(fields, 'thread replaced')
         break
       default:

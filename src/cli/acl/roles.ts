@@ -84,20 +84,22 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
   const topics = topic.map(name => patternOf('Topic', name))
   const groups = group.map(name => patternOf('Group', name))
   const tubes = tube.map(name => patternOf('Topic', tubeResource(name)))
-  const ownIds = transactionalId.map(name => patternOf('TransactionalId', name))
+  const givenIds = transactionalId.map(name => patternOf('TransactionalId', name))
   const retries = topic.flatMap(topic => group.map(group => retryNames(topic, group, deadLetterSuffix)))
   // A consumer needs DescribeConfigs because the SDK looks up the topic's max.message.bytes.
   const consume = [
     ...allow(topics, 'Read', 'DescribeConfigs'),
     ...allow(groups, 'Read'),
-    ...allow([...group.filter(isWholeName).map(generatedIds), ...ownIds], 'Write')
+    ...allow([...group.filter(isWholeName).map(generatedIds), ...givenIds], 'Write')
   ]
   switch (role) {
     case 'producer': {
       // The SDK generates transactional ids from the user name of a password login, so allow those too. A client with a
       // certificate or a token does not know its own name, so it gets only the ids that are listed explicitly.
       const user = principal.slice(principal.indexOf(':') + 1)
-      const ids = topics.length > 0 && userNameProblem(user) === undefined ? [generatedIds(user), ...ownIds] : ownIds
+      const ids = topics.length > 0 && userNameProblem(user) === undefined
+        ? [generatedIds(user), ...givenIds]
+        : givenIds
       return [...allow(topics, 'Write', 'DescribeConfigs'), ...allow([...tubes, ...ids], 'Write')]
     }
     case 'consumer':

@@ -13,7 +13,7 @@ import { placeOf, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode } from '../failure.ts'
 
 const pollMsMax = 1000
-/** One job may wait five minutes for its turn, and then download a row of several GiB. */
+/** One job may wait five minutes for its turn, and then download an extent of several GiB. */
 const stalledMsMax = 30 * 60_000
 
 export async function tieredTopics ({ cluster }: Session, names: readonly string[]): Promise<TopicInfo[]> {

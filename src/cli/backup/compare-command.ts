@@ -2,7 +2,7 @@
 import { compareClusters, type Comparison } from '../../backup/compare/compare.ts'
 import type { Findings } from '../../backup/compare/findings.ts'
 import type { Side } from '../../backup/compare/side.ts'
-import { KafkaPort, type KafkaPortOptions } from '../../backup/kafka/kafka-port.ts'
+import { KafkaIo, type KafkaIoOptions } from '../../backup/kafka/kafka-io.ts'
 import { parseBroker } from '../../base/address.ts'
 import { Cluster } from '../../client/cluster/cluster.ts'
 import { AccessError } from '../../client/errors/access-error.ts'
@@ -69,16 +69,16 @@ async function openKafka ({ kafka, kafkaProfile = '' }: CompareFlags, timeoutMs:
 function sideOf (
   name: Side['name'],
   cluster: Cluster,
-  { place, caKey, ...options }: KafkaPortOptions & { readonly place?: FailurePlace, readonly caKey?: string }
+  { place, caKey, ...options }: KafkaIoOptions & { readonly place?: FailurePlace, readonly caKey?: string }
 ): Side {
-  const port = new KafkaPort(cluster, { ...options, onWait: text => warnOverProgress(`${name}: ${text}`) })
+  const io = new KafkaIo(cluster, { ...options, onWait: text => warnOverProgress(`${name}: ${text}`) })
   const fail = (error: unknown): never => {
     const { text, code } = describeFailure(error, place)
     const needsAdvice = name === 'Kafka' && (error instanceof ConnectionError || error instanceof AccessError)
     const advice = needsAdvice ? '; check --kafka and --kafka-profile' : ''
     throw new CliError(`${name}: ${withCaKey(text, caKey)}${advice}`, code)
   }
-  return { name, port, fail }
+  return { name, io, fail }
 }
 
 const asJson = ({ compared, differences, expected }: Comparison, full: boolean): object => ({

@@ -1,11 +1,11 @@
 /** Implements `ringmq backup create`, which makes one backup or import, or repeats it at an interval. */
 import { Archives } from '../../backup/archives.ts'
 import { StoreFull } from '../../storage/objects/backup-error.ts'
-import { clusterPort } from '../../backup/cluster/cluster-port.ts'
+import { clusterIo } from '../../backup/cluster/cluster-io.ts'
 import { type ArchiveOf, noArchive } from '../../backup/copy/history-copier.ts'
 import { makeRoom, type Pruned, Pruning } from '../../backup/copy/prune.ts'
 import { createBackup, type CreatedBackup } from '../../backup/create.ts'
-import type { ClusterPort, ClusterSource } from '../../backup/source.ts'
+import type { ClusterIo, ClusterSource } from '../../backup/source.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import type { Store } from '../../storage/objects/store.ts'
 import { formatBytes, parseSize } from '../../base/text/units.ts'
@@ -45,7 +45,7 @@ type Settings = ReturnType<typeof parseFlags>
 
 /** The connections that all runs share. */
 interface Origin {
-  readonly port: ClusterPort
+  readonly io: ClusterIo
   /** Returns the source for one run. */
   sourceOf(onWarning: (text: string) => void, onStep?: (step: string) => void, archiveOf?: ArchiveOf): ClusterSource
 }
@@ -109,21 +109,21 @@ function parseFlags (flags: CreateFlags) {
 
 /** Makes backups until a signal arrives. That is the normal end of a service, so it is no failure. */
 async function repeat (run: Run, everyMs: number): Promise<void> {
-  const { port, signal, session } = run
+  const { io, signal, session } = run
   while (!signal.aborted) {
-    let nextMs = port.clock.monotonicMs() + everyMs
+    let nextMs = io.clock.monotonicMs() + everyMs
     let backup: CreatedBackup | undefined
     try {
       await report(run, backup = await copyOrMakeRoom(run))
     } catch (error) {
       if (signal.aborted) return
-      if (backup === undefined) nextMs = Math.min(nextMs, port.clock.monotonicMs() + retryMs)
+      if (backup === undefined) nextMs = Math.min(nextMs, io.clock.monotonicMs() + retryMs)
       session.logger?.error({ error }, 'backup failed')
       const { text } = describeFailure(error, placeOf(session.config))
-      const wait = spanAsText(Math.max(0, nextMs - port.clock.monotonicMs()))
+      const wait = spanAsText(Math.max(0, nextMs - io.clock.monotonicMs()))
       warn(`${backup === undefined ? 'the backup failed: ' : ''}${text}; the next one starts in ${wait}`)
     }
-    await port.sleep(Math.max(0, nextMs - port.clock.monotonicMs()), signal)
+    await io.sleep(Math.max(0, nextMs - io.clock.monotonicMs()), signal)
   }
 }
 
@@ -150,11 +150,11 @@ async function copyOrMakeRoom (run: Run): Promise<CreatedBackup> {
 
 async function ringmqOrigin ({ cluster }: Session, signal: AbortSignal): Promise<Origin> {
   const { RunningCluster } = await import('../../backup/cluster/running-cluster.ts')
-  const port = clusterPort(cluster)
+  const io = clusterIo(cluster)
   return {
-    port,
+    io,
     sourceOf: (onWarning, _onStep, archiveOf) =>
-      new RunningCluster(port, {
+      new RunningCluster(io, {
         signal,
         onWarning,
         archiveOf,
@@ -164,21 +164,21 @@ async function ringmqOrigin ({ cluster }: Session, signal: AbortSignal): Promise
 }
 
 async function kafkaOrigin ({ cluster, given }: Session, signal: AbortSignal, settings: Settings): Promise<Origin> {
-  const [{ KafkaPort }, { Leaders }, { KafkaSource }] = await Promise.all([
-    import('../../backup/kafka/kafka-port.ts'),
+  const [{ KafkaIo }, { Leaders }, { KafkaSource }] = await Promise.all([
+    import('../../backup/kafka/kafka-io.ts'),
     import('../../backup/kafka/leaders.ts'),
     import('../../backup/import/kafka-source.ts')
   ])
   const waitMs = given.has('timeoutMs') ? cluster.timeoutMs : undefined
-  const leaders = new Leaders(new KafkaPort(cluster, { signal, waitMs, onWait: warn }))
+  const leaders = new Leaders(new KafkaIo(cluster, { signal, waitMs, onWait: warn }))
   return {
-    port: { ...clusterPort(cluster), recycle: bytes => leaders.buffers.recycle(bytes) },
+    io: { ...clusterIo(cluster), recycle: bytes => leaders.buffers.recycle(bytes) },
     sourceOf: (onWarning, onStep) => new KafkaSource(leaders, { ...settings, onWarning, onStep })
   }
 }
 
 async function copy (run: Run): Promise<CreatedBackup> {
-  const { sourceOf, store, port, signal, excluded, full, bytesPerSecond, archive, withoutArchive } = run
+  const { sourceOf, store, io, signal, excluded, full, bytesPerSecond, archive, withoutArchive } = run
   const archives = new Archives(openStore)
   const archiveOf: ArchiveOf = async url =>
     await (archive === undefined ? archives.recorded(url ?? await noArchive()) : archives.get(archive))
@@ -193,7 +193,7 @@ async function copy (run: Run): Promise<CreatedBackup> {
       withoutArchive === true ? undefined : archiveOf
     ),
     store,
-    port,
+    io,
     signal,
     excluded,
     full,

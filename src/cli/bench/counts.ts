@@ -23,11 +23,11 @@ export const sharedCounts = (threads: number): SharedArrayBuffer =>
 /** Gives one load thread access to its own counters in the shared memory. */
 export class ThreadCounts {
   readonly #all: Float64Array
-  readonly #row: Float64Array
+  readonly #own: Float64Array
 
   constructor (shared: SharedArrayBuffer, thread: number) {
     this.#all = new Float64Array(shared)
-    this.#row = this.#all.subarray(1 + thread * perThread, 1 + (thread + 1) * perThread)
+    this.#own = this.#all.subarray(1 + thread * perThread, 1 + (thread + 1) * perThread)
   }
 
   get isStopped (): boolean {
@@ -35,11 +35,11 @@ export class ThreadCounts {
   }
 
   add (messages: number, bytes: number, tookMs: number): void {
-    const row = this.#row
-    row[0]! += messages
-    row[1]! += bytes
+    const own = this.#own
+    own[0]! += messages
+    own[1]! += bytes
     const latency = Math.ceil(Math.log(Math.max(tookMs, finestMs) / finestMs) / Math.log(growth))
-    row[2 + Math.min(latency, buckets - 1)]! += 1
+    own[2 + Math.min(latency, buckets - 1)]! += 1
   }
 }
 

@@ -3,7 +3,7 @@ import { systemClock } from '../../base/clock.ts'
 import { Beanstalk } from './beanstalk.ts'
 import type { ThreadCounts } from './counts.ts'
 import { ownConnections, type ThreadLoad } from './load.ts'
-import { Pace } from './pace.ts'
+import { LoadThrottle } from './load-throttle.ts'
 import { sampleText } from './sample-text.ts'
 
 export async function doJobs (load: ThreadLoad, counts: ThreadCounts): Promise<void> {
@@ -17,7 +17,7 @@ export async function doJobs (load: ThreadLoad, counts: ThreadCounts): Promise<v
         await queue.request(`use ${tube}`, 'USING')
         await queue.request(`watch ${tube}`, 'WATCHING')
         await queue.request('ignore default', 'WATCHING')
-        const turn = new Pace(rate / connections, counts).sender()
+        const turn = new LoadThrottle(rate / connections, counts).sender()
         for (let sinceMs; (sinceMs = await turn()) !== undefined;) {
           await queue.request(put, 'INSERTED')
           const [, id] = await queue.request(reserve, 'RESERVED')

@@ -13,7 +13,7 @@ import { readRecords } from '../../protocol/record/records.ts'
 import type { ThreadCounts } from './counts.ts'
 import { ownConnections, shareOf, type ThreadLoad } from './load.ts'
 import { openCluster } from './open-cluster.ts'
-import { Pace } from './pace.ts'
+import { LoadThrottle } from './load-throttle.ts'
 import { sampleKey } from './sample-batch.ts'
 
 const limits = { maxWaitMs: 100, maxBytes: 2 ** 20, partitionMaxBytes: 2 ** 20 }
@@ -45,11 +45,11 @@ async function send (
   const { topic, acks, timeoutMs, valueBytes, rate, inFlight } = load
   const connection = await cluster.openTo(leader)
   const key = sampleKey(load, 0)
-  const pace = new Pace(rate / partitions, counts)
+  const throttle = new LoadThrottle(rate / partitions, counts)
   await Promise.all(Array.from({ length: inFlight }, async () => {
     const value = Buffer.alloc(valueBytes, '.')
     const builder = new BatchBuilder(Infinity)
-    const turn = pace.sender()
+    const turn = throttle.sender()
     for (let sinceMs; (sinceMs = await turn()) !== undefined;) {
       value.writeDoubleBE(sinceMs)
       builder.reset()

@@ -6,7 +6,7 @@ import { produceBatch } from '../../client/cluster/wire.ts'
 import type { ThreadCounts } from './counts.ts'
 import { ownConnections, shareOf, type ThreadLoad } from './load.ts'
 import { openCluster } from './open-cluster.ts'
-import { Pace } from './pace.ts'
+import { LoadThrottle } from './load-throttle.ts'
 import { SampleBatch } from './sample-batch.ts'
 
 export async function produce (load: ThreadLoad, counts: ThreadCounts): Promise<void> {
@@ -21,10 +21,10 @@ export async function produce (load: ThreadLoad, counts: ThreadCounts): Promise<
         for (const { leader } of own) {
           if (!connections.has(leader)) connections.set(leader, await cluster.openTo(leader))
         }
-        const pace = new Pace(load.rate / load.batch / load.connections, counts)
+        const throttle = new LoadThrottle(load.rate / load.batch / load.connections, counts)
         let next = 0
         await Promise.all(Array.from({ length: load.inFlight }, async () => {
-          const turn = pace.sender()
+          const turn = throttle.sender()
           for (let sinceMs; (sinceMs = await turn()) !== undefined;) {
             const { index: partition, leader } = own[next++ % own.length]!
             const result = await produceBatch(connections.get(leader)!, {

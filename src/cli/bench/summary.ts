@@ -46,7 +46,7 @@ export function rangeOf (ratios: readonly Ratio[]): RatioRange {
  * itself would give a row whose columns contradict each other.
  */
 export function medianRound (rounds: readonly Ratio[], { work, rate }: Pick<Load, 'work' | 'rate'>): number {
-  const pacedName = rounds.every(round => round.messagesPerCore !== null) ? 'messagesPerCore' : 'p50Ms'
-  const name = work === 'latency' ? 'p50Ms' : rate === 0 ? 'messagesPerSecond' : pacedName
+  const throttledName = rounds.every(round => round.messagesPerCore !== null) ? 'messagesPerCore' : 'p50Ms'
+  const name = work === 'latency' ? 'p50Ms' : rate === 0 ? 'messagesPerSecond' : throttledName
   return rounds.indexOf(rounds.toSorted((a, b) => (a[name] ?? 0) - (b[name] ?? 0))[(rounds.length - 1) >> 1]!)
 }

@@ -5,7 +5,12 @@ import type { Disk } from '../../storage/disk/disk.ts'
 import { RealDisk } from '../../storage/disk/real-disk.ts'
 import { type LogPoint, readCheckpoint } from '../../storage/log/recovery/checkpoint.ts'
 import { cleanedName, neverCleaned, readCleaned } from '../../storage/log/compaction/cleaned-file.ts'
-import { listJournals, type TicketName, ticketPath, ticketsOf } from '../../storage/log/journal/journal-format.ts'
+import {
+  listJournals,
+  type DirtyMarkerName,
+  dirtyMarkerPath,
+  dirtyMarkersOf
+} from '../../storage/log/journal/journal-format.ts'
 import { offsetOfName, segmentPath } from '../../storage/log/segments/segment.ts'
 import { LogReport, type ReportFlags } from './log-report.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -20,7 +25,7 @@ export interface InspectFlags extends ReportFlags {
 
 export async function inspectLog (path: string, flags: InspectFlags): Promise<void> {
   const disk = new RealDisk()
-  const { directory, durable, tickets, bases, chosen } = await findSegments(disk, path)
+  const { directory, durable, markers, bases, chosen } = await findSegments(disk, path)
   const report = new LogReport(flags, flags.records === true ? await import('../messages/record-view.ts') : undefined)
   let end: number | undefined
   for (const base of chosen) {
@@ -38,8 +43,8 @@ export async function inspectLog (path: string, flags: InspectFlags): Promise<vo
     if (durable?.segmentBase === base && file.size < durable.segmentSize) {
       report.damage(`the file has ${file.size} bytes, but had ${durable.segmentSize}`)
     }
-    const ticket = tickets.find(({ segmentBase }) => segmentBase === base)
-    const isJournaled = ticket !== undefined && await reportJournal(disk, directory, ticket, report)
+    const marker = markers.find(({ segmentBase }) => segmentBase === base)
+    const isJournaled = marker !== undefined && await reportJournal(disk, directory, marker, report)
     end = await walkSegment(disk, { ...file, isJournaled }, report)
     if (isStdoutClosed()) return
   }
@@ -55,14 +60,19 @@ export async function inspectLog (path: string, flags: InspectFlags): Promise<vo
 }
 
 /** Reports that a segment's newest records may be only in a write-ahead journal. Returns whether it exists. */
-async function reportJournal (disk: Disk, directory: string, ticket: TicketName, report: LogReport): Promise<boolean> {
+async function reportJournal (
+  disk: Disk,
+  directory: string,
+  marker: DirtyMarkerName,
+  report: LogReport
+): Promise<boolean> {
   const folder = join(directory, '..', '..', 'meta')
-  const text = `the newest records may be only in journal ${ticket.journalId}`
-  const exists = (await listJournals(disk, folder)).has(ticket.journalId)
+  const text = `the newest records may be only in journal ${marker.journalId}`
+  const exists = (await listJournals(disk, folder)).has(marker.journalId)
   if (exists) report.note(`${text} in ${folder}`)
   // A broker that has just stopped deletes first the `.ticket` file that refers to the journal, and then the journal.
   // So a missing journal means damage only if that file still exists.
-  else if (await disk.stat(ticketPath(directory, ticket)) !== undefined) {
+  else if (await disk.stat(dirtyMarkerPath(directory, marker)) !== undefined) {
     report.damage(`${text}, which is missing from ${folder}`)
   }
   return exists
@@ -82,7 +92,7 @@ interface Segments {
   readonly directory: string
   /** The durable end of the log according to the checkpoint, or undefined if that is unknown. */
   readonly durable: LogPoint | undefined
-  readonly tickets: readonly TicketName[]
+  readonly markers: readonly DirtyMarkerName[]
   /** The base offsets of all segments in the folder, oldest first. */
   readonly bases: readonly number[]
   /** The base offsets of the segments to inspect. */
@@ -97,10 +107,10 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
   // A running broker keeps writing. Read the checkpoint first, so that it never points beyond the segments read next.
   const durable = (await readCheckpoint(disk, directory, 0))?.state.durable
   const names = await disk.list(directory)
-  const tickets = ticketsOf(names)
+  const markers = dirtyMarkersOf(names)
   const bases = names.map(name => offsetOfName(name, 'log')).filter(base => base !== undefined)
   if (status.isDirectory()) {
-    if (bases.length > 0) return { directory, durable, tickets, bases, chosen: bases }
+    if (bases.length > 0) return { directory, durable, markers, bases, chosen: bases }
     const [partition] = names.includes('topics') ? await disk.list(join(path, 'topics')) : []
     throw new CliError(
       `${path} has no segments; name the folder of a partition${
@@ -118,7 +128,7 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
       exitCode.usage
     )
   }
-  return { directory, durable, tickets, bases, chosen: [base] }
+  return { directory, durable, markers, bases, chosen: [base] }
 }
 
 /** Returns undefined if the broker has deleted the segment since it was listed. */

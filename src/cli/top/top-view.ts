@@ -5,7 +5,7 @@ import { printable } from '../../base/text/printable.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { MissingPart } from '../../client/admin/monitor-admin.ts'
 import type { ListedAlert, MergedSeries } from '../../client/admin/monitor-merge.ts'
-import { type Grouping, groupings, type TrafficReport, type TrafficRow } from '../../protocol/domain/traffic.ts'
+import { type Grouping, groupings, type TrafficReport, type TrafficEntry } from '../../protocol/domain/traffic.ts'
 import { plural } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
 
@@ -118,7 +118,7 @@ function seriesSection (title: SeriesSection, snapshot: Snapshot): Section {
 }
 
 /** The user comes first, so that a client id can neither pass for another user nor for the row of a topic. */
-const sourceNames: Readonly<Record<Grouping, (row: TrafficRow) => string>> = {
+const sourceNames: Readonly<Record<Grouping, (row: TrafficEntry) => string>> = {
   users: ({ principal }) => principal!,
   clients: ({ principal, clientId, protocol }) => `${principal} ${clientId || `(${protocol})`}`,
   hosts: ({ host }) => host!

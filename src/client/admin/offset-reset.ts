@@ -85,7 +85,9 @@ export async function resetPartitionsOf (
   const indexes = wanted.map(({ index }) => index)
   const ranges = await cluster.offsets(topic, indexes)
   const fromTime = target.kind === 'time' ? await cluster.offsetsAt(topic, indexes, target.ms) : undefined
-  const offsets = new Map(committed.filter(row => row.topic === topic.name).map(row => [row.partition, row.offset]))
+  const offsets = new Map(
+    committed.filter(entry => entry.topic === topic.name).map(entry => [entry.partition, entry.offset])
+  )
   return Array.from(ranges, ([partition, range]) => ({
     topic: topic.name,
     partition,

@@ -1,8 +1,8 @@
 /**
- * Plans rebalances, additions and drains, and hands the moves to the controller, which paces them. The client does the
+ * Plans rebalances, additions and drains, and hands the moves to the controller, which limits them. The client does the
  * planning, because it can collect the partitions' sizes, and can compute for a second without holding up a broker.
  */
-import { pacedMovesLevel, rebalanceLevel } from '../../protocol/domain/versions.ts'
+import { moveLimitsLevel, rebalanceLevel } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { internalReplicas } from '../../protocol/domain/internal-topics.ts'
 import { brokersToKeep, shrunk } from '../../protocol/domain/placement/drain.ts'
@@ -113,7 +113,7 @@ export class Rebalancer {
   }
 
   /** Whether the controller keeps a plan. Older brokers close the connection when they are asked for one. */
-  get #isPaced (): boolean {
+  get #limitsMoves (): boolean {
     return this.#status.featureLevel >= rebalanceLevel
   }
 
@@ -212,15 +212,15 @@ export class Rebalancer {
 
   /** @throws BrokerError  UNSUPPORTED_VERSION until all brokers are upgraded */
   async execute (plan: RebalancePlan, bytesPerSecond = -1): Promise<RebalancePlan> {
-    if (!this.#isPaced) {
+    if (!this.#limitsMoves) {
       const message = `a rebalance needs feature level ${rebalanceLevel}: upgrade all brokers`
       throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, message)
     }
     await this.#ask({ limitsVoters: true, bytesPerSecond })
     await this.start(plan.moves, bytesPerSecond)
     if (bytesPerSecond <= 0 || plan.moves.length > 0 || (await this.progress()).bytesPerSecond > 0) return plan
-    const reason = this.#status.featureLevel < pacedMovesLevel
-      ? `no rebalance is running, and other moves can be throttled only from feature level ${pacedMovesLevel} on`
+    const reason = this.#status.featureLevel < moveLimitsLevel
+      ? `no rebalance is running, and other moves can be throttled only from feature level ${moveLimitsLevel} on`
       : 'no partition is moving to another broker'
     return { ...plan, ignoredThrottle: `there is nothing to throttle: ${reason}` }
   }
@@ -228,7 +228,7 @@ export class Rebalancer {
   /** Adds moves to the controller's plan. In a cluster with older brokers, they all start at once. */
   async start (planned: readonly PartitionMove[], bytesPerSecond = -1): Promise<void> {
     const moves = planned.map(({ topic, partition, to }) => ({ topic, partition, replicas: to }))
-    if (!this.#isPaced) return await this.#admin.reassign(moves)
+    if (!this.#limitsMoves) return await this.#admin.reassign(moves)
     for (let at = 0; at < moves.length; at += movesAtOnce) {
       await this.#ask({ moves: moves.slice(at, at + movesAtOnce), bytesPerSecond })
     }
@@ -240,7 +240,7 @@ export class Rebalancer {
   }
 
   async #ask (request: Parameters<ClusterAdmin['rebalance']>[0]) {
-    return this.#isPaced ? await this.#admin.rebalance(request) : idle
+    return this.#limitsMoves ? await this.#admin.rebalance(request) : idle
   }
 
   async #placed (): Promise<Placed[]> {

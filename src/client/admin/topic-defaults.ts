@@ -4,7 +4,7 @@ import { topicDefaultsLevel } from '../../protocol/domain/versions.ts'
 import { settingsByDefault } from '../../config/cluster-defaults.ts'
 import { allBrokers } from '../../config/replication-rates.ts'
 import { topicSetting, withoutUnit } from '../../config/topic-config.ts'
-import { claimSetting } from '../../protocol/domain/dead-letters.ts'
+import { retrySourceKey } from '../../protocol/domain/dead-letters.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-configs.ts'
@@ -99,7 +99,7 @@ async function checkSchedules (cluster: Cluster): Promise<void> {
   const topics = [...new Set(schedules.map(({ topic }) => topic))]
   const stopped = await askEach(topics, topicsAtOnce, async topic => {
     const own = await cluster.topicSettings(topic).catch(ignoreDenial)
-    return own?.some(({ name }) => name === 'cleanup.policy' || name === claimSetting) === false ? [topic] : []
+    return own?.some(({ name }) => name === 'cleanup.policy' || name === retrySourceKey) === false ? [topic] : []
   })
   if (stopped.length === 0) return
   const more = stopped.length === 1 ? '' : ` and ${stopped.length - 1} more`

@@ -78,8 +78,8 @@ export class TransactionAdmin {
           const described =
             (await connection.request(describeTransactions, 0, { transactionalIds: ids.slice(at, at + idsAtOnce) }))
               .transactions
-          for (const row of described) {
-            if (row.errorCode === ErrorCode.NONE) found.set(row.transactionalId, infoOf(row, coordinator))
+          for (const entry of described) {
+            if (entry.errorCode === ErrorCode.NONE) found.set(entry.transactionalId, infoOf(entry, coordinator))
           }
         }
       }
@@ -91,10 +91,10 @@ export class TransactionAdmin {
   async find (id: string): Promise<TransactionInfo | undefined> {
     return await new Coordinator(this.#cluster, 'transaction', id, 'Describe').request(
       async (connection, coordinator) => {
-        const [row] = (await connection.request(describeTransactions, 0, { transactionalIds: [id] })).transactions
-        if (row === undefined || row.errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return undefined
-        check(row.errorCode, null, { transactionalId: ['Describe', id] })
-        return infoOf(row, coordinator)
+        const [entry] = (await connection.request(describeTransactions, 0, { transactionalIds: [id] })).transactions
+        if (entry === undefined || entry.errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return undefined
+        check(entry.errorCode, null, { transactionalId: ['Describe', id] })
+        return infoOf(entry, coordinator)
       }
     )
   }
@@ -194,10 +194,10 @@ export class TransactionAdmin {
 }
 
 export function infoOf (
-  row: ResponseToRead<typeof describeTransactions>['transactions'][number],
+  entry: ResponseToRead<typeof describeTransactions>['transactions'][number],
   coordinator: BrokerInfo
 ): TransactionInfo {
-  const { transactionalId: id, state, producerId, producerEpoch, timeoutMs, startTimeMs, topics } = row
+  const { transactionalId: id, state, producerId, producerEpoch, timeoutMs, startTimeMs, topics } = entry
   return {
     id,
     state,

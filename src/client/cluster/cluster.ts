@@ -11,7 +11,7 @@ import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-c
 import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
 import { BrokerError, check, checkTopic, topicError } from '../errors/broker-error.ts'
-import { Connection, defaultClientId, type ConnectionOptions, type SilenceWatch } from './connection.ts'
+import { Connection, defaultClientId, type ConnectionOptions, type SilenceWatchdog } from './connection.ts'
 import type { ResponseMemory } from './response-frames.ts'
 import { BrokerList, isSameAddress } from './broker-list.ts'
 import { Destinations } from './destinations.ts'
@@ -142,7 +142,7 @@ export class Cluster {
   readonly #offsetLookups = new SharedLookups<AssignedPartition, ListedOffset>(offsetsAtOnce, partitionName)
   readonly #closed = new AbortController()
   /** Stops waiting for a silent broker once the others consider it down, because they then lead in its place. */
-  readonly #watch: SilenceWatch = {
+  readonly #watchdog: SilenceWatchdog = {
     isDown: async address => {
       if (!this.#list.hasChoice) return false
       return await this.lookups.check().then(() => this.#list.hasDeparted(address), () => false)
@@ -336,7 +336,7 @@ export class Cluster {
       node,
       clientId: this.clientId,
       security: this.#security,
-      watch: this.#watch,
+      watchdog: this.#watchdog,
       lookup: this.#list.lookup,
       slowRequests: this.#list.slowRequests
     })
@@ -603,7 +603,9 @@ export class Cluster {
         topics: byTopic(all, ({ partition }) => ({ index: partition, timestamp }))
       })
       return topics.flatMap(({ name, partitions }) =>
-        partitions.map((row): [string, ListedOffset] => [partitionName({ topic: name, partition: row.index }), row])
+        partitions.map((
+          entry
+        ): [string, ListedOffset] => [partitionName({ topic: name, partition: entry.index }), entry])
       )
     }
     const byLeader = Map.groupBy(partitions, index => topic.partitions[index]?.leader ?? -1)
@@ -612,13 +614,13 @@ export class Cluster {
       const own = indexes.map(partition => ({ topic: topic.name, partition }))
       return await this.#offsetLookups.ask(kind, own, async all => await listAt(node, all))
     })
-    const rows = (await Promise.all(lookups)).flat()
+    const entries = (await Promise.all(lookups)).flat()
     const unreadable = `the broker cannot search ${topic.name} on its disk or in the archive; see its log`
-    for (const { errorCode } of rows) {
+    for (const { errorCode } of entries) {
       const reason = errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? unreadable : null
       checkTopic(topic.name, errorCode, reason, 'Describe', this.username)
     }
-    return new Map(rows.map(({ index, offset }) => [index, offset]))
+    return new Map(entries.map(({ index, offset }) => [index, offset]))
   }
 
   /** Requests a producer id and epoch. `topic` is used only in the error message if the request is denied. */

@@ -4,7 +4,7 @@
  * Three time limits apply, and one timer watches them. Writes by the client extend none.
  * - After `silenceMs` without a byte while a response is due, the connection is given up if a {@link Suspicion} shows
  *   that a retry would be quicker. Requests that cannot be repeated still wait for their responses then.
- * - After `patienceMs` of such silence it is closed, or sooner if its {@link SilenceWatch} finds the broker down.
+ * - After `patienceMs` of such silence it is closed, or sooner if its {@link SilenceWatchdog} finds the broker down.
  * - A request fails after its own `timeoutMs`, unless its response has begun to arrive. The connection stays open.
  *
  * New requests are held back, in order, during the TLS handshake, during a login, and for the throttle time that a
@@ -62,7 +62,7 @@ export interface TimeLimits {
   readonly timeoutMs?: number | undefined
 }
 
-export interface SilenceWatch {
+export interface SilenceWatchdog {
   /** Whether other brokers consider the one at this address down. It never rejects. */
   isDown(address: HostPort): Promise<boolean>
   /** Whether other brokers have taken over the partitions of the one at this address. It never rejects. */
@@ -78,7 +78,7 @@ export interface ConnectionOptions extends TimeLimits {
   /** The TLS and login settings. Without them, the connection is plaintext and does not log in. */
   readonly security?: ClientSecurity | undefined
   readonly memory?: ResponseMemory | undefined
-  readonly watch?: SilenceWatch | undefined
+  readonly watchdog?: SilenceWatchdog | undefined
   readonly slowRequests?: SlowRequests | undefined
   readonly lookup?: LookupFunction | undefined
 }
@@ -118,7 +118,7 @@ export class Connection {
   readonly #patienceMs: number
   readonly #timeoutMs: number
   readonly #security: ClientSecurity | undefined
-  readonly #watch: SilenceWatch | undefined
+  readonly #watchdog: SilenceWatchdog | undefined
   readonly #slowRequests: SlowRequests | undefined
   readonly #lookup: LookupFunction | undefined
   readonly #dialedAtMs = systemClock.monotonicMs()
@@ -168,7 +168,7 @@ export class Connection {
     this.#timeoutMs = timeoutMs
     this.#opened.promise.catch(() => {}) // callers of opened() get the error
     this.#security = security
-    this.#watch = options.watch
+    this.#watchdog = options.watchdog
     this.#slowRequests = options.slowRequests
     const lookup = this.#lookup = options.lookup
     this.#addressText = formatAddress(address)
@@ -462,14 +462,14 @@ export class Connection {
   }
 
   get #watchAtMs (): number {
-    if (this.#watch === undefined) return Infinity
+    if (this.#watchdog === undefined) return Infinity
     return Math.max(this.#silentSinceMs, this.#throttledUntilMs, this.#watchedAtMs) + watchMs
   }
 
   async #endIfDown (): Promise<void> {
     const sinceMs = this.#silentSinceMs
     this.#watchedAtMs = systemClock.monotonicMs()
-    if (await this.#watch!.isDown(this.address) && this.#silentSinceMs === sinceMs) this.#timeOut()
+    if (await this.#watchdog!.isDown(this.address) && this.#silentSinceMs === sinceMs) this.#timeOut()
   }
 
   #suspect (sinceMs: number): Suspicion {
@@ -483,7 +483,7 @@ export class Connection {
       standIn: oldest && standInFor(oldest),
       uploadBytes: Math.min(unconfirmedBytes, (this.#socket?.writableLength ?? 0) + hiddenBytesMax),
       redial: () => this.redial({ silenceMs }),
-      isDeposed: async () => await this.#watch?.isDeposed(this.address) ?? false,
+      isDeposed: async () => await this.#watchdog?.isDeposed(this.address) ?? false,
       giveUp: () => this.#giveUp()
     })
   }
@@ -496,7 +496,7 @@ export class Connection {
       this.#slowRequests?.allow(this.#addressText, api, Math.min(nextMs, this.#patienceMs))
     }
     if (this.#isOpening || (repeatable.length === this.#waiting.length && this.#unwritten === 0)) return this.#timeOut()
-    this.#watch?.timedOut()
+    this.#watchdog?.timedOut()
     this.#abandonment = new ConnectionError(this.address, 'TIMEOUT', { node: this.#node })
     for (const { reject } of [...repeatable, ...this.#held.splice(0)]) reject(this.#abandonment)
   }
@@ -508,7 +508,7 @@ export class Connection {
   }
 
   #timeOut (): void {
-    this.#watch?.timedOut()
+    this.#watchdog?.timedOut()
     this.#break('TIMEOUT')
   }
 

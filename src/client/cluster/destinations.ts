@@ -94,12 +94,12 @@ export class Destinations {
 
   /**
    * Whether another cluster has taken the place of the client's. Only new connections show where addresses lead now.
-   * @param isClaimed  whether the other cluster advertises the address at which it was found
+   * @param isAdvertised  whether the other cluster advertises the address at which it was found
    */
-  async #isReplaced (connection: Connection, dial: Dial, isClaimed: boolean): Promise<boolean> {
+  async #isReplaced (connection: Connection, dial: Dial, isAdvertised: boolean): Promise<boolean> {
     const { bootstrap, brokers } = this.list
-    if (!isClaimed && !this.#isBootstrap(connection.address)) return false
-    const isOwn = ({ clusterId, isInDoubt }: Metadata) => clusterId === this.clusterId && !(isInDoubt && isClaimed)
+    if (!isAdvertised && !this.#isBootstrap(connection.address)) return false
+    const isOwn = ({ clusterId, isInDoubt }: Metadata) => clusterId === this.clusterId && !(isInDoubt && isAdvertised)
     const found = await search([...bootstrap, ...brokers], dial, isOwn)
     // The probes also fail when their pool closes, which proves nothing.
     connection.throwIfEnded()

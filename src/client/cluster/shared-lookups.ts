@@ -4,18 +4,20 @@
  */
 import { realTimers } from '../../base/host/real-timers.ts'
 
-interface Gathered<Item, Row> {
+interface Gathered<Item, Entry> {
   readonly items: Map<string, Item>
-  readonly rows: Promise<ReadonlyMap<string, Row>>
+  readonly entries: Promise<ReadonlyMap<string, Entry>>
 }
 
-/** Sends one request, and returns the rows of its response with the keys of their items. A row may hold an error. */
-type Send<Item, Row> = (items: Item[]) => Promise<Array<[string, Row]>>
+/**
+ * Sends one request, and returns the entries of its response with the keys of their items. An entry may hold an error.
+ */
+type Send<Item, Entry> = (items: Item[]) => Promise<Array<[string, Entry]>>
 
-export class SharedLookups<Item, Row> {
+export class SharedLookups<Item, Entry> {
   readonly #itemsMax: number
   readonly #keyOf: (item: Item) => string
-  readonly #gathering = new Map<string, Gathered<Item, Row>>()
+  readonly #gathering = new Map<string, Gathered<Item, Entry>>()
 
   /** @param itemsMax  the most items in one request. Further requests follow one at a time. */
   constructor (itemsMax: number, keyOf: (item: Item) => string) {
@@ -24,34 +26,38 @@ export class SharedLookups<Item, Row> {
   }
 
   /**
-   * Returns the rows of these items. A request lists each item once, because Kafka rejects duplicates.
+   * Returns the entries of these items. A request lists each item once, because Kafka rejects duplicates.
    * @param kind  must name everything that `send` depends on, because one caller's `send` serves all of that kind
    */
-  async ask (kind: string, items: readonly Item[], send: Send<Item, Row>): Promise<Row[]> {
+  async ask (kind: string, items: readonly Item[], send: Send<Item, Entry>): Promise<Entry[]> {
     let gathered = this.#gathering.get(kind)
-    if (gathered === undefined) this.#gathering.set(kind, gathered = { items: new Map(), rows: this.#send(kind, send) })
+    if (gathered === undefined) {
+      this.#gathering.set(kind, gathered = { items: new Map(), entries: this.#send(kind, send) })
+    }
     for (const item of items) gathered.items.set(this.#keyOf(item), item)
-    const rows = await gathered.rows
-    return items.map(item => rows.get(this.#keyOf(item))).filter(row => row !== undefined)
+    const entries = await gathered.entries
+    return items.map(item => entries.get(this.#keyOf(item))).filter(entry => entry !== undefined)
   }
 
-  async #send (kind: string, send: Send<Item, Row>): Promise<Map<string, Row>> {
+  async #send (kind: string, send: Send<Item, Entry>): Promise<Map<string, Entry>> {
     await new Promise<void>(resolve => realTimers.setImmediate(resolve))
     const items = [...this.#gathering.get(kind)!.items.values()]
     this.#gathering.delete(kind)
-    const rows = new Map<string, Row>()
-    while (items.length > 0) for (const [key, row] of await send(items.splice(0, this.#itemsMax))) rows.set(key, row)
-    return rows
+    const entries = new Map<string, Entry>()
+    while (items.length > 0) {
+      for (const [key, entry] of await send(items.splice(0, this.#itemsMax))) entries.set(key, entry)
+    }
+    return entries
   }
 }
 
 /** Asks about `countMax` items at a time, which bounds the requests in flight, and joins the results in order. */
-export async function askEach<Item, Row> (
+export async function askEach<Item, Entry> (
   items: readonly Item[],
   countMax: number,
-  ask: (item: Item) => Promise<Row[]>
-): Promise<Row[]> {
-  const results: Row[][] = []
+  ask: (item: Item) => Promise<Entry[]>
+): Promise<Entry[]> {
+  const results: Entry[][] = []
   for (let start = 0; start < items.length; start += countMax) {
     results.push(...await Promise.all(items.slice(start, start + countMax).map(ask)))
   }

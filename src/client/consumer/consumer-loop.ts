@@ -95,7 +95,16 @@ export class ConsumerLoop {
     const handover = new Handover({ generation, member, offsets, waiting: this.#waiting }, options, expired)
     const starts = new StartOffsets(cluster, handover.assignment, options, this.#beginning, ended)
     const onBatchDone = (): void => this.#failurePolicy.succeeded()
-    const parts = { cluster, options, begin: this.#begin, handover, starts, turns: this.#turns, expired, onBatchDone }
+    const dependencies = {
+      cluster,
+      options,
+      begin: this.#begin,
+      handover,
+      starts,
+      turns: this.#turns,
+      expired,
+      onBatchDone
+    }
     try {
       while (!ended.aborted) {
         const revoked = new AbortController()
@@ -103,7 +112,12 @@ export class ConsumerLoop {
         try {
           if (this.#beginning.old.size === 0) await untilAborted(this.#beginning.note(), until)
           if (await untilAborted(starts.hasNewTopic(), until) !== false) return
-          await new ReadingPass({ ...parts, clusterId: this.#clusterId, until, revokeBatch: () => revoked.abort() })
+          await new ReadingPass({
+            ...dependencies,
+            clusterId: this.#clusterId,
+            until,
+            revokeBatch: () => revoked.abort()
+          })
             .run()
         } catch (error) {
           if (error instanceof FinalFailure) throw error.error

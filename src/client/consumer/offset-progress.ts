@@ -96,7 +96,7 @@ export class OffsetProgress {
       partition.last = tracked
       added.push(tracked)
     }
-    for (const { topic, partition } of next) this.#pace(this.#partitionOf(topic, partition))
+    for (const { topic, partition } of next) this.#pauseOrResume(this.#partitionOf(topic, partition))
     return added
   }
 
@@ -134,7 +134,7 @@ export class OffsetProgress {
       done.next = undefined // otherwise an old message would keep newer ones from being collected
     }
     if (partition.first === undefined) partition.last = undefined
-    if (partition.isPaused) this.#pace(partition)
+    if (partition.isPaused) this.#pauseOrResume(partition)
     this.#commitSoon(partition)
   }
 
@@ -146,7 +146,7 @@ export class OffsetProgress {
     }
   }
 
-  #pace (partition: PartitionProgress): void {
+  #pauseOrResume (partition: PartitionProgress): void {
     const ahead = partition.first === undefined ? 0 : partition.count - partition.first.number
     const { feed } = this.#reading
     if (!partition.isPaused && ahead >= this.#aheadMax) {

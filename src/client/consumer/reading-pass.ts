@@ -29,7 +29,7 @@ import { LossRecovery } from './loss-recovery.ts'
 import { isGenerationError } from './membership/generation.ts'
 import type { StartOffsets } from './start-offsets.ts'
 
-export interface PassParts {
+export interface PassDependencies {
   readonly cluster: Cluster
   /** The cluster in which the member has joined its group. */
   readonly clusterId: string | null
@@ -46,7 +46,7 @@ export interface PassParts {
 }
 
 export class ReadingPass {
-  readonly #parts: PassParts
+  readonly #dependencies: PassDependencies
   readonly #cluster: Cluster
   readonly #reading: Reading
   readonly #work: ReadingWork
@@ -63,18 +63,18 @@ export class ReadingPass {
   /** The partitions of the batch that is being processed. */
   #inBatch: readonly AssignedPartition[] = []
 
-  constructor (parts: PassParts) {
-    const { options: { isolation, onError, control }, handover: { assignment }, turns, until, expired } = parts
+  constructor (dependencies: PassDependencies) {
+    const { options: { isolation, onError, control }, handover: { assignment }, turns, until, expired } = dependencies
     const { generation: { topicIds, lost }, offsets } = assignment
-    this.#parts = parts
+    this.#dependencies = dependencies
     // Fetches get their own connections, so that long polls do not block other requests.
-    const cluster = this.#cluster = parts.cluster.apart(fetchTimeoutMs)
+    const cluster = this.#cluster = dependencies.cluster.apart(fetchTimeoutMs)
     const onLoss = (error: RingMQError, sources: readonly Source[]): void => this.#losses.noteLoss(error, sources)
     const onShortLog = (source: Source): Promise<void> => this.#losses.dropList(source)
     const onRestart = (source: Source, offset: number): Promise<void> | undefined =>
       this.#losses.restart(source, offset)
     const feedOptions = { isolation, onLoss, onShortLog, onRestart, onOutage: onError, topicIds, rack: cluster.rack }
-    const feed = new MessageFeed(cluster, [], { ...feedOptions, clusterId: parts.clusterId }, offsets.finished)
+    const feed = new MessageFeed(cluster, [], { ...feedOptions, clusterId: dependencies.clusterId }, offsets.finished)
     const context = {
       signal: AbortSignal.any([until, this.#failed.signal]),
       abandoned: AbortSignal.any([lost, expired])
@@ -84,7 +84,7 @@ export class ReadingPass {
     const isPaused = (one: AssignedPartition): boolean => control.isPaused(one)
     const wasPaused = (one: AssignedPartition): boolean => isPaused(one) || this.#newlyPaused.has(partitionName(one))
     this.#reading = { ...assignment, feed, context, turns, over, expired, isPaused, wasPaused }
-    this.#work = parts.begin(this.#reading)
+    this.#work = dependencies.begin(this.#reading)
     this.#losses = new LossRecovery(this.#reading, {
       onError,
       onRewind: source => this.#work.recommit?.(source),
@@ -94,7 +94,7 @@ export class ReadingPass {
 
   /** Resolves when the pass is over, no handler or listener is running, and the finished work is committed. */
   async run (): Promise<void> {
-    const { options: { control }, handover } = this.#parts
+    const { options: { control }, handover } = this.#dependencies
     const { feed, generation, isPaused } = this.#reading
     control.listeners.add(this.#followControl)
     const loops = [this.#followTarget(), this.#followStarts()]
@@ -103,7 +103,7 @@ export class ReadingPass {
       await this.#processBatches()
     } catch (error) {
       if (error instanceof BrokerError && error.code === 'CORRUPT_MESSAGE') await this.#drain()
-      const isExcused = this.#inBatch.some(isPaused) && !this.#parts.until.aborted && !isGenerationError(error)
+      const isExcused = this.#inBatch.some(isPaused) && !this.#dependencies.until.aborted && !isGenerationError(error)
       this.#failed.abort()
       throw isExcused ? afterPause(error) : error
     } finally {
@@ -122,7 +122,7 @@ export class ReadingPass {
   }
 
   async #processBatches (): Promise<void> {
-    const { options: { control, messagesMax }, onBatchDone } = this.#parts
+    const { options: { control, messagesMax }, onBatchDone } = this.#dependencies
     const { feed, turns, over } = this.#reading
     for (;;) {
       if (turns.isDue()) await turns.next()
@@ -145,7 +145,7 @@ export class ReadingPass {
 
   /** Continues while the last handlers finish, because they must still learn that their partitions are revoked. */
   async #followTarget (): Promise<void> {
-    const { options: { onError }, handover, starts } = this.#parts
+    const { options: { onError }, handover, starts } = this.#dependencies
     const { generation, over, expired } = this.#reading
     const { signal: finished } = this.#finished
     while (!finished.aborted) {
@@ -162,21 +162,23 @@ export class ReadingPass {
     const { generation, feed, turns, over } = this.#reading
     if (partitions.some(one => this.#started.has(partitionName(one)))) {
       if (this.#work.release === undefined) {
-        return this.#inBatch.every(one => generation.keeps(one)) ? this.#interrupted.abort() : this.#parts.revokeBatch()
+        return this.#inBatch.every(one => generation.keeps(one))
+          ? this.#interrupted.abort()
+          : this.#dependencies.revokeBatch()
       }
       feed.remove(partitions)
       await turns.next() // a batch that was just taken from the feed reaches the work first
       await this.#work.release(partitions)
     }
-    await Promise.allSettled([this.#parts.starts.lastCommit, this.#losses.commits])
+    await Promise.allSettled([this.#dependencies.starts.lastCommit, this.#losses.commits])
     if (over.aborted) return // `finish` makes the last commit, and the next pass gives the partitions up
     await this.#losses.finish(partitions)
-    await this.#parts.handover.giveUp(partitions)
+    await this.#dependencies.handover.giveUp(partitions)
     for (const one of partitions) this.#started.delete(partitionName(one))
   }
 
   async #followStarts (): Promise<void> {
-    const { options: { onError }, handover, starts } = this.#parts
+    const { options: { onError }, handover, starts } = this.#dependencies
     const { generation, over } = this.#reading
     while (!over.aborted) {
       const changed = AbortSignal.any([handover.gains.next, generation.targetChanges.next, starts.changed, over])
@@ -186,7 +188,7 @@ export class ReadingPass {
   }
 
   async #startUnread (): Promise<void> {
-    const { options: { control }, handover, starts } = this.#parts
+    const { options: { control }, handover, starts } = this.#dependencies
     const { generation, generation: { version }, feed, offsets, over } = this.#reading
     const unread = handover.readable.filter(one => !this.#started.has(partitionName(one)))
     if (unread.length === 0 || over.aborted) return
@@ -213,7 +215,7 @@ export class ReadingPass {
 
   /** Resumes partitions when the program asks, and ends the pass if it pauses another partition or seeks. */
   readonly #followControl = (): void => {
-    const { control } = this.#parts.options
+    const { control } = this.#dependencies.options
     const { feed, feed: { sources } } = this.#reading
     for (const source of sources) {
       if (control.isPaused(source) && !this.#paused.has(source)) this.#newlyPaused.add(partitionName(source))

@@ -5,13 +5,13 @@ import { damageIn } from '../reader/intact-batches.ts'
 import { messageOf } from '../reader/message-feed.ts'
 import type { DelayedContent } from './delayed-message.ts'
 
-export interface RowContent {
+export interface EntryContent {
   /** The message's key, value and headers, encoded as a record batch with one record. */
   readonly content?: Uint8Array | null
   readonly contentError?: number
 }
 
-export function contentOf ({ content, contentError }: RowContent): DelayedContent {
+export function contentOf ({ content, contentError }: EntryContent): DelayedContent {
   // An older broker ignores the request for the content, so it returns neither content nor an error.
   if (!content) return { contentError: contentError ? errorName(contentError) : 'UNSUPPORTED_VERSION' }
   if (damageIn(content) !== undefined) return { contentError: 'CORRUPT_MESSAGE' }

@@ -7,7 +7,7 @@ import { requestPartition, type PartitionResponse } from '../cluster/partition-r
 import { BrokerError } from '../errors/broker-error.ts'
 import { retrying } from '../deadlines.ts'
 import type { DelayedMessage, DelayedStats } from './delayed-message.ts'
-import { describe, type PendingRow } from './delayed-messages.ts'
+import { describe, type PendingEntry } from './delayed-messages.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
 type Page = PartitionResponse<typeof delayedList>
@@ -29,7 +29,7 @@ interface Listing {
   fromMs: number
   afterOffset: number
   /** The messages of the latest page that have not been yielded yet, sorted by due time. */
-  rows: PendingRow[]
+  entries: PendingEntry[]
   isLast: boolean
 }
 
@@ -138,12 +138,12 @@ export async function* listDelayed (
     partition: index,
     fromMs: index < after.partition ? fromMs + 1 : fromMs,
     afterOffset: index === after.partition ? after.offset : -1,
-    rows: [],
+    entries: [],
     isLast: false
   }))
   while (open.length > 0) {
     await Promise.all(
-      open.filter(({ rows, isLast }) => rows.length === 0 && !isLast).map(async listing => {
+      open.filter(({ entries, isLast }) => entries.length === 0 && !isLast).map(async listing => {
         const { messages } = await request(
           router,
           topic,
@@ -152,7 +152,7 @@ export async function* listDelayed (
           listing.afterOffset,
           limit
         )
-        listing.rows = messages
+        listing.entries = messages
         listing.isLast = messages.length < limit
         const last = messages.at(-1)
         if (last !== undefined) [listing.fromMs, listing.afterOffset] = [last.dueMs, last.offset]
@@ -162,16 +162,18 @@ export async function* listDelayed (
     const knownMs = open.reduce((least, { fromMs, isLast }) => isLast ? least : Math.min(least, fromMs), Infinity)
     const slowest = open.find(({ fromMs, isLast }) => !isLast && fromMs === knownMs)?.partition ?? Infinity
     const known = open.flatMap(listing => {
-      const later = listing.rows.findIndex(({ dueMs }) => dueMs > (listing.partition > slowest ? knownMs - 1 : knownMs))
-      return listing.rows.splice(0, later < 0 ? listing.rows.length : later).map(row => ({
+      const later = listing.entries.findIndex(({ dueMs }) =>
+        dueMs > (listing.partition > slowest ? knownMs - 1 : knownMs)
+      )
+      return listing.entries.splice(0, later < 0 ? listing.entries.length : later).map(entry => ({
         partition: listing.partition,
-        row
+        entry
       }))
     })
-    for (const { partition, row } of known.sort((a, b) => a.row.dueMs - b.row.dueMs)) {
-      yield describe(topic, partition, row)
+    for (const { partition, entry } of known.sort((a, b) => a.entry.dueMs - b.entry.dueMs)) {
+      yield describe(topic, partition, entry)
     }
-    open = open.filter(({ rows, isLast }) => rows.length > 0 || !isLast)
+    open = open.filter(({ entries, isLast }) => entries.length > 0 || !isLast)
   }
 }
 

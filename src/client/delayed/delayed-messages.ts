@@ -16,7 +16,7 @@ import type { Admission } from '../admission.ts'
 import { requestPartition } from '../cluster/partition-request.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { hasTimeToRetry, retrying } from '../deadlines.ts'
-import { contentOf, type RowContent } from './delayed-content.ts'
+import { contentOf, type EntryContent } from './delayed-content.ts'
 import { type DelayedMessage, type OwnName, stateNames } from './delayed-message.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-id.ts'
@@ -40,8 +40,8 @@ interface Target {
   readonly ownId: string | null
   readonly dueMs: number
 }
-export type PendingRow =
-  RowContent &
+export type PendingEntry =
+  EntryContent &
   ResponseToRead<typeof delayedCancel>['topics'][number]['partitions'][number]['messages'][number]
 
 /** The maximum number of messages in one request. */
@@ -50,7 +50,7 @@ const targetsMax = 1000
 export class DelayedMessages {
   readonly #router: TopicRouter
   readonly #admission: Admission
-  readonly #accumulators: Readonly<Record<Action, Accumulators<Target[], readonly PendingRow[]>>> = {
+  readonly #accumulators: Readonly<Record<Action, Accumulators<Target[], readonly PendingEntry[]>>> = {
     query: new Accumulators(),
     read: new Accumulators(),
     cancel: new Accumulators(),
@@ -116,16 +116,16 @@ export class DelayedMessages {
     const deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
     const { batch, response } = this.#filling(action, topic, partition)
     const index = batch.push(target) - 1
-    let row = (await response)[index]
-    if (row !== undefined && isRetriable(row.errorCode)) row = await this.#retry(action, topic, partition, target)
+    let entry = (await response)[index]
+    if (entry !== undefined && isRetriable(entry.errorCode)) entry = await this.#retry(action, topic, partition, target)
     // This error means that other messages filled the response and left no room for this content, so ask again.
-    while (row?.contentError === ErrorCode.THROTTLING_QUOTA_EXCEEDED && hasTimeToRetry(deadlineMs)) {
-      row = await this.#retry(action, topic, partition, target)
+    while (entry?.contentError === ErrorCode.THROTTLING_QUOTA_EXCEEDED && hasTimeToRetry(deadlineMs)) {
+      entry = await this.#retry(action, topic, partition, target)
     }
-    if (row === undefined) return unknown(name, undefined)
-    checkRow(row)
-    const message = describe(topic, partition, row)
-    return action === 'read' && message.due !== null ? { ...message, ...contentOf(row) } : message
+    if (entry === undefined) return unknown(name, undefined)
+    checkEntry(entry)
+    const message = describe(topic, partition, entry)
+    return action === 'read' && message.due !== null ? { ...message, ...contentOf(entry) } : message
   }
 
   /** Retries the action for a single message that failed with a retriable error. */
@@ -134,13 +134,13 @@ export class DelayedMessages {
     topic: KnownTopic,
     partition: number,
     target: Target
-  ): Promise<PendingRow | undefined> {
+  ): Promise<PendingEntry | undefined> {
     return await retrying(this.#router.cluster.timeoutMs, async () => {
       const { batch, response } = this.#filling(action, topic, partition)
       const index = batch.push(target) - 1
-      const row = (await response)[index]
-      if (row !== undefined) checkRow(row)
-      return row
+      const entry = (await response)[index]
+      if (entry !== undefined) checkEntry(entry)
+      return entry
     }, error => error instanceof BrokerError && error.canRetry)
   }
 
@@ -158,14 +158,14 @@ export class DelayedMessages {
       : await this.#router.findByPrefix(name.topicPrefix)
   }
 
-  #filling (action: Action, topic: KnownTopic, partition: number): QueuedBatch<Target[], readonly PendingRow[]> {
+  #filling (action: Action, topic: KnownTopic, partition: number): QueuedBatch<Target[], readonly PendingEntry[]> {
     const accumulators = this.#accumulators[action]
     const more: object = { withContent: action === 'read' }
     const accumulator = accumulators.get(topic.id, partition) ??
       accumulators.add(
         topic.id,
         partition,
-        new SerialAccumulator<Target[], readonly PendingRow[]>(() => [], async (messages, outage) => {
+        new SerialAccumulator<Target[], readonly PendingEntry[]>(() => [], async (messages, outage) => {
           const response = await requestPartition(
             this.#router,
             apis[action],
@@ -187,7 +187,7 @@ const causes: Readonly<Record<number, string>> = {
   [ErrorCode.CONCURRENT_TRANSACTIONS]: 'a cancel, release or replacement of the message waits for an open transaction'
 }
 
-function checkRow ({ errorCode }: PendingRow): void {
+function checkEntry ({ errorCode }: PendingEntry): void {
   check(errorCode, causes[errorCode] ?? null)
 }
 
@@ -208,9 +208,9 @@ function unknown (name: MessagePlace | OwnName, topic: KnownTopic | undefined): 
 export function describe (
   { id, name }: KnownTopic,
   partition: number,
-  row: PendingRow
+  entry: PendingEntry
 ): DelayedMessage {
-  const { offset, ownId, state, dueMs, bytes, deliveredOffset, priority, afterReleaseMs, cancels, releases } = row
+  const { offset, ownId, state, dueMs, bytes, deliveredOffset, priority, afterReleaseMs, cancels, releases } = entry
   return {
     id: offset < 0 ? null : messageIdPrefix(id, partition) + offset,
     ownId,
@@ -224,6 +224,6 @@ export function describe (
     ...afterReleaseMs >= 0 && { afterReleaseMs },
     ...cancels !== '' && { cancels },
     ...releases !== '' && { releases },
-    ...row.awaitsTransaction && { awaitsTransaction: true }
+    ...entry.awaitsTransaction && { awaitsTransaction: true }
   }
 }

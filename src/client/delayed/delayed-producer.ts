@@ -42,7 +42,7 @@ import type { DelayedWriter } from './delayed-writer.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { LazyParts } from '../producer/lazy-parts.ts'
 import { parseMessageId } from './message-id.ts'
-import type { OutcomeWatch } from './outcome-watch.ts'
+import type { OutcomePoller } from './outcome-poller.ts'
 import { delivery, messageToSendProblem, produceFields, warnOfSendOptions } from '../producer/message-to-send.ts'
 import { checkedMessage, type OutgoingMessage } from '../producer/outgoing-message.ts'
 import { type AnySerializers, checkSerializers, serialized, type SerializerOptions } from '../producer/serializers.ts'
@@ -119,7 +119,7 @@ export interface DelayedParts {
   readonly messages: DelayedMessages
   readonly reports: DelayedReports
   readonly schedules: MessageSchedules
-  readonly outcomes: OutcomeWatch
+  readonly outcomes: OutcomePoller
 }
 
 /** Manages delayed messages, and schedules that send a message repeatedly. Every failure is a `RingMQError`. */

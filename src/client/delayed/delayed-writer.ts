@@ -39,7 +39,7 @@ import { warnOnce } from '../warnings.ts'
 interface Batch {
   readonly builder: BatchBuilder
   readonly partition: number
-  ownIds: number
+  idempotencyKeyCount: number
   /** The decoded messages, if the batch was refused because their keys select other partitions now. */
   refused?: readonly BuiltRecord[]
   /** The OUTCOME_UNKNOWN error, if the batch has failed after an attempt that may have stored it. */
@@ -69,9 +69,9 @@ const batchBytesMax = 1_000_000
  * The maximum number of idempotency keys in a batch. One duplicate key causes the rest of the batch to be resent, and
  * this bound keeps that cheap.
  */
-const ownIdsMax = 500
+const idempotencyKeysMax = 500
 /** The maximum number of times that a batch is sent. Each resend leaves out one message that the broker rejected. */
-const roundsMax = 2 * ownIdsMax
+const roundsMax = 2 * idempotencyKeysMax
 
 export class DelayedWriter {
   readonly #router: TopicRouter
@@ -224,13 +224,13 @@ export class DelayedWriter {
       this.#accumulators.add(topic.name, partition, this.#open(topic.name, partition))
     let queued = accumulator.filling
     if (
-      (ownId !== undefined && queued.batch.ownIds === ownIdsMax) ||
+      (ownId !== undefined && queued.batch.idempotencyKeyCount === idempotencyKeysMax) ||
       !queued.batch.builder.append(key, value, timestampMs, this.#headers)
     ) {
       queued = accumulator.next()
       queued.batch.builder.append(key, value, timestampMs, this.#headers)
     }
-    if (ownId !== undefined) queued.batch.ownIds++
+    if (ownId !== undefined) queued.batch.idempotencyKeyCount++
     return { queued, index: queued.batch.builder.count - 1 }
   }
 
@@ -238,7 +238,7 @@ export class DelayedWriter {
     const begin = (): Batch => ({
       builder: new BatchBuilder(Math.min(this.#router.get(topic)?.bytesMax ?? batchBytesMax, batchBytesMax)),
       partition,
-      ownIds: 0
+      idempotencyKeyCount: 0
     })
     let sequence = new ProducerSequence()
     let topicId = ''

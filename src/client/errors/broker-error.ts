@@ -118,8 +118,8 @@ export function topicError (
   user?: string
 ): BrokerError {
   // Setting `ringmq.retry.of` needs permissions on other resources. Keep the broker's message, which names them.
-  const isClaim = detail?.includes('ringmq.retry.of') === true
-  if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && operation !== undefined && !isClaim) {
+  const isAboutRetrySource = detail?.includes('ringmq.retry.of') === true
+  if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && operation !== undefined && !isAboutRetrySource) {
     return brokerError(errorCode, detail, { topic: [operation, topic], user })
   }
   const { message } = new BrokerError(errorCode, detail)

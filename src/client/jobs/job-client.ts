@@ -255,9 +255,9 @@ export class JobClient {
   }
 
   /** Returns the id of the tube's job with this idempotency key, even if that job is already done. */
-  async findId (tube: string, uniqueId: string): Promise<number | undefined> {
-    if (uniqueId === '') return undefined
-    const request = { tube, ownId: uniqueId, allStates: true }
+  async findId (tube: string, idempotencyKey: string): Promise<number | undefined> {
+    if (idempotencyKey === '') return undefined
+    const request = { tube, ownId: idempotencyKey, allStates: true }
     return (await this.#requests.send(jobFind, () => request, { right: 'Describe', needsControl: true })).jobs[0]?.id
   }
 

@@ -24,7 +24,7 @@ interface Waiter {
 }
 
 /** A subscription to the outcomes of a set of jobs. The leader remembers their ids under `token`. */
-interface Watch {
+interface Subscription {
   readonly connection: Connection
   readonly token: number
   isNew: boolean
@@ -42,7 +42,7 @@ export class JobWatcher {
   /** A separate pool, because a connection may be returned with a long poll still open, which would delay `reserve`. */
   readonly #connections: JobWaits
   readonly #waiters = new Map<number, Set<Waiter>>()
-  #watch: Watch | undefined
+  #subscription: Subscription | undefined
   #isRunning = false
   #isFlushDue = false
 
@@ -83,14 +83,14 @@ export class JobWatcher {
     const others = this.#waiters.get(id)
     this.#waiters.set(id, (others ?? new Set<Waiter>()).add(waiter))
     if (others !== undefined) return
-    this.#watch?.added.add(id)
+    this.#subscription?.added.add(id)
     if (this.#isFlushDue) return
     // Defer the request, so that all job ids added in this event loop turn are sent together.
     this.#isFlushDue = true
     realTimers.setImmediate(() => {
       this.#isFlushDue = false
       if (!this.#isRunning) this.#run()
-      else if (this.#watch !== undefined) this.#sendAdded(this.#watch)
+      else if (this.#subscription !== undefined) this.#sendAdded(this.#subscription)
     })
   }
 
@@ -100,7 +100,7 @@ export class JobWatcher {
     waiters.delete(waiter)
     if (waiters.size > 0) return
     this.#waiters.delete(id)
-    if (this.#watch?.added.delete(id) === false) this.#watch.removed.add(id)
+    if (this.#subscription?.added.delete(id) === false) this.#subscription.removed.add(id)
   }
 
   /** Polls while any caller waits. It never rejects. */
@@ -115,7 +115,7 @@ export class JobWatcher {
       } catch (error) {
         for (const waiters of this.#waiters.values()) for (const { reject } of waiters) reject(error)
         this.#waiters.clear()
-        this.#watch = undefined
+        this.#subscription = undefined
       }
     }
     this.#isRunning = false
@@ -123,35 +123,44 @@ export class JobWatcher {
 
   /** Makes sure that a long poll is in flight, and resolves when the oldest request gets its response. */
   #round (connection: Connection): Promise<void> {
-    let watch = this.#watch
-    const isExpired = watch?.inFlight.length === 0 && systemClock.monotonicMs() - watch.respondedMs > idleMsMax
-    if (watch?.connection !== connection || isExpired) {
+    let subscription = this.#subscription
+    const isExpired = subscription?.inFlight.length === 0 &&
+      systemClock.monotonicMs() - subscription.respondedMs > idleMsMax
+    if (subscription?.connection !== connection || isExpired) {
       const token = uint53(cryptoRandom) || 1
       const added = new Set(this.#waiters.keys())
-      watch = this.#watch = { connection, token, isNew: true, added, removed: new Set(), inFlight: [], respondedMs: 0 }
+      subscription = this.#subscription = {
+        connection,
+        token,
+        isNew: true,
+        added,
+        removed: new Set(),
+        inFlight: [],
+        respondedMs: 0
+      }
     }
-    if (watch.inFlight.length === 0) this.#send(watch)
-    this.#sendAdded(watch)
-    return watch.inFlight[0]!
+    if (subscription.inFlight.length === 0) this.#send(subscription)
+    this.#sendAdded(subscription)
+    return subscription.inFlight[0]!
   }
 
-  #sendAdded (watch: Watch): void {
-    if (watch.inFlight.length === 1 && watch.added.size > 0) this.#send(watch)
+  #sendAdded (subscription: Subscription): void {
+    if (subscription.inFlight.length === 1 && subscription.added.size > 0) this.#send(subscription)
   }
 
-  #send (watch: Watch): void {
-    const { connection, token, isNew, inFlight } = watch
-    watch.isNew = false
-    const removedIds = takeFrom(watch.removed)
+  #send (subscription: Subscription): void {
+    const { connection, token, isNew, inFlight } = subscription
+    subscription.isNew = false
+    const removedIds = takeFrom(subscription.removed)
     // Removals may take several requests. Send them all before any additions, or an id that was removed and then added
     // again could be dropped by its late removal.
-    const ids = watch.removed.size === 0 ? takeFrom(watch.added) : []
+    const ids = subscription.removed.size === 0 ? takeFrom(subscription.added) : []
     // Each poll is shorter than the response timeout, so that only a frozen broker causes a timeout.
     const maxWaitMs = Math.ceil(Math.min(this.#cluster.responseTimeoutMs / 2, 60_000))
     const request = connection.request(jobWait, 0, { token, isNew, removedIds, ids, maxWaitMs }).then(response => {
       check(response.errorCode, response.errorMessage)
       inFlight.shift()
-      watch.respondedMs = systemClock.monotonicMs()
+      subscription.respondedMs = systemClock.monotonicMs()
       for (const job of response.jobs) this.#settle(statusOf(job))
     })
     request.catch(() => connection.close())

@@ -4,9 +4,9 @@
  *
  * - Two programs settle letters concurrently. Both use the same transactional id, so the later one fences the earlier
  *   one, and then reads what that one has committed.
- * - A program crashes midway. A note, which is a record in the same topic that lists settled offsets, is written in one
+ * - A program crashes midway. The list of the settled offsets, which is a record in the same topic, is written in one
  *   transaction with the redriven letters. So the next call finds all unsettled letters.
- * - The response to a commit is lost. The notes are read again to learn the outcome.
+ * - The response to a commit is lost. The lists are read again to learn the outcome.
  * - The topic is truncated while it is being read. Only records before the first unsettled letter are deleted.
  */
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
@@ -28,7 +28,7 @@ import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import { bytesOf, type DeadLetter, letterOf, redrivenOf } from './failed-message.ts'
 import { type RetryNames, settlementIdOf } from './retry-names.ts'
 import { checkDeadLetters, failureSettings, hasRetryTopic, raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
-import { isNote, noteHeader, SettledLetters, SettledNote } from './settled-letters.ts'
+import { isSettledList, settledHeader, SettledLetters, SettledList } from './settled-letters.ts'
 
 export type Settlement = 'redrive' | 'drop'
 export type Choice = (letter: DeadLetter) => boolean
@@ -124,7 +124,9 @@ export class DeadLetterBox {
   }
 
   async *#unsettled (ranges: Ranges, settled: SettledLetters, signal: AbortSignal): AsyncGenerator<ConsumedMessage> {
-    for await (const message of this.#read(ranges, signal)) if (!isNote(message) && !settled.has(message)) yield message
+    for await (const message of this.#read(ranges, signal)) {
+      if (!isSettledList(message) && !settled.has(message)) yield message
+    }
   }
 
   async *#read (ranges: Ranges, signal: AbortSignal): AsyncGenerator<ConsumedMessage> {
@@ -170,7 +172,7 @@ export class DeadLetterBox {
     return batch.count
   }
 
-  /** A commit resolves before its markers are written, and until then the ranges end before its notes. */
+  /** A commit resolves before its markers are written, and until then the ranges end before its lists. */
   async #rangesAfterCommit (signal: AbortSignal): Promise<Ranges> {
     const written = (await this.#ranges('read-uncommitted'))!
     for (let looks = 1;; looks++) {
@@ -193,7 +195,7 @@ export class DeadLetterBox {
       Array.from(now, ([partition, { start, end }]) => [partition, { start: ranges.get(partition)?.end ?? start, end }])
     )
     for await (const message of this.#read(unread, signal)) {
-      if (!isNote(message) && !firstLeft.has(message.partition)) firstLeft.set(message.partition, message.offset)
+      if (!isSettledList(message) && !firstLeft.has(message.partition)) firstLeft.set(message.partition, message.offset)
     }
     for (const [index, { end }] of now) {
       await router.requestLeader(name, index, true, async connection => {
@@ -213,7 +215,7 @@ class SettlementBatch {
   readonly #settlement: Settlement
   readonly #names: RetryNames
   readonly #letters: ConsumedMessage[] = []
-  readonly #notes = new Map<number, SettledNote>()
+  readonly #lists = new Map<number, SettledList>()
   readonly #buffers = new Set<ArrayBufferLike>()
   #bytes = 0
   #heldBytes = 0
@@ -244,26 +246,26 @@ class SettlementBatch {
       this.#buffers.add(buffer)
       this.#heldBytes += buffer.byteLength
     }
-    const note = this.#notes.get(partition) ?? new SettledNote()
-    this.#notes.set(partition, note)
-    note.add(offset)
+    const list = this.#lists.get(partition) ?? new SettledList()
+    this.#lists.set(partition, list)
+    list.add(offset)
   }
 
   /** Skips a dead letter, so that it falls outside the offset ranges that are recorded as resent or dropped. */
   leave ({ partition }: ConsumedMessage): void {
-    this.#notes.get(partition)?.interrupt()
+    this.#lists.get(partition)?.interrupt()
   }
 
   messages (): RawSend[] {
-    const notes = Array.from(this.#notes, ([partition, note]) => ({
+    const lists = Array.from(this.#lists, ([partition, list]) => ({
       topic: this.#names.deadLetters,
       partition,
-      value: String(note),
-      headers: { [noteHeader]: this.#settlement }
+      value: String(list),
+      headers: { [settledHeader]: this.#settlement }
     }))
     return [
       ...this.#settlement === 'redrive' ? this.#letters.map(letter => redrivenOf(letter, this.#names)) : [],
-      ...notes
+      ...lists
     ]
   }
 }

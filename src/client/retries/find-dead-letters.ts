@@ -1,5 +1,5 @@
 /** Finds dead-letter topics by their setting `ringmq.retry.of`, whatever their names are. */
-import { isDerivedName, parseClaim } from '../../protocol/domain/dead-letters.ts'
+import { isDerivedName, parseRetrySource } from '../../protocol/domain/dead-letters.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { check } from '../errors/broker-error.ts'
@@ -30,8 +30,8 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
       if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue // the topic has just been deleted
       if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) continue // the client may not use this topic's letters
       check(errorCode, errorMessage)
-      const [claim, delay] = configurationKeys.map(key => configs.find(({ name }) => name === key)?.value)
-      const of = parseClaim(claim ?? '')
+      const [setting, delay] = configurationKeys.map(key => configs.find(({ name }) => name === key)?.value)
+      const of = parseRetrySource(setting ?? '')
       // Skip retry topics. They also have `ringmq.retry.of`, but differ from dead-letter topics by enabling delays.
       if (of !== undefined && delay !== 'true') found.push({ ...retryNames(of.topic, of.group), deadLetters })
     }
@@ -42,7 +42,7 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
 }
 
 /**
- * Chooses among dead-letter topics that claim the same source topic and group; older brokers let anybody claim that.
+ * Chooses among dead-letter topics that name the same source topic and group; older brokers let anybody name them.
  * Topics named after the source and group win, because consumers write there. The default suffix comes first.
  */
 function preferOwn (rivals: RetryNames[]): RetryNames[] {

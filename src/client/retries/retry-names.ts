@@ -13,8 +13,8 @@ export interface RetryNames {
 }
 
 export function retryNames (topic: string, group: string, deadSuffix = defaultDeadSuffix): RetryNames {
-  const claim = { topic, group }
-  return { ...claim, retries: derivedName(claim, retrySuffix), deadLetters: derivedName(claim, deadSuffix) }
+  const source = { topic, group }
+  return { ...source, retries: derivedName(source, retrySuffix), deadLetters: derivedName(source, deadSuffix) }
 }
 
 /**

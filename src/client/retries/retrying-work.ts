@@ -105,7 +105,7 @@ export class RetryingWork implements ReadingWork {
     this.#options = options
     this.#commits = new BacklogCommits(reading, options, backlogs => {
       for (const backlog of backlogs) if (backlog.ready.size > 0) this.#ready.add(backlog)
-      for (const backlog of backlogs) this.#pace(backlog)
+      for (const backlog of backlogs) this.#pauseOrResume(backlog)
       this.#dispatch()
     })
     const isRetry = ({ topic }: AssignedPartition): boolean => options.names.get(topic)?.retries === topic
@@ -119,7 +119,7 @@ export class RetryingWork implements ReadingWork {
       restrictToRetries: isOn => reading.feed.restrictTo(isOn ? isRetry : undefined),
       onChange: backlogs => {
         // A released partition may have been assigned again, with a new backlog.
-        for (const backlog of backlogs) if (!backlog.handlers.isReleased) this.#pace(backlog)
+        for (const backlog of backlogs) if (!backlog.handlers.isReleased) this.#pauseOrResume(backlog)
         this.#wake()
       }
     })
@@ -152,7 +152,7 @@ export class RetryingWork implements ReadingWork {
       const backlog = this.#backlogOf(position)
       backlog.end = position.offset
       if (backlog.messages.length === 0) this.#commits.note(backlog)
-      this.#pace(backlog)
+      this.#pauseOrResume(backlog)
     }
     if (next.some(position => this.#isFull(this.#backlogOf(position)))) this.#commits.startWithin(0)
     this.#dispatch()
@@ -241,7 +241,7 @@ export class RetryingWork implements ReadingWork {
   }
 
   /** Pauses the partition if it is full or gives way, or a message or commit awaits a retry. Otherwise resumes it. */
-  #pace (backlog: PartitionBacklog): void {
+  #pauseOrResume (backlog: PartitionBacklog): void {
     const { isHeld, messages } = backlog
     const waits = isHeld || messages[0]?.retry !== undefined
     if (waits || this.#isFull(backlog) || this.#turns.givesWay(backlog)) this.#reading.feed.pause(backlog)

@@ -1,9 +1,9 @@
 /**
- * Tracks which dead letters are settled, meaning redriven or dropped. Records in a log cannot be changed, so a note
- * that lists the settled offsets is appended to the letters' partition, in the same transaction that redrives them:
+ * Tracks which dead letters are settled, meaning redriven or dropped. Records in a log cannot be changed, so a list
+ * of the settled offsets is appended to the letters' partition, in the same transaction that redrives them:
  *
  * ```
- *  orders.billing.dlq, partition 0:   17 letter | 18 letter | 20 letter | 21 letter | 23 note "17-18,21"
+ *  orders.billing.dlq, partition 0:   17 letter | 18 letter | 20 letter | 21 letter | 23 list "17-18,21"
  * ```
  */
 import { partitionPoint } from '../../base/collections/partition-point.ts'
@@ -13,7 +13,7 @@ import type { ConsumedMessage } from '../consumer/consumed-message.ts'
  * The header of a record that is not a dead letter, but lists the offsets of letters that were redriven or dropped. Its
  * value is `redrive` or `drop`.
  */
-export const noteHeader = 'ringmq-dlq-settled'
+export const settledHeader = 'ringmq-dlq-settled'
 
 /** An inclusive range of offsets in which every dead letter was resent or dropped. Not every offset holds one. */
 interface Range {
@@ -25,7 +25,7 @@ interface Range {
  * Builds a list such as `17-18,21` of the dead letters in one partition that were resent for processing or dropped.
  * Offsets must be added in ascending order.
  */
-export class SettledNote {
+export class SettledList {
   readonly #ranges: Range[] = []
   #isInterrupted = true
 
@@ -54,7 +54,7 @@ export class SettledLetters {
     const settled = new SettledLetters()
     const found = new Map<number, Range[]>()
     for await (const message of messages) {
-      if (!isNote(message)) continue
+      if (!isSettledList(message)) continue
       const ranges = [...String(message.value).matchAll(/(\d+)(?:-(\d+))?/g)].map(([, first, last = first]) => ({
         first: Number(first),
         last: Number(last)
@@ -72,7 +72,7 @@ export class SettledLetters {
   }
 }
 
-export const isNote = ({ headers }: ConsumedMessage): boolean => Object.hasOwn(headers, noteHeader)
+export const isSettledList = ({ headers }: ConsumedMessage): boolean => Object.hasOwn(headers, settledHeader)
 
 /** Sorts and merges offset ranges. Overlaps occur because a range may include dead letters handled earlier. */
 function merged (ranges: Range[]): Range[] {

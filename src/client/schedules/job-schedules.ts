@@ -16,7 +16,7 @@ import {
   allPages,
   type ScheduleApi,
   type SchedulePage,
-  type ScheduleRow,
+  type ScheduleEntry,
   featureOf,
   stateOf,
   wasFound,
@@ -84,8 +84,8 @@ export class JobSchedules {
 
   /** Lists the schedules of a tube, or of all tubes that the client may read, by name. */
   async list (tube = ''): Promise<JobSchedule[]> {
-    const rows = await allPages(async last => await this.#request(scheduleList, 'Read', { ...last, tube }))
-    return rows.map(describe)
+    const entries = await allPages(async last => await this.#request(scheduleList, 'Read', { ...last, tube }))
+    return entries.map(describe)
   }
 
   async find (name: string, tube = ''): Promise<JobSchedule & { readonly job: ScheduledJob } | undefined> {
@@ -148,7 +148,7 @@ const jobOf = ({ tube, body, priority, ttrMs, key, keepMs, keepFailedMs }: Sched
 })
 
 function describe (
-  { name, tube, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, ...state }: ScheduleRow
+  { name, tube, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, ...state }: ScheduleEntry
 ): JobSchedule {
   return {
     name,

@@ -22,7 +22,7 @@ import {
   allPages,
   type ScheduleApi,
   type SchedulePage,
-  type ScheduleRow,
+  type ScheduleEntry,
   featureOf,
   stateOf,
   wasFound,
@@ -130,8 +130,10 @@ export class MessageSchedules {
   }
 
   async listPartition (topic: string, partition: number): Promise<Schedule[]> {
-    const rows = await allPages(async last => await this.#request(scheduleList, 'Read', { topic, partition, ...last }))
-    return rows.map(row => describe(topic, partition, row))
+    const entries = await allPages(async last =>
+      await this.#request(scheduleList, 'Read', { topic, partition, ...last })
+    )
+    return entries.map(entry => describe(topic, partition, entry))
   }
 
   async #control (
@@ -205,8 +207,8 @@ export class MessageSchedules {
   }
 }
 
-function describe (topic: string, partition: number, row: ScheduleRow): Schedule {
-  const { name, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, ...state } = row
+function describe (topic: string, partition: number, entry: ScheduleEntry): Schedule {
+  const { name, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, ...state } = entry
   return {
     name,
     topic,

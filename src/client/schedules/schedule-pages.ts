@@ -11,7 +11,7 @@ import type { Schedule, ScheduleTick } from './schedule.ts'
 
 export type ScheduleApi = typeof scheduleSet | typeof scheduleDelete | typeof scheduleList | typeof scheduleControl
 export type SchedulePage = ResponseToRead<typeof scheduleList>
-export type ScheduleRow = SchedulePage['schedules'][number]
+export type ScheduleEntry = SchedulePage['schedules'][number]
 
 export const featureOf = ({ name }: ScheduleApi): OwnFeature =>
   name === 'scheduleControl'
@@ -23,15 +23,15 @@ export const wasFound = ({ schedules, isRepeated }: SchedulePage): boolean => sc
 
 export async function allPages (
   pageAfter: (last: { after: string, afterTube: string }) => Promise<SchedulePage>
-): Promise<ScheduleRow[]> {
-  const rows: ScheduleRow[] = []
+): Promise<ScheduleEntry[]> {
+  const entries: ScheduleEntry[] = []
   for (;;) {
     const { schedules, hasMore } = await pageAfter({
-      after: rows.at(-1)?.name ?? '',
-      afterTube: rows.at(-1)?.tube ?? ''
+      after: entries.at(-1)?.name ?? '',
+      afterTube: entries.at(-1)?.tube ?? ''
     })
-    rows.push(...schedules)
-    if (!hasMore) return rows
+    entries.push(...schedules)
+    if (!hasMore) return entries
   }
 }
 
@@ -44,7 +44,7 @@ export const stateOf = ({ isPaused, owner, suspension }: ScheduleState): Schedul
   ...suspension && { suspension }
 })
 
-export const tickOf = ({ atMs, utcOffsetMs }: ScheduleRow['lastTick']): ScheduleTick => ({
+export const tickOf = ({ atMs, utcOffsetMs }: ScheduleEntry['lastTick']): ScheduleTick => ({
   at: new Date(atMs),
   localTime: localTime(atMs, utcOffsetMs)
 })

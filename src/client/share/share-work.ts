@@ -9,7 +9,7 @@
  * docs/internals/client.md lists the sequences of events that these steps guard against.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
-import { suspectLapses } from '../../protocol/domain/share-suspects.ts'
+import { suspectExpiries } from '../../protocol/domain/share-suspects.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
 import { type DamagedBatch, messagesIn, type ReceivedMessage } from '../reader/fetched-messages.ts'
@@ -59,8 +59,8 @@ interface Group {
 const queuedMsMax = 100
 /** How long the consumer waits, before and after suspects, for the acknowledgements that a crash would lose. */
 const flushMsMax = 2000
-/** After this many omitted lapses, a hung handler no longer excuses a suspect, or the crashes would never end. */
-const excusedLapsesMax = 3
+/** After this many omitted expiries, a hung handler no longer excuses a suspect, or the crashes would never end. */
+const excusedExpiriesMax = 3
 
 export class ShareWork {
   readonly #options: ShareWorkOptions
@@ -85,9 +85,9 @@ export class ShareWork {
     const decoded = this.#decode(partition, records)
     for (const range of acquiredRecords) {
       const { firstOffset, lastOffset, deliveryCount, lapses, omittedLapses, wasPostponed, postponements } = range
-      // Lapses count as no attempts, because any other message may have caused the crash.
+      // Lock expiries count as no attempts, because any other message may have caused the crash.
       const attempt = Math.max(1, deliveryCount - lapses)
-      const isSuspect = maxSuspects !== 0 && lapses >= suspectLapses
+      const isSuspect = maxSuspects !== 0 && lapses >= suspectExpiries
       const isRetry = deliveryCount > 1 || wasPostponed
       // Each crash that did not count earns more time, so that even a slow culprit is alone in the end.
       const hungMs = lease.lockMs * (maxSuspects === 1 ? 1 + omittedLapses : 1)
@@ -232,7 +232,7 @@ export class ShareWork {
     this.#group!.room = 0
     await this.#flush(this.#locks.difference(new Set(members.map(({ lock }) => lock))))
     const isAlone = members.length === 1 && maxSuspects > 0 &&
-      (this.#running === 0 || omittedLapses >= excusedLapsesMax)
+      (this.#running === 0 || omittedLapses >= excusedExpiriesMax)
     if (isAlone) await endsWithin(lock.renew(AcknowledgeType.isolate), flushMsMax)
     const runs = members.map(work => this.#runAndSettle(work))
     await this.#untilIdleOrHung(hungMs)

@@ -50,17 +50,17 @@ export class TransactionalWork implements ReadingWork {
     const work = await this.#prepare(messages, this.#reading.over)
     if (work === undefined) return
     let deadline: AbortSignal | undefined
-    let watch: HandlerWatch | undefined
+    let watchdog: HandlerWatchdog | undefined
     const { transactionMs } = this.#transactions
     this.#size.begin()
     try {
       await this.#transactions.run(async transaction => {
         deadline = transaction.signal
-        if (messages.length === 1) watch = new HandlerWatch(transaction, transactionMs)
+        if (messages.length === 1) watchdog = new HandlerWatchdog(transaction, transactionMs)
         try {
           await work(transaction, context)
         } finally {
-          watch?.end()
+          watchdog?.end()
         }
         await transaction.sendOffsets(generation, next.map(offset => offsets.finished.listedIn(offset)))
       }, context.abandoned)
@@ -69,7 +69,7 @@ export class TransactionalWork implements ReadingWork {
       // An abort can also be a timeout: if the event loop was blocked, the brokers' timer may have fired first.
       const isAborted = error instanceof RingMQError && error.code === 'TRANSACTION_ABORTED'
       if (isLate || isAborted || isGenerationError(error)) this.#size.lost()
-      if ((isLate || isAborted) && watch?.wasTooSlow === true) {
+      if ((isLate || isAborted) && watchdog?.wasTooSlow === true) {
         const { topic, partition, offset } = messages[0]!
         const message = `the transaction was aborted because it timed out after ${transactionMs} ms, ` +
           `in the handler for offset ${offset} in partition ${partition} of ${topic}`
@@ -89,7 +89,7 @@ const stalledMs = 1000
  * Determines whether a transaction timed out because of a slow handler or slow brokers. The brokers are to blame if one
  * send was pending throughout the last {@link stalledMs} before the deadline (at most half the timeout).
  */
-class HandlerWatch {
+class HandlerWatchdog {
   wasTooSlow = false
   readonly #transaction: OpenTransaction
   readonly #deadlineMs: number

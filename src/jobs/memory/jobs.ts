@@ -18,21 +18,21 @@ import {
 } from '../storage/flow-rules.ts'
 import { KeyRates } from '../storage/key-rates.ts'
 import { MemoryKeyUsages } from './key-usages.ts'
-import { type Extras, MemoryTopic, type Row } from './topic.ts'
+import { type Extras, MemoryTopic, type JobRecord } from './topic.ts'
 import { holdsKey, type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
 import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage/storage-features.ts'
 
 export interface MemoryNode extends JobNode {
-  readonly row: Row
+  readonly record: JobRecord
 }
 
 /** The fields that link a job to its parent and children when a flow (a tree of jobs) is put. */
 export type Relatives = Pick<Extras, 'parent' | 'policy' | 'unfinishedChildren'>
 
 /** The memory of a job without its body, measured and rounded up. */
-const rowBytes = 300
-const uniqueIdBytes = 100
-const extrasBytes = finishedJobBytes - rowBytes
+const recordBytes = 300
+const idempotencyKeyBytes = 100
+const extrasBytes = finishedJobBytes - recordBytes
 /** The memory counted for a job's fairness key. In the worst case, each job needs its own per-key queue. */
 const keyBytes = 300
 
@@ -66,9 +66,9 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     this.topics.get(topic)?.updateLane(key)
   })
   readonly keyRates = new KeyRates(this.#keyUsages)
-  readonly #rows = new Map<number, Row>()
+  readonly #records = new Map<number, JobRecord>()
   /** The finished jobs whose results no parent needs. This heap orders them by expiry, and the next one by age. */
-  readonly #expiring = new Heap<Row>()
+  readonly #expiring = new Heap<JobRecord>()
   readonly #byAge = new Heap<HeapItem>()
   /** The buried jobs with `keepFailedMs`, by expiry. */
   readonly #failures = new Heap<HeapItem>()
@@ -84,13 +84,13 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 
   /** Yields a topic's jobs whose ids are above `afterId`, in ascending order. */
-  *rowsOf (topic: MemoryTopic | undefined, afterId: number): Generator<Row> {
-    for (const row of this.#rows.values()) if (row.id > afterId && row.topic === topic) yield row
+  *recordsOf (topic: MemoryTopic | undefined, afterId: number): Generator<JobRecord> {
+    for (const record of this.#records.values()) if (record.id > afterId && record.topic === topic) yield record
   }
 
-  row (id: number): Row | undefined {
-    const row = this.#rows.get(id)
-    return row === undefined || this.#hasExpired(row) ? undefined : row
+  record (id: number): JobRecord | undefined {
+    const record = this.#records.get(id)
+    return record === undefined || this.#hasExpired(record) ? undefined : record
   }
 
   /** Counts memory that is not used by jobs, such as that of schedules, toward the storage's limit. */
@@ -106,18 +106,18 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
 
   /** Returns the id of the existing job with the same topic and idempotency key (`uniqueId`), if there is one. */
   holderOf ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined {
-    const row = uniqueId === undefined ? undefined : this.topics.get(topic)?.byUniqueId.get(uniqueId)
-    if (row === undefined || !this.#hasExpired(row)) return row?.id
-    this.delete(row)
+    const record = uniqueId === undefined ? undefined : this.topics.get(topic)?.byIdempotencyKey.get(uniqueId)
+    if (record === undefined || !this.#hasExpired(record)) return record?.id
+    this.delete(record)
     return undefined
   }
 
-  insert (job: NewJob, relatives?: Relatives): Row {
+  insert (job: NewJob, relatives?: Relatives): JobRecord {
     const { topic: name, body, priority, delayMs, ttrMs, uniqueId } = job
     const isBlocked = debounce(this, job) || (relatives !== undefined && relatives.unfinishedChildren > 0)
     let topic = this.topics.get(name)
     if (topic === undefined) this.topics.set(name, topic = new MemoryTopic(name, this.#keyUsages))
-    const row: Row = {
+    const record: JobRecord = {
       id: ++this.#lastId,
       topic,
       body: Buffer.from(body),
@@ -133,75 +133,75 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
       place: 0,
       extras: relatives !== undefined || hasExtras(job) ? newExtras(job, relatives) : undefined
     }
-    this.#rows.set(row.id, row)
-    this.#bytes += bytesOfRow(row)
-    topic.rowCount++
-    if (uniqueId !== undefined) topic.byUniqueId.set(uniqueId, row)
-    this.#enter(row, isBlocked ? 'blocked' : delayMs > 0 ? 'delayed' : 'ready', delayMs)
-    return row
+    this.#records.set(record.id, record)
+    this.#bytes += bytesOfRecord(record)
+    topic.recordCount++
+    if (uniqueId !== undefined) topic.byIdempotencyKey.set(uniqueId, record)
+    this.#enter(record, isBlocked ? 'blocked' : delayMs > 0 ? 'delayed' : 'ready', delayMs)
+    return record
   }
 
   /** Inserts a tree of jobs, and returns the id of its root, which is the last job of the list. */
   insertFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): number {
     const firstId = this.#lastId + 1
     const counts = childCounts(jobs)
-    const rows = jobs.map((job, index) => {
+    const records = jobs.map((job, index) => {
       const parent = job.parent === undefined ? 0 : firstId + job.parent
       return this.insert(job, { parent, policy, unfinishedChildren: counts[index]! })
     })
     for (const [index, { parent }] of jobs.entries()) {
-      if (parent !== undefined) (rows[parent]!.extras!.children ??= []).push(firstId + index)
+      if (parent !== undefined) (records[parent]!.extras!.children ??= []).push(firstId + index)
     }
     return this.#lastId
   }
 
   /** Records that a schedule has put the job. */
-  markRun (row: Row): void {
-    this.#extrasOf(row).isRun = true
+  markRun (record: JobRecord): void {
+    this.#extrasOf(record).isRun = true
   }
 
   /** Returns the idempotency key of the job or of its flow's root, if a schedule has put it. */
-  runKeyOf (row: Row | undefined): string | undefined {
-    if (row?.extras === undefined) return undefined
-    return row.extras.isRun ? row.uniqueId : this.runKeyOf(this.#rows.get(row.extras.parent))
+  runKeyOf (record: JobRecord | undefined): string | undefined {
+    if (record?.extras === undefined) return undefined
+    return record.extras.isRun ? record.uniqueId : this.runKeyOf(this.#records.get(record.extras.parent))
   }
 
   /** Starts or extends a reservation. */
-  reserve (row: Row, token: string): void {
-    row.topic.remove(row)
-    this.#enter(row, 'reserved', row.ttrMs, token)
+  reserve (record: JobRecord, token: string): void {
+    record.topic.remove(record)
+    this.#enter(record, 'reserved', record.ttrMs, token)
   }
 
-  setProgress (row: Row, progress: Buffer): void {
-    this.#extrasOf(row).progress = Buffer.from(progress)
+  setProgress (record: JobRecord, progress: Buffer): void {
+    this.#extrasOf(record).progress = Buffer.from(progress)
   }
 
-  release (row: Row, outcome: Move): void {
+  release (record: JobRecord, outcome: Move): void {
     const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
-    if (outcome.to === 'ready') row.postponements = outcome.postponements ?? row.postponements
-    if (row.state === 'buried') row.attempts = row.crashes = row.postponements = 0
-    if (row.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true) row.attempts--
-    this.#note(row, outcome.error, outcome.stack)
-    row.topic.remove(row)
-    const holds = row.state === 'reserved' && holdsKey(outcome)
-    if (holds || row.extras !== undefined) this.#extrasOf(row).holdsKey = holds
-    row.priority = outcome.priority ?? row.priority
-    this.#enter(row, delayMs > 0 ? 'delayed' : outcome.to, delayMs)
+    if (outcome.to === 'ready') record.postponements = outcome.postponements ?? record.postponements
+    if (record.state === 'buried') record.attempts = record.crashes = record.postponements = 0
+    if (record.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true) record.attempts--
+    this.#note(record, outcome.error, outcome.stack)
+    record.topic.remove(record)
+    const holds = record.state === 'reserved' && holdsKey(outcome)
+    if (holds || record.extras !== undefined) this.#extrasOf(record).holdsKey = holds
+    record.priority = outcome.priority ?? record.priority
+    this.#enter(record, delayMs > 0 ? 'delayed' : outcome.to, delayMs)
   }
 
-  delete (row: Row): void {
-    const { topic } = row
-    topic.remove(row)
-    this.#rows.delete(row.id)
-    if (row.extras !== undefined) this.#setStack(row.extras)
-    if (row.extras?.expiry !== undefined) this.#failures.remove(row.extras.expiry)
-    this.#bytes -= bytesOfRow(row)
-    freeUniqueId(row)
-    if (--topic.rowCount === 0) this.topics.delete(topic.name)
-    if (row.extras?.age === undefined) return
-    this.#expiring.remove(row)
-    this.#byAge.remove(row.extras.age)
-    this.#countFinished(-1, -row.body.length)
+  delete (record: JobRecord): void {
+    const { topic } = record
+    topic.remove(record)
+    this.#records.delete(record.id)
+    if (record.extras !== undefined) this.#setStack(record.extras)
+    if (record.extras?.expiry !== undefined) this.#failures.remove(record.extras.expiry)
+    this.#bytes -= bytesOfRecord(record)
+    freeIdempotencyKey(record)
+    if (--topic.recordCount === 0) this.topics.delete(topic.name)
+    if (record.extras?.age === undefined) return
+    this.#expiring.remove(record)
+    this.#byAge.remove(record.extras.age)
+    this.#countFinished(-1, -record.body.length)
   }
 
   /**
@@ -222,13 +222,13 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 
   node (id: number): MemoryNode | undefined {
-    const row = this.row(id)
-    if (row === undefined) return undefined
-    const { keepMs, parent, policy, lastError, debounceId, unfinishedChildren, buriedDescendants } = row.extras ??
+    const record = this.record(id)
+    if (record === undefined) return undefined
+    const { keepMs, parent, policy, lastError, debounceId, unfinishedChildren, buriedDescendants } = record.extras ??
       noExtras
-    const { topic: { name: topic }, state } = row
+    const { topic: { name: topic }, state } = record
     return {
-      row,
+      record,
       id,
       topic,
       state,
@@ -242,15 +242,15 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     }
   }
 
-  childIds ({ row }: MemoryNode): readonly number[] {
-    return row.extras?.children ?? []
+  childIds ({ record }: MemoryNode): readonly number[] {
+    return record.extras?.children ?? []
   }
 
   debounced ({ topic, debounceId }: Pick<JobNode, 'topic' | 'debounceId'>): MemoryNode[] {
     return this.topics.get(topic)?.byDebounceId.get(debounceId)?.map(({ id }) => this.node(id)!) ?? []
   }
 
-  content ({ row: { state, rank, body, extras = noExtras } }: MemoryNode): Partial<StoredStatus> {
+  content ({ record: { state, rank, body, extras = noExtras } }: MemoryNode): Partial<StoredStatus> {
     if (!isFinished(state)) {
       const { progress } = extras
       return progress === undefined || rank <= this.#clock.monotonicMs() ? {} : { progress: Buffer.from(progress) }
@@ -258,45 +258,45 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     return extras.isResultDropped ? { isResultDropped: true } : body.length === 0 ? {} : { result: Buffer.from(body) }
   }
 
-  move ({ row }: MemoryNode, outcome: Move): void {
-    this.release(row, outcome)
+  move ({ record }: MemoryNode, outcome: Move): void {
+    this.release(record, outcome)
   }
 
-  remove ({ row }: MemoryNode): void {
-    this.delete(row)
+  remove ({ record }: MemoryNode): void {
+    this.delete(record)
   }
 
-  finish ({ row, keepMs }: MemoryNode, ending: Ending, outcome: Outcome): void {
+  finish ({ record, keepMs }: MemoryNode, ending: Ending, outcome: Outcome): void {
     const { result, isDropped } = admitResult(this, outcome)
-    this.#note(row, outcome.to === 'deleted' ? undefined : outcome.error)
-    this.#setStack(row.extras!)
-    this.#bytes += result.length - row.body.length
-    row.body = Buffer.from(result)
-    row.extras!.isResultDropped = isDropped
+    this.#note(record, outcome.to === 'deleted' ? undefined : outcome.error)
+    this.#setStack(record.extras!)
+    this.#bytes += result.length - record.body.length
+    record.body = Buffer.from(result)
+    record.extras!.isResultDropped = isDropped
     this.#countFinished(0, result.length)
-    if (ending === 'cancelled') freeUniqueId(row)
-    row.topic.remove(row)
-    this.#enter(row, ending, keepMs)
+    if (ending === 'cancelled') freeIdempotencyKey(record)
+    record.topic.remove(record)
+    this.#enter(record, ending, keepMs)
   }
 
-  unpin ({ row, keepMs }: MemoryNode): void {
-    if (row.extras!.age !== undefined) return
-    row.extras!.age = { id: row.id, rank: row.rank - keepMs, place: 0 }
-    this.#byAge.add(row.extras!.age)
-    this.#expiring.add(row)
+  unpin ({ record, keepMs }: MemoryNode): void {
+    if (record.extras!.age !== undefined) return
+    record.extras!.age = { id: record.id, rank: record.rank - keepMs, place: 0 }
+    this.#byAge.add(record.extras!.age)
+    this.#expiring.add(record)
     this.#countFinished(1, 0)
   }
 
-  unblock ({ row }: MemoryNode): void {
-    this.release(row, { to: 'ready', delayMs: Math.max(0, row.rank - this.#clock.monotonicMs()) })
+  unblock ({ record }: MemoryNode): void {
+    this.release(record, { to: 'ready', delayMs: Math.max(0, record.rank - this.#clock.monotonicMs()) })
   }
 
   count (id: number, counter: Counter, change: number): void {
-    const row = this.#rows.get(id)
-    if (row === undefined) return
-    row.topic.remove(row)
-    row.extras![counter] += change
-    row.topic.add(row)
+    const record = this.#records.get(id)
+    if (record === undefined) return
+    record.topic.remove(record)
+    record.extras![counter] += change
+    record.topic.add(record)
   }
 
   totals (): { readonly count: number, readonly bytes: number } {
@@ -306,12 +306,12 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   evict (): boolean {
     const { first } = this.#expiring
     if (first === undefined) return false
-    this.delete(this.#hasExpired(first) ? first : this.#rows.get(this.#byAge.first!.id)!)
+    this.delete(this.#hasExpired(first) ? first : this.#records.get(this.#byAge.first!.id)!)
     return true
   }
 
-  #hasExpired (row: Row): boolean {
-    return row.extras?.age !== undefined && row.rank <= this.#clock.monotonicMs()
+  #hasExpired (record: JobRecord): boolean {
+    return record.extras?.age !== undefined && record.rank <= this.#clock.monotonicMs()
   }
 
   #countFinished (jobs: number, resultBytes: number): void {
@@ -319,19 +319,19 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     this.#finished.bytes += jobs * finishedJobBytes + resultBytes
   }
 
-  #extrasOf (row: Row): Extras {
-    if (row.extras === undefined) {
-      row.extras = { ...noExtras }
+  #extrasOf (record: JobRecord): Extras {
+    if (record.extras === undefined) {
+      record.extras = { ...noExtras }
       this.#bytes += extrasBytes
     }
-    return row.extras
+    return record.extras
   }
 
   /** Clears the job's progress when an attempt ends, and stores the attempt's error if it has one. */
-  #note (row: Row, error: string | undefined, stack?: string): void {
-    if (row.extras !== undefined) row.extras.progress = undefined
+  #note (record: JobRecord, error: string | undefined, stack?: string): void {
+    if (record.extras !== undefined) record.extras.progress = undefined
     if (error === undefined) return
-    const extras = this.#extrasOf(row)
+    const extras = this.#extrasOf(record)
     this.#bytes += error.length - extras.lastError.length
     extras.lastError = error
     this.#setStack(extras, stack)
@@ -344,15 +344,15 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 
   /** The only place that changes a job's state. */
-  #enter (row: Row, state: NodeState, waitMs: number, token?: string): void {
-    row.state = state
-    row.token = token
-    row.rank = state === 'ready' ? row.priority : state === 'buried' ? 0 : this.#clock.monotonicMs() + waitMs
-    if (row.extras !== undefined) this.#followState(row, row.extras)
-    row.topic.add(row)
+  #enter (record: JobRecord, state: NodeState, waitMs: number, token?: string): void {
+    record.state = state
+    record.token = token
+    record.rank = state === 'ready' ? record.priority : state === 'buried' ? 0 : this.#clock.monotonicMs() + waitMs
+    if (record.extras !== undefined) this.#followState(record, record.extras)
+    record.topic.add(record)
   }
 
-  #followState ({ id, state }: Row, extras: Extras): void {
+  #followState ({ id, state }: JobRecord, extras: Extras): void {
     const expires = state === 'buried' && extras.keepFailedMs > 0
     if (extras.expiry !== undefined) this.#failures.remove(extras.expiry)
     extras.expiry = expires ? { id, rank: this.#clock.monotonicMs() + extras.keepFailedMs, place: 0 } : undefined
@@ -366,13 +366,13 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
 }
 
 /** Frees the job's idempotency key, unless a new job has taken the key since this job was cancelled. */
-function freeUniqueId (row: Row): void {
-  const { uniqueId, topic: { byUniqueId } } = row
-  if (uniqueId !== undefined && byUniqueId.get(uniqueId) === row) byUniqueId.delete(uniqueId)
+function freeIdempotencyKey (record: JobRecord): void {
+  const { uniqueId, topic: { byIdempotencyKey } } = record
+  if (uniqueId !== undefined && byIdempotencyKey.get(uniqueId) === record) byIdempotencyKey.delete(uniqueId)
 }
 
 const plainBytes = ({ body, uniqueId }: Pick<NewJob, 'body' | 'uniqueId'>): number =>
-  rowBytes + body.length + (uniqueId === undefined ? 0 : uniqueIdBytes + uniqueId.length)
+  recordBytes + body.length + (uniqueId === undefined ? 0 : idempotencyKeyBytes + uniqueId.length)
 
 type Options = Pick<NewJob, 'key' | 'keepMs' | 'keepFailedMs' | 'debounceId' | 'trace'>
 
@@ -389,8 +389,8 @@ const bytesOfKey = (key = ''): number => key === '' ? 0 : keyBytes + key.length
 const bytesOfExtras = ({ key, debounceId, trace = '' }: Options): number =>
   extrasBytes + bytesOfKey(key) + bytesOfKey(debounceId) + trace.length
 
-const bytesOfRow = (row: Row): number =>
-  plainBytes(row) + (row.extras === undefined ? 0 : bytesOfExtras(row.extras) + row.extras.lastError.length)
+const bytesOfRecord = (record: JobRecord): number =>
+  plainBytes(record) + (record.extras === undefined ? 0 : bytesOfExtras(record.extras) + record.extras.lastError.length)
 
 /** Returns the memory that a new job will take. */
 export const bytesOf = (job: Options & Pick<NewJob, 'body' | 'uniqueId'>, isInFlow = false): number =>

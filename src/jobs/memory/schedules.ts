@@ -113,7 +113,7 @@ export class MemorySchedules implements ScheduleStore {
     const id = onChildFailure === undefined
       ? this.#jobs.insert(jobs[0]!).id
       : this.#jobs.insertFlow(jobs, onChildFailure)
-    this.#jobs.markRun(this.#jobs.row(id)!)
+    this.#jobs.markRun(this.#jobs.record(id)!)
     return id
   }
 

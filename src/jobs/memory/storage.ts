@@ -27,7 +27,7 @@ import { searchStep } from '../storage/search-step.ts'
 import { bytesOf, MemoryJobs } from './jobs.ts'
 import { LocalSchedules } from '../schedules/local-schedules.ts'
 import { MemorySchedules } from './schedules.ts'
-import type { MemoryTopic, Row } from './topic.ts'
+import type { MemoryTopic, JobRecord } from './topic.ts'
 import {
   isUnstarted,
   type JobCounts,
@@ -111,7 +111,7 @@ export class MemoryStorage implements JobStorage {
     }
     const claimed: StoredJob[] = []
     while (claimed.length < count) {
-      let best: Row | undefined
+      let best: JobRecord | undefined
       for (const name of names) {
         const first = topics.get(name)?.head('')
         if (first !== undefined && (best === undefined || isBefore(first, best))) best = first
@@ -128,17 +128,19 @@ export class MemoryStorage implements JobStorage {
     outcome: Outcome,
     onCancelled?: () => void
   ): Promise<boolean> {
-    const row = this.#jobs.row(id)
-    if (row === undefined || !this.#isHeldBy(row, token) || (outcome.from ?? row.state) !== row.state) return false
-    if (isUnstarted(token, outcome)) this.#refund(row, token)
-    return this.#settle(row, outcome, onCancelled)
+    const record = this.#jobs.record(id)
+    if (record === undefined || !this.#isHeldBy(record, token) || (outcome.from ?? record.state) !== record.state) {
+      return false
+    }
+    if (isUnstarted(token, outcome)) this.#refund(record, token)
+    return this.#settle(record, outcome, onCancelled)
   }
 
   async extend ({ id }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
-    const row = this.#jobs.row(id)
-    if (row === undefined || !this.#isHeldBy(row, token)) return false
-    this.#jobs.reserve(row, token)
-    if (progress !== undefined) this.#jobs.setProgress(row, progress)
+    const record = this.#jobs.record(id)
+    if (record === undefined || !this.#isHeldBy(record, token)) return false
+    this.#jobs.reserve(record, token)
+    if (progress !== undefined) this.#jobs.setProgress(record, progress)
     return true
   }
 
@@ -166,12 +168,12 @@ export class MemoryStorage implements JobStorage {
 
   async find (id: number): Promise<JobInfo | undefined> {
     this.#jobs.removeExpired()
-    const row = this.#jobs.row(id)
-    return row === undefined || isFinished(row.state) ? undefined : this.#seen(row, row.state)
+    const record = this.#jobs.record(id)
+    return record === undefined || isFinished(record.state) ? undefined : this.#seen(record, record.state)
   }
 
   async first (name: string, state: JobState, count: number): Promise<JobInfo[]> {
-    return this.#jobs.topics.get(name)?.first(state, count).map(row => this.#seen(row, state)) ?? []
+    return this.#jobs.topics.get(name)?.first(state, count).map(record => this.#seen(record, state)) ?? []
   }
 
   async counts (name?: string): Promise<Map<string, JobCounts>> {
@@ -222,13 +224,16 @@ export class MemoryStorage implements JobStorage {
   async failed (topic: string, count: number): Promise<JobInfo[]> {
     return Array.from(
       this.#jobs.topics.get(topic)?.failed.values().take(count) ?? [],
-      row => this.#seen(row, 'blocked')
+      record => this.#seen(record, 'blocked')
     )
   }
 
   async search (topic: string, search: JobSearch): Promise<SearchPage> {
-    const rows = this.#jobs.rowsOf(this.#jobs.topics.get(topic), Number(search.cursor ?? 0))
-    return searchStep(rows.flatMap(row => isFinished(row.state) ? [] : [this.#seen(row, row.state)]), search)
+    const records = this.#jobs.recordsOf(this.#jobs.topics.get(topic), Number(search.cursor ?? 0))
+    return searchStep(
+      records.flatMap(record => isFinished(record.state) ? [] : [this.#seen(record, record.state)]),
+      search
+    )
   }
 
   async setLimits (topic: string, limits: StoredLimits): Promise<void> {
@@ -293,7 +298,7 @@ export class MemoryStorage implements JobStorage {
       lanes: () => topic.lanes(),
       head: key => topic.head(key),
       reserve: (id, key) => {
-        claimed.push(this.#reserve(this.#jobs.row(id)!, token))
+        claimed.push(this.#reserve(this.#jobs.record(id)!, token))
         topic.serve(key)
         const rate = keyRateOf(this.#limitedOf(topic.name).limits)
         if (rate === undefined) return
@@ -310,7 +315,7 @@ export class MemoryStorage implements JobStorage {
     return claimed
   }
 
-  #refund ({ topic: { name: topic }, extras }: Row, token: string): void {
+  #refund ({ topic: { name: topic }, extras }: JobRecord, token: string): void {
     const [before, nowMs] = [this.#limitedOf(topic), this.#clock.monotonicMs()]
     const chargedMs = this.#charges.timeOf(topic, token)
     this.#jobs.keyRates.refund(topic, extras?.key ?? '', keyRateOf(before.limits), chargedMs, nowMs)
@@ -318,23 +323,23 @@ export class MemoryStorage implements JobStorage {
     if (limited !== undefined) this.#limited.set(topic, limited)
   }
 
-  #reserve (row: Row, token: string): StoredJob {
-    row.attempts++
-    this.#jobs.reserve(row, token)
-    const { trace = '' } = row.extras ?? {}
-    return trace === '' ? stored(row, this.#jobs) : { ...stored(row, this.#jobs), trace }
+  #reserve (record: JobRecord, token: string): StoredJob {
+    record.attempts++
+    this.#jobs.reserve(record, token)
+    const { trace = '' } = record.extras ?? {}
+    return trace === '' ? stored(record, this.#jobs) : { ...stored(record, this.#jobs), trace }
   }
 
-  #settle (row: Row, outcome: Outcome, onCancelled?: () => void): boolean {
-    if (row.extras !== undefined) return settle(this.#jobs, this.#jobs.node(row.id)!, outcome, onCancelled)
-    if (outcome.to === 'deleted') this.#jobs.delete(row)
-    else this.#jobs.release(row, outcome)
+  #settle (record: JobRecord, outcome: Outcome, onCancelled?: () => void): boolean {
+    if (record.extras !== undefined) return settle(this.#jobs, this.#jobs.node(record.id)!, outcome, onCancelled)
+    if (outcome.to === 'deleted') this.#jobs.delete(record)
+    else this.#jobs.release(record, outcome)
     return true
   }
 
-  #expire (row: Row): void {
-    row.crashes++
-    this.#settle(row, expiredOutcome(row.attempts, this.#limitedOf(row.topic.name).limits))
+  #expire (record: JobRecord): void {
+    record.crashes++
+    this.#settle(record, expiredOutcome(record.attempts, this.#limitedOf(record.topic.name).limits))
   }
 
   #waitMs (topic: MemoryTopic, now: number): number {
@@ -345,17 +350,17 @@ export class MemoryStorage implements JobStorage {
     return mayThrottle ? Math.min(waitMs, nextTokenMs(limited, now)) : waitMs
   }
 
-  #isHeldBy (row: Row, token: string | undefined): boolean {
-    return row.token === token && (token === undefined || row.rank > this.#clock.monotonicMs())
+  #isHeldBy (record: JobRecord, token: string | undefined): boolean {
+    return record.token === token && (token === undefined || record.rank > this.#clock.monotonicMs())
   }
 
-  #seen (row: Row, state: JobState | 'blocked'): JobInfo {
+  #seen (record: JobRecord, state: JobState | 'blocked'): JobInfo {
     const isTimed = state === 'delayed' || state === 'reserved'
-    const { lastError = '', stack = '', parent = 0, wasDebounced } = row.extras ?? {}
+    const { lastError = '', stack = '', parent = 0, wasDebounced } = record.extras ?? {}
     return {
-      ...stored(row, this.#jobs),
+      ...stored(record, this.#jobs),
       ...seenState(state),
-      remainingMs: isTimed ? Math.max(0, row.rank - this.#clock.monotonicMs()) : 0,
+      remainingMs: isTimed ? Math.max(0, record.rank - this.#clock.monotonicMs()) : 0,
       ...lastError !== '' && { lastError },
       ...stack !== '' && { stack },
       ...state === 'buried' && wasDebounced && { wasDebounced },
@@ -365,9 +370,9 @@ export class MemoryStorage implements JobStorage {
 }
 recogniseCopies(MemoryStorage, 'MemoryStorage')
 
-function stored (row: Row, jobs: MemoryJobs): StoredJob {
-  const { id, topic, body, priority, ttrMs, attempts, crashes, postponements, extras } = row
+function stored (record: JobRecord, jobs: MemoryJobs): StoredJob {
+  const { id, topic, body, priority, ttrMs, attempts, crashes, postponements, extras } = record
   const job = { id, topic: topic.name, body: Buffer.from(body), priority, ttrMs, attempts, crashes }
   if (postponements > 0) Object.assign(job, { postponements })
-  return extras === undefined ? job : withOptions(job, extras, jobs.runKeyOf(row))
+  return extras === undefined ? job : withOptions(job, extras, jobs.runKeyOf(record))
 }

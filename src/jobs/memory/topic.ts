@@ -30,7 +30,7 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   age: HeapItem | undefined
 }
 
-export interface Row {
+export interface JobRecord {
   readonly id: number
   readonly topic: MemoryTopic
   /** The job's body, which is replaced by its result when the job finishes. */
@@ -57,7 +57,7 @@ export interface Row {
 interface KeyLane extends HeapItem {
   id: number
   readonly key: string
-  readonly jobs: Heap<Row>
+  readonly jobs: Heap<JobRecord>
   /** The heap that has the lane: `order` or `waiting`. */
   heap: Heap<KeyLane> | undefined
 }
@@ -77,19 +77,19 @@ interface Keys {
 export class MemoryTopic {
   readonly name: string
   /** The jobs by state. Ready jobs with a fairness key are kept in the per-key queues of `#keys` instead. */
-  readonly heaps: Readonly<Record<JobState, Heap<Row>>> = {
+  readonly heaps: Readonly<Record<JobState, Heap<JobRecord>>> = {
     delayed: new Heap(),
     ready: new Heap(),
     reserved: new Heap(),
     buried: new Heap()
   }
-  readonly byUniqueId = new Map<string, Row>()
+  readonly byIdempotencyKey = new Map<string, JobRecord>()
   /** For each debounce id, at most one reserved job and one that waits. */
-  readonly byDebounceId = new Map<string, Row[]>()
+  readonly byDebounceId = new Map<string, JobRecord[]>()
   /** The blocked jobs that have a buried descendant. */
-  readonly failed = new Set<Row>()
+  readonly failed = new Set<JobRecord>()
   /** The number of jobs, including finished ones. */
-  rowCount = 0
+  recordCount = 0
   #blocked = 0
   #keys: Keys | undefined
   /** The number of delayed jobs that hold each fairness key. */
@@ -119,21 +119,21 @@ export class MemoryTopic {
   }
 
   /** Indexes a job by its state. Before changing a job's state, rank or counters, {@link remove} it; then re-add it. */
-  add (row: Row): void {
-    if (row.extras === undefined) this.heaps[row.state as JobState].add(row)
-    else this.#place(row, row.extras, 1)
+  add (record: JobRecord): void {
+    if (record.extras === undefined) this.heaps[record.state as JobState].add(record)
+    else this.#place(record, record.extras, 1)
   }
 
-  remove (row: Row): void {
-    if (row.extras === undefined) this.heaps[row.state as JobState].remove(row)
-    else this.#place(row, row.extras, -1)
+  remove (record: JobRecord): void {
+    if (record.extras === undefined) this.heaps[record.state as JobState].remove(record)
+    else this.#place(record, record.extras, -1)
   }
 
-  first (state: JobState, count: number): Row[] {
+  first (state: JobState, count: number): JobRecord[] {
     const orders = state === 'ready' && this.#keys !== undefined ? [this.#keys.order, this.#keys.waiting] : []
     const lanes = orders.flatMap(order => order.inOrder().take(count).map(({ jobs }) => jobs).toArray())
-    const rows = [this.heaps[state], ...lanes].flatMap(heap => heap.inOrder().take(count).toArray())
-    return rows.sort((a, b) => isBefore(a, b) ? -1 : 1).slice(0, count)
+    const records = [this.heaps[state], ...lanes].flatMap(heap => heap.inOrder().take(count).toArray())
+    return records.sort((a, b) => isBefore(a, b) ? -1 : 1).slice(0, count)
   }
 
   reservedByKey (): Map<string, number> {
@@ -150,7 +150,7 @@ export class MemoryTopic {
   }
 
   /** Returns the next ready job of a fairness key, unless the key is held or throttled. */
-  head (key: string): Row | undefined {
+  head (key: string): JobRecord | undefined {
     if (this.#waits(key)) return undefined
     return key === '' ? this.heaps.ready.first : this.#keys?.lanes.get(key)?.jobs.first
   }
@@ -177,19 +177,19 @@ export class MemoryTopic {
     return this.#holds?.has(key) === true || this.#usages.get(this.name, key)?.isThrottled === true
   }
 
-  #place (row: Row, { key, buriedDescendants, debounceId, holdsKey }: Extras, change: 1 | -1): void {
-    if (debounceId !== '') this.#placeDebounced(row, debounceId, change)
-    switch (row.state) {
+  #place (record: JobRecord, { key, buriedDescendants, debounceId, holdsKey }: Extras, change: 1 | -1): void {
+    if (debounceId !== '') this.#placeDebounced(record, debounceId, change)
+    switch (record.state) {
       case 'done':
       case 'failed':
       case 'cancelled':
         return
       case 'blocked':
         this.#blocked += change
-        if (buriedDescendants > 0) this.failed[change === 1 ? 'add' : 'delete'](row)
+        if (buriedDescendants > 0) this.failed[change === 1 ? 'add' : 'delete'](record)
         return
       case 'ready':
-        if (key !== '') return this.#placeInLane(row, key, change)
+        if (key !== '') return this.#placeInLane(record, key, change)
         break
       case 'reserved':
         if (key !== '') addTo(this.#keys!.reserved, key, change)
@@ -201,18 +201,18 @@ export class MemoryTopic {
         break
       case 'buried':
     }
-    if (change === 1) this.heaps[row.state].add(row)
-    else this.heaps[row.state].remove(row)
+    if (change === 1) this.heaps[record.state].add(record)
+    else this.heaps[record.state].remove(record)
   }
 
-  #placeDebounced (row: Row, debounceId: string, change: 1 | -1): void {
+  #placeDebounced (record: JobRecord, debounceId: string, change: 1 | -1): void {
     const before = this.byDebounceId.get(debounceId) ?? []
-    const rows = change === 1 ? [...before, row] : before.filter(other => other !== row)
-    if (rows.length === 0) this.byDebounceId.delete(debounceId)
-    else this.byDebounceId.set(debounceId, rows)
+    const records = change === 1 ? [...before, record] : before.filter(other => other !== record)
+    if (records.length === 0) this.byDebounceId.delete(debounceId)
+    else this.byDebounceId.set(debounceId, records)
   }
 
-  #placeInLane (row: Row, key: string, change: 1 | -1): void {
+  #placeInLane (record: JobRecord, key: string, change: 1 | -1): void {
     const keys = this.#keys ??= {
       lanes: new ChurnMap(),
       order: new Heap(),
@@ -226,8 +226,8 @@ export class MemoryTopic {
     if (lane === undefined) {
       keys.lanes.set(key, lane = { id: ++keys.turn, key, rank: 0, place: 0, jobs: new Heap(), heap: undefined })
     }
-    if (change === 1) lane.jobs.add(row)
-    else lane.jobs.remove(row)
+    if (change === 1) lane.jobs.add(record)
+    else lane.jobs.remove(record)
     keys.readyCount += change
     this.#sort(lane, keys)
   }

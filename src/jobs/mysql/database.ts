@@ -28,7 +28,7 @@ const readOnlyErrors: ReadonlySet<number> = new Set([1290, 1792, 1836])
 const rejectionCodes: ReadonlySet<number> = new Set([
   1205,
   1213, // lock wait timeout, deadlock
-  1062, // another program has just put a job with the same unique id
+  1062, // another program has just put a job with the same idempotency key
   ...readOnlyErrors
 ])
 const transientErrors: ReadonlySet<number> = new Set([

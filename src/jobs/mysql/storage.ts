@@ -51,7 +51,7 @@ import type {
   JobInfo,
   StoredJob
 } from '../storage/storage.ts'
-import { SuccessorWatch } from '../storage/successor-watch.ts'
+import { SuccessorWatchdog } from '../storage/successor-watchdog.ts'
 
 /** Options of `new MySQLStorage()`. */
 export interface MySQLStorageOptions {
@@ -99,7 +99,7 @@ export class MySQLStorage implements JobStorage {
   readonly #views: MySQLViews
   readonly #pauses: MySQLPauses
   readonly #stacks: StackBudget
-  readonly #successors: SuccessorWatch
+  readonly #successors: SuccessorWatchdog
   readonly #lostClaims = new LostClaims()
   readonly #freedKeys = new FreedKeys()
   /** @internal */
@@ -144,7 +144,7 @@ export class MySQLStorage implements JobStorage {
     this.#views = new MySQLViews(this.#database, this.#tables)
     this.#pauses = new MySQLPauses(this.#database, this.#tables)
     this.#stacks = new StackBudget(this.#database, this.#tables)
-    this.#successors = new SuccessorWatch(async () => await this.#rounds.run('alone', () => debounces.repair()))
+    this.#successors = new SuccessorWatchdog(async () => await this.#rounds.run('alone', () => debounces.repair()))
     const free = new Semaphore(connectionLimit)
     // Reads may be large, so they leave a connection for renewals.
     const [change, read] = [connectionLimit, Math.max(1, connectionLimit - 1)]

@@ -34,7 +34,7 @@ interface Times {
   readonly isStuck: boolean
 }
 
-interface Parts {
+interface Dependencies {
   readonly results: MySQLResults
   readonly flows: MySQLFlows
   readonly debounces: MySQLDebounces
@@ -44,19 +44,19 @@ interface Parts {
 export class MySQLSweeps {
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
-  readonly #parts: Parts
+  readonly #dependencies: Dependencies
   /** When `tidy` last found nothing to repair, and the last job that it has checked. */
   #tidiedMs = 0
   #tidiedId = 0
 
-  constructor (database: MySQLDatabase, tables: MySQLTables, parts: Parts) {
+  constructor (database: MySQLDatabase, tables: MySQLTables, dependencies: Dependencies) {
     this.#database = database
     this.#tables = tables
-    this.#parts = parts
+    this.#dependencies = dependencies
   }
 
   async sweep (topics: readonly Buffer[]): Promise<number> {
-    const { results, debounces, schedules } = this.#parts
+    const { results, debounces, schedules } = this.#dependencies
     let times = await this.#times(topics)
     if (Math.abs(times.now - times.clock) > clockStepMs) {
       await this.#setClock(times)
@@ -76,7 +76,7 @@ export class MySQLSweeps {
   }
 
   async #times (topics: readonly Buffer[]): Promise<Times> {
-    const { results, debounces, schedules } = this.#parts
+    const { results, debounces, schedules } = this.#dependencies
     const { isUpgraded, hasControl, jobs, about } = this.#tables
     const firstOf = (condition: string): string => `(SELECT MIN(first_ms) FROM (
       SELECT MIN(sort_key) AS first_ms FROM ${jobs} WHERE topic IN (?) AND ${condition} GROUP BY topic, state
@@ -137,11 +137,13 @@ export class MySQLSweeps {
       return await session.rows(`SELECT id, ${key} AS name FROM ${tables.jobs} WHERE id IN (?) AND ${needsLock}`, [ids])
     })
     const debounced = leftOut.filter(({ name }) => name !== null)
-    await this.#parts.debounces.change(
+    await this.#dependencies.debounces.change(
       debounced.map(({ name }) => name as Buffer),
       async session => await this.#moveDue(session, idsOf(debounced), 'TRUE')
     )
-    for (const id of idsOf(leftOut.filter(({ name }) => name === null))) await this.#parts.flows.cancel(id, isDue)
+    for (const id of idsOf(leftOut.filter(({ name }) => name === null))) {
+      await this.#dependencies.flows.cancel(id, isDue)
+    }
   }
 
   /** Makes each of these jobs ready if its delay or reservation has expired. Returns how many became ready. */
@@ -162,7 +164,7 @@ export class MySQLSweeps {
       `SELECT id FROM ${this.#tables.jobs} WHERE topic IN (?) AND ${isFailureExpired} LIMIT ${expiredFailuresMax}`,
       [topics]
     )
-    for (const id of idsOf(rows)) await this.#parts.flows.cancel(id, isFailureExpired)
+    for (const id of idsOf(rows)) await this.#dependencies.flows.cancel(id, isFailureExpired)
   }
 
   /**
@@ -191,6 +193,6 @@ export class MySQLSweeps {
     }
     const unswept = rows.filter(({ expired }) => Number(expired) === 1).map(({ topic }) => topic as Buffer)
     if (unswept.length > 0) await this.#cancelFailures(unswept)
-    return (isUpgraded && await this.#parts.debounces.tidy()) || ids.length + unswept.length > 0
+    return (isUpgraded && await this.#dependencies.debounces.tidy()) || ids.length + unswept.length > 0
   }
 }

@@ -157,14 +157,14 @@ export class MySQLTables {
   /** Whether the tables are known to have all that these jobs need. */
   canStore (jobs: ReadonlyArray<Partial<NewJob>>): boolean {
     return (this.#hasControl || !jobs.some(needsControl)) && (this.#isUpgraded || !jobs.some(needsUpgrade)) &&
-      (this.has('unique_id') || !jobs.some(needsUniqueId))
+      (this.has('unique_id') || !jobs.some(hasIdempotencyKey))
   }
 
   /** @throws RingMQError  if the tables lack what these jobs need, and cannot be changed now */
   async prepareFor (jobs: ReadonlyArray<Partial<NewJob>>): Promise<void> {
     if (jobs.some(needsControl)) await this.addControl()
     if (jobs.some(needsUpgrade)) await this.upgrade()
-    if (jobs.some(needsUniqueId)) await this.add('unique_id')
+    if (jobs.some(hasIdempotencyKey)) await this.add('unique_id')
   }
 
   /** Returns `assignments` and a comma for use in a `SET` clause, or '' if the table does not have `column` yet. */
@@ -327,4 +327,4 @@ export const creationOf = (table: string): string =>
 const needsControl = ({ debounceId, keepFailedMs }: Partial<NewJob>): boolean =>
   (debounceId ?? keepFailedMs) !== undefined
 const needsUpgrade = ({ debounceId, keepMs }: Partial<NewJob>): boolean => (debounceId ?? keepMs) !== undefined
-const needsUniqueId = ({ uniqueId }: Partial<NewJob>): boolean => uniqueId !== undefined
+const hasIdempotencyKey = ({ uniqueId }: Partial<NewJob>): boolean => uniqueId !== undefined

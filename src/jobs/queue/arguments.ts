@@ -69,7 +69,7 @@ export interface JobToPut extends PutOptions {
 
 /** Ten years. A longer duration is assumed to be a mistake. */
 const topicLengthMax = 200
-const uniqueIdBytesMax = 255
+const textBytesMax = 255
 const timingAdvice = "it belongs in a schedule's timing, beside every or cron"
 /** Hints for the error message when a caller uses an option name from BullMQ or from the command line. */
 const advice = new Map<string, string>([
@@ -163,7 +163,7 @@ export function checkedTopic (topic: unknown): string {
   throw invalidArgument('topic', topic, `a text of 1 to ${topicLengthMax} characters`)
 }
 
-export function checkedText (name: string, text: unknown, bytesMax = uniqueIdBytesMax): string | undefined {
+export function checkedText (name: string, text: unknown, bytesMax = textBytesMax): string | undefined {
   if (
     text === undefined ||
     (typeof text === 'string' && text !== '' && text.isWellFormed() && Buffer.byteLength(text) <= bytesMax)

@@ -37,7 +37,7 @@ export class RedisNode {
   /** When the newest link began its work, or will begin it. */
   #triedMs = 0
   #failures = 0
-  #cancelWatch: (() => void) | undefined
+  #cancelWatchdog: (() => void) | undefined
   #cancelReconnect: (() => void) | undefined
   /** Takes the urgent requests while this node is busy, and has its own links to the same server. */
   #nextLane: RedisNode | undefined
@@ -74,7 +74,7 @@ export class RedisNode {
   /** Closes the links. The caller takes care of the requests. */
   close (): void {
     this.#keepOnly(undefined)
-    this.#cancelWatch?.()
+    this.#cancelWatchdog?.()
     this.#nextLane?.close()
   }
 
@@ -84,7 +84,7 @@ export class RedisNode {
     request.among = this.requests.add(request)
     for (const link of this.#links) if (link.isServing) this.#send(link, request)
     if (this.#links.size === 0) this.#reconnect()
-    if (this.#cancelWatch === undefined) this.#watch()
+    if (this.#cancelWatchdog === undefined) this.#watch()
   }
 
   /** Closes the links that were made before this time. The requests on them are not at fault. */
@@ -126,8 +126,8 @@ export class RedisNode {
   #watch (): void {
     const silenceMs = silenceMsOf(this.#options.timeoutMs)
     const sinceMs = Math.max(this.#heardMs, this.#triedMs)
-    this.#cancelWatch = startDeadline(sinceMs + silenceMs, () => {
-      this.#cancelWatch = undefined
+    this.#cancelWatchdog = startDeadline(sinceMs + silenceMs, () => {
+      this.#cancelWatchdog = undefined
       if (this.requests.size === 0) return
       if (Math.max(this.#heardMs, this.#triedMs) <= sinceMs) {
         this.problem ??= failure(new Error(`${this.address} is silent`))

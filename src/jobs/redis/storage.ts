@@ -42,7 +42,7 @@ import {
   type JobInfo,
   type StoredJob
 } from '../storage/storage.ts'
-import { SuccessorWatch } from '../storage/successor-watch.ts'
+import { SuccessorWatchdog } from '../storage/successor-watchdog.ts'
 import { TurnBatch } from '../queue/turn-batch.ts'
 
 /** Options of `new RedisStorage()`. */
@@ -89,7 +89,9 @@ export class RedisStorage implements JobStorage {
   readonly reservedKeys: Map<number, string> = new BoundedMap(reservedKeysMax)
   readonly #options: RedisConnectionOptions
   readonly #prefix: string
-  readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)
+  readonly #successors = new SuccessorWatchdog(async topic =>
+    await this.#topics.run('settleSuccessors', topic, []) === 1
+  )
   readonly #statuses = new TurnBatch((jobs: PolledJob[]) => this.#results.statuses(jobs))
   readonly #lostClaims = new LostClaims()
   #connection: RedisConnection | undefined

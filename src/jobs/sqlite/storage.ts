@@ -40,7 +40,7 @@ import type {
   StoredLimits,
   StoredStatus
 } from '../storage/storage-features.ts'
-import { SuccessorWatch } from '../storage/successor-watch.ts'
+import { SuccessorWatchdog } from '../storage/successor-watchdog.ts'
 
 /** Options of `new SQLiteStorage()`. */
 export interface SQLiteStorageOptions {
@@ -81,7 +81,7 @@ export class SQLiteStorage implements JobStorage {
   readonly #control: SQLiteControl
   readonly #schedules: LocalSchedules
   /** Unblocks debounced jobs that workers of older RingMQ versions have left blocked, in all topics at once. */
-  readonly #successors = new SuccessorWatch(() => this.#transact(() => {
+  readonly #successors = new SuccessorWatchdog(() => this.#transact(() => {
     this.#control.unblockSuccessors()
     return this.#control.hasSuccessors
   }))

@@ -9,9 +9,9 @@ import type { Connection } from '../connection.ts'
 import type { Quotas } from '../gateway/quotas.ts'
 import type { Throttle } from '../gateway/throttle.ts'
 import type { Logins } from '../login/logins.ts'
-import { CommandRights, type CommandRightsParts } from './command-rights.ts'
+import { CommandRights, type CommandRightsDependencies } from './command-rights.ts'
 
-interface AdmissionParts extends CommandRightsParts {
+interface AdmissionDependencies extends CommandRightsDependencies {
   readonly logins: Pick<Logins, 'identify' | 'isReady'>
   readonly quotas?: Pick<Quotas, 'open'> | undefined
 }
@@ -29,7 +29,7 @@ export interface Admission {
 export type Admit = (
   connection: Pick<Connection, 'remote' | 'channel'>,
   listener: ListenerConfig,
-  port: CommandRightsParts['port'],
+  io: CommandRightsDependencies['io'],
   resume: () => void
 ) => Admission
 
@@ -37,10 +37,10 @@ export type Admit = (
 export function admit (
   connection: Pick<Connection, 'remote' | 'channel'>,
   listener: ListenerConfig,
-  parts: AdmissionParts,
+  dependencies: AdmissionDependencies,
   resume: () => void
 ): Admission {
-  const { logins, audit } = parts
+  const { logins, audit } = dependencies
   const caller = logins.identify(connection, listener)
   let rejection: string | undefined
   if (listener.tls === 'required' && !caller.isTls) rejection = 'the listener requires TLS'
@@ -49,14 +49,14 @@ export function admit (
   } else if (!logins.isReady && caller.principal !== adminPrincipal) {
     rejection = 'the broker has not reached the controller since its start'
   }
-  const admitted = rejection ?? parts.quotas?.open(connection.remote, resume)
+  const admitted = rejection ?? dependencies.quotas?.open(connection.remote, resume)
   const throttle = typeof admitted === 'string' ? undefined : admitted
   rejection = typeof admitted === 'string' ? admitted : throttle?.logIn(caller.principal)
   if (rejection !== undefined) audit.login(caller, { mechanism: caller.mechanism, failure: rejection })
   const ends = insecureKinds(caller, listener).map(kind => audit.insecure({ kind, ...caller }))
   return {
     caller,
-    rights: new CommandRights(caller, parts),
+    rights: new CommandRights(caller, dependencies),
     throttle,
     rejection,
     closed: () => {

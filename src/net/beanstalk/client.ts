@@ -14,7 +14,7 @@ import { ResponseQueue, type OpenCommand } from './response-queue.ts'
 import { responses, words, type ResponseText } from './response-text.ts'
 import type { CommandRights } from './command-rights.ts'
 import type { Command } from './command.ts'
-import type { JobRequester, JobRequestBody } from './jobs-port.ts'
+import type { JobRequester, JobRequestBody } from './jobs-io.ts'
 import type { Line } from './line.ts'
 import { Reservations } from './reservations.ts'
 import type { ClientHost } from './client-host.ts'
@@ -123,7 +123,7 @@ export class Client implements JobRequester {
 
   #endClaims (): void {
     this.#queue.eachOpen(({ command, token }) => {
-      if (isReserve(command)) this.#host.port.tell({ kind: 'end-claim', token })
+      if (isReserve(command)) this.#host.io.tell({ kind: 'end-claim', token })
     })
   }
 
@@ -143,11 +143,11 @@ export class Client implements JobRequester {
     })
     this.#abandon(claims, false)
     this.#abandon(this.#reservations.tokens(), true)
-    const { tubes, metrics: row } = this.#host
+    const { tubes, metrics: counters } = this.#host
     tubes.change(this.#referenced, -1, 0)
     for (const tube of this.#watched) tubes.change(tube, 0, -1)
-    if (this.#isProducer) row.add(metrics.jobProducers, -1)
-    if (this.#isWorker) row.add(metrics.jobWorkers, -1)
+    if (this.#isProducer) counters.add(metrics.jobProducers, -1)
+    if (this.#isWorker) counters.add(metrics.jobWorkers, -1)
   }
 
   // ---- commands: each method returns false if its command must wait for the responses to earlier commands
@@ -210,12 +210,12 @@ export class Client implements JobRequester {
     if (Number.isNaN(seconds)) return this.badFormat()
     if (!this.#begin(command, other, ownDelete)) return false
     this.#countAsWorker()
-    const { port, metrics: row } = this.#host
+    const { io, metrics: counters } = this.#host
     const part = this.#open(command)
     const open = this.#queue.at(part)
-    open.token = port.nextToken()
-    open.endsMs = seconds < 0 ? Infinity : port.now + seconds * 1000
-    row.add(metrics.jobWaits)
+    open.token = io.nextToken()
+    open.endsMs = seconds < 0 ? Infinity : io.now + seconds * 1000
+    counters.add(metrics.jobWaits)
     this.#claim(part, open)
     return true
   }
@@ -225,8 +225,8 @@ export class Client implements JobRequester {
    * reservations expires, so that the client can get `DEADLINE_SOON`.
    */
   #claim (part: number, { token, endsMs }: OpenCommand): void {
-    const { port } = this.#host
-    const waitMs = this.#mayWait ? Math.min(endsMs - port.now, this.#reservations.waitMs(port.now), claimMsMax) : 0
+    const { io } = this.#host
+    const waitMs = this.#mayWait ? Math.min(endsMs - io.now, this.#reservations.waitMs(io.now), claimMsMax) : 0
     const request: JobRequestBody = {
       kind: 'claim-jobs',
       tubes: this.#watched,
@@ -310,7 +310,7 @@ export class Client implements JobRequester {
   }
 
   #send (part: number, request: JobRequestBody, waitMs: number): void {
-    if (this.#rights === undefined) this.#host.port.ask(this, part, request, waitMs)
+    if (this.#rights === undefined) this.#host.io.ask(this, part, request, waitMs)
     else this.#rights.ask(this.#queue.at(part).command, this, part, request, waitMs)
   }
 
@@ -450,7 +450,7 @@ export class Client implements JobRequester {
       }, 0)
     } else {
       if (command.name === 'touch' && (reply as JobDone).isDone) {
-        this.#reservations.extend(open.reservation!, this.#host.port.now)
+        this.#reservations.extend(open.reservation!, this.#host.io.now)
       }
       command.respond!(this.#queue.write(part), reply as never, this.#host)
       this.#close(part)
@@ -458,7 +458,7 @@ export class Client implements JobRequester {
   }
 
   #claimed (part: number, open: OpenCommand, job: ClaimedJob | undefined): void {
-    const { now } = this.#host.port
+    const { now } = this.#host.io
     if (job !== undefined) {
       if (this.#hasLeft) this.#abandon([open.token], false)
       else this.#reservations.add(job.id, open.token, job.ttrMs, now)
@@ -485,18 +485,18 @@ export class Client implements JobRequester {
   }
 
   nextToken (): number {
-    return this.#host.port.nextToken()
+    return this.#host.io.nextToken()
   }
 
   /** Returns a unique id by which a new leader recognizes a retry. Requests with a reservation token need none. */
   retryToken (): RetryToken {
-    return { sender: 'beanstalkd', sequence: this.#host.port.nextToken(), ageMs: 0, timeoutMs: 0 }
+    return { sender: 'beanstalkd', sequence: this.#host.io.nextToken(), ageMs: 0, timeoutMs: 0 }
   }
 
   #abandon (tokens: readonly number[], wasReceived: boolean): void {
     const postpone = !wasReceived || this.#isShutdown
     if (tokens.length > 0) {
-      this.#host.port.ask(ignoreReply, 0, { kind: 'abandon-jobs', tokens, postpone, wasReceived }, 0)
+      this.#host.io.ask(ignoreReply, 0, { kind: 'abandon-jobs', tokens, postpone, wasReceived }, 0)
     }
   }
 

@@ -10,7 +10,7 @@ import type { Audit } from '../../security/audit.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Rights } from '../gateway/rights.ts'
 import type { Command } from './command.ts'
-import type { JobRequestBody, JobRequester, JobsPort } from './jobs-port.ts'
+import type { JobRequestBody, JobRequester, JobsIo } from './jobs-io.ts'
 
 const claimRight = jobRequests['claim-jobs'].right
 
@@ -22,21 +22,21 @@ const denied: JobDone = {
   isRepeated: false
 }
 
-export interface CommandRightsParts {
-  readonly port: JobsPort
+export interface CommandRightsDependencies {
+  readonly io: JobsIo
   readonly rights: Pick<Rights, 'allows' | 'shows'>
   readonly audit: Audit
 }
 
 export class CommandRights {
   readonly #caller: Caller
-  readonly #parts: CommandRightsParts
+  readonly #dependencies: CommandRightsDependencies
   /** The tubes that the client's last reserve waited on: those that it watched and was allowed to read. */
   #claimed: readonly string[] = []
 
-  constructor (caller: Caller, parts: CommandRightsParts) {
+  constructor (caller: Caller, dependencies: CommandRightsDependencies) {
     this.#caller = caller
-    this.#parts = parts
+    this.#dependencies = dependencies
   }
 
   /** Whether the ACLs allow a command on `tube`. Commands that go to the queue's leader use {@link ask} instead. */
@@ -48,7 +48,7 @@ export class CommandRights {
   ask (command: Command, requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void {
     const allowed = this.#apply(command, request)
     if (allowed === undefined) requester.onReply(part, denied)
-    else this.#parts.port.ask(this.#audited(command, allowed, requester), part, allowed, waitMs)
+    else this.#dependencies.io.ask(this.#audited(command, allowed, requester), part, allowed, waitMs)
   }
 
   /** Whether the watched tubes that the client may read have changed since its last reserve was sent. */
@@ -63,7 +63,7 @@ export class CommandRights {
     const caller = this.#caller
     if (right === 'internal') return undefined
     if (right === 'cluster') {
-      const { rights } = this.#parts
+      const { rights } = this.#dependencies
       return rights.allows(caller, name, Operation.Describe, ResourceType.Cluster, clusterResource)
         ? request
         : undefined
@@ -80,11 +80,11 @@ export class CommandRights {
   }
 
   #allows (name: string, operation: Operation, tube: string): boolean {
-    return this.#parts.rights.allows(this.#caller, name, operation, ResourceType.Topic, tubeResource(tube))
+    return this.#dependencies.rights.allows(this.#caller, name, operation, ResourceType.Topic, tubeResource(tube))
   }
 
   #readable (tubes: readonly string[]): readonly string[] {
-    const { rights } = this.#parts
+    const { rights } = this.#dependencies
     return tubes.filter(tube => rights.shows(this.#caller, claimRight, ResourceType.Topic, tubeResource(tube)))
   }
 
@@ -95,7 +95,7 @@ export class CommandRights {
       onReply: (part, reply) => {
         const resource = resourceText(ResourceType.Topic, tubeResource(tubeOf(request)))
         const detail = change(request as never)
-        this.#parts.audit.change(this.#caller, { api, resource, detail, failure: failureOf(reply) })
+        this.#dependencies.audit.change(this.#caller, { api, resource, detail, failure: failureOf(reply) })
         requester.onReply(part, reply)
       }
     }

@@ -148,7 +148,7 @@ export class Input implements Upload {
 
   memoryFree (): void {
     this.#waitsForMemory = false
-    this.#claim()
+    this.#acquireBody()
     this.resume()
   }
 
@@ -161,7 +161,7 @@ export class Input implements Upload {
   }
 
   /** @param isWhole  whether all of the body has arrived, so that it cannot stall */
-  #claim (isWhole = false): void {
+  #acquireBody (isWhole = false): void {
     this.#body = this.#pool.acquire(this.#bodyBytes, isWhole ? undefined : this)
     if (this.#body === undefined) {
       this.#waitsForMemory = true
@@ -269,7 +269,7 @@ export class Input implements Upload {
     const next = Math.min(end, at + this.#bodyBytes - this.#bodyEnd)
     const arrived = this.#bodyEnd + next - at
     const isWhole = arrived === this.#bodyBytes
-    if (this.#body === undefined && (isWhole || arrived >= stubBytes)) this.#claim(isWhole)
+    if (this.#body === undefined && (isWhole || arrived >= stubBytes)) this.#acquireBody(isWhole)
     if (this.#waitsForMemory) return at
     const body = this.#body ?? (this.#stub ??= new Uint8Array(Math.min(this.#bodyBytes, stubBytes)))
     body.set(bytes.subarray(at, next), this.#bodyEnd)

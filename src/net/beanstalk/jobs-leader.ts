@@ -17,7 +17,7 @@ import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
 import { type RandomSource, uint53 } from '../../base/prng.ts'
-import type { JobRequester, JobNotice, JobRequestBody, JobsPort } from './jobs-port.ts'
+import type { JobRequester, JobNotice, JobRequestBody, JobsIo } from './jobs-io.ts'
 import { dependsOnReferences } from './tube-references.ts'
 import type { Flushable, Gateway, TimeWaiter } from '../gateway/gateway.ts'
 import type { Requester } from '../gateway/requests-in-flight.ts'
@@ -45,7 +45,7 @@ const watchMs = 250
 /** How long a request waits for other threads to report the tubes in use, before it goes on with older data. */
 const reportMsMax = 5000
 
-export class JobsLeader implements JobsPort, TimeWaiter {
+export class JobsLeader implements JobsIo, TimeWaiter {
   readonly self: ActorId
   readonly #gateway: Gateway
   readonly #logger: Logger

@@ -8,7 +8,7 @@
  */
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { metrics, type Metric, type MetricRow } from '../../runtime/metrics/metrics.ts'
+import { metrics, type Metric, type ThreadCounters } from '../../runtime/metrics/metrics.ts'
 import { anonymousCaller, type Caller, originOf } from '../../security/caller.ts'
 import { Backlog } from '../backlog.ts'
 import { type ConnectionCapacity, logClosed, memoryShortageOf, rejectionOf, stopReason } from '../client-policy.ts'
@@ -22,10 +22,10 @@ import type { Quotas } from '../gateway/quotas.ts'
 import type { Gateway, ProtocolServer } from '../gateway/gateway.ts'
 import type { RecentTraffic } from '../gateway/recent-traffic.ts'
 import { nodeSockets } from '../node-sockets.ts'
-import { UploadWatch } from '../upload-watch.ts'
+import { UploadWatchdog } from '../upload-watchdog.ts'
 import { WriteJoiner } from '../write-joiner.ts'
 import type { Admit } from './admission.ts'
-import type { JobsPort } from './jobs-port.ts'
+import type { JobsIo } from './jobs-io.ts'
 import { Session, type SessionHost } from './session.ts'
 import type { ProcessStats } from './stats.ts'
 import { TubeReferences } from './tube-references.ts'
@@ -54,9 +54,9 @@ export interface JobsServerOptions extends ConnectionCapacity {
   total(metric: Metric, index?: number): number
 }
 
-export interface JobsServerParts {
-  readonly port: JobsPort
-  readonly metrics: MetricRow
+export interface JobsServerDependencies {
+  readonly io: JobsIo
+  readonly metrics: ThreadCounters
   readonly logger: Logger
   readonly sockets?: ClientSockets
   readonly traffic?: RecentTraffic
@@ -79,16 +79,16 @@ const describe = ({ connection, meter, openCommands, throttle }: Session, caller
 })
 
 export class JobsServer implements ProtocolServer, SessionHost {
-  readonly port: JobsPort
+  readonly io: JobsIo
   readonly pool: FramePool
   readonly backlog: Backlog
   readonly tubes: TubeReferences
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly jobBytesMax: number
   isDraining = false
   readonly #options: JobsServerOptions
-  readonly #parts: JobsServerParts
-  readonly #uploads: UploadWatch
+  readonly #dependencies: JobsServerDependencies
+  readonly #uploads: UploadWatchdog
   readonly #warnings: RateLimitedLogger
   readonly #sockets: ClientSockets | undefined
   readonly #traffic: RecentTraffic | undefined
@@ -101,26 +101,26 @@ export class JobsServer implements ProtocolServer, SessionHost {
   #quotas: Quotas | undefined
   #next = 1
 
-  constructor (options: JobsServerOptions, parts: JobsServerParts) {
-    this.port = parts.port
-    const { memory } = parts
+  constructor (options: JobsServerOptions, dependencies: JobsServerDependencies) {
+    this.io = dependencies.io
+    const { memory } = dependencies
     this.pool = new FramePool(Math.min(options.memoryBytes, memory.threadShareBytes / 8))
-    this.#uploads = new UploadWatch(this.pool, memory, parts.sockets ?? nodeSockets)
+    this.#uploads = new UploadWatchdog(this.pool, memory, dependencies.sockets ?? nodeSockets)
     this.backlog = new Backlog(backlogShare * options.memoryBytes, memory)
-    this.tubes = new TubeReferences(parts.port)
-    this.metrics = parts.metrics
+    this.tubes = new TubeReferences(dependencies.io)
+    this.metrics = dependencies.metrics
     this.jobBytesMax = options.jobBytesMax
     this.#options = options
-    this.#parts = parts
-    this.#warnings = new RateLimitedLogger(parts.logger)
-    this.#sockets = parts.sockets
-    this.#traffic = parts.traffic
-    this.#admit = parts.admit
+    this.#dependencies = dependencies
+    this.#warnings = new RateLimitedLogger(dependencies.logger)
+    this.#sockets = dependencies.sockets
+    this.#traffic = dependencies.traffic
+    this.#admit = dependencies.admit
   }
 
   /** Starts a session on an accepted socket. */
   accept (handle: unknown, remote: string, listener: ListenerConfig): void {
-    const admission = this.#admit?.({ remote, channel: channelOf(handle) }, listener, this.port, () => session.dirty())
+    const admission = this.#admit?.({ remote, channel: channelOf(handle) }, listener, this.io, () => session.dirty())
     const admitted = admission?.rejection ?? this.#quotas?.openAnonymous(remote, () => session.dirty())
     const count = this.#options.total(metrics.jobConnections)
     const rejection = this.isDraining
@@ -128,7 +128,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
       : typeof admitted === 'string'
       ? admitted
       : rejectionOf(handle, count, this.#options, 'for jobs') ??
-        memoryShortageOf(count + this.#options.total(metrics.connections), this.#parts.memory)
+        memoryShortageOf(count + this.#options.total(metrics.connections), this.#dependencies.memory)
     const session: Session = new Session(this, admission, owner => new Connection({
       id: this.#next++,
       handle,
@@ -139,7 +139,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
       shared: this.#shared,
       pool: this.pool,
       joiner: this.#joiner,
-      responses: this.#parts.responses,
+      responses: this.#dependencies.responses,
       sockets: this.#sockets
     }))
     if (typeof admitted === 'object') session.throttle = admitted
@@ -159,10 +159,10 @@ export class JobsServer implements ProtocolServer, SessionHost {
 
   closed (session: Session): void {
     const caller = this.#sessions.get(session)
-    if (caller !== undefined) this.#traffic?.collect(describe(session, caller), this.port.now)
+    if (caller !== undefined) this.#traffic?.collect(describe(session, caller), this.io.now)
     this.#sessions.delete(session)
     this.metrics.add(metrics.jobConnections, -1)
-    logClosed(this.#warnings, session.connection, this.port.now, 'connection of a job client closed')
+    logClosed(this.#warnings, session.connection, this.io.now, 'connection of a job client closed')
   }
 
   clients (): ConnectedClient[] {
@@ -181,7 +181,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
   /** Closes slow connections and tells the leader again which tubes are in use. Call it every few seconds. */
   sweep (elapsedMs: number): void {
     for (const session of this.#sessions.keys()) {
-      session.meter.add(session.connection.takeTraffic(), this.port.now)
+      session.meter.add(session.connection.takeTraffic(), this.io.now)
       session.sweep(elapsedMs)
     }
     this.tubes.sweep(this.#sessions.size > 0)

@@ -52,7 +52,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
    */
   constructor (host: SessionHost, admission: Admission | undefined, open: (session: Session) => Connection) {
     this.#host = host
-    this.meter = new TrafficMeter(host.port.now)
+    this.meter = new TrafficMeter(host.io.now)
     this.#admission = admission
     this.throttle = admission?.throttle
     this.#ignoresInput = admission?.rejection !== undefined
@@ -214,7 +214,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     }
     if (this.#isDirty) return
     this.#isDirty = true
-    this.#host.port.flushAtTurnEnd(this)
+    this.#host.io.flushAtTurnEnd(this)
   }
 
   /** Sends the responses that were produced during this event loop turn. */

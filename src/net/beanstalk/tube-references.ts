@@ -2,7 +2,7 @@
  * Counts the clients of a thread that use or watch each tube. The counts are sent to the leader, because a tube exists
  * as long as a client refers to it.
  */
-import type { JobRequestBody, JobsPort } from './jobs-port.ts'
+import type { JobRequestBody, JobsIo } from './jobs-io.ts'
 
 /**
  * Limits the rate of updates to the leader. Each update lists all tubes, so updates are spaced to send at most this
@@ -19,14 +19,14 @@ const defaultTube = 'default'
 export const dependsOnReferences = ({ kind }: JobRequestBody): boolean => kind === 'list-tubes' || kind === 'pause-tube'
 
 export class TubeReferences {
-  readonly #port: JobsPort
+  readonly #io: JobsIo
   readonly #counts = new Map<string, { using: number, watching: number }>([[defaultTube, { using: 0, watching: 0 }]])
   #hasChanged = false
   #sentMs = -Infinity
   #isInFlight = false
 
-  constructor (port: JobsPort) {
-    this.#port = port
+  constructor (io: JobsIo) {
+    this.#io = io
   }
 
   /** Whether one more client can refer to the tube. */
@@ -42,18 +42,18 @@ export class TubeReferences {
     counts.watching += watching
     if (counts.using === 0 && counts.watching === 0 && tube !== defaultTube) this.#counts.delete(tube)
     this.#hasChanged = true
-    this.#port.turnEnd()
+    this.#io.turnEnd()
   }
 
   /** Sends each tube's client counts to the leader if they have changed, unless they were sent too recently. */
   maybeTell (): void {
-    if (!this.#hasChanged || this.#isInFlight || this.#port.now - this.#sentMs < this.#counts.size / tubesPerMs) return
+    if (!this.#hasChanged || this.#isInFlight || this.#io.now - this.#sentMs < this.#counts.size / tubesPerMs) return
     this.#send()
-    if (this.#counts.size <= unconfirmedTubesMax || this.#port.confirmTubes === undefined) return
+    if (this.#counts.size <= unconfirmedTubesMax || this.#io.confirmTubes === undefined) return
     this.#isInFlight = true
-    this.#port.confirmTubes(() => {
+    this.#io.confirmTubes(() => {
       this.#isInFlight = false
-      this.#port.turnEnd()
+      this.#io.turnEnd()
     })
   }
 
@@ -69,10 +69,10 @@ export class TubeReferences {
 
   #send (): void {
     this.#hasChanged = false
-    this.#sentMs = this.#port.now
-    this.#port.tell({
+    this.#sentMs = this.#io.now
+    this.#io.tell({
       kind: 'use-tubes',
-      from: this.#port.self,
+      from: this.#io.self,
       tubes: Array.from(this.#counts, ([name, { using, watching }]) => [name, using, watching] as const)
     })
   }

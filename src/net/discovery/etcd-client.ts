@@ -25,7 +25,7 @@ const keysMax = 10_000
 /** A lease id. It has 64 bits, so it is kept as a string. */
 export type Lease = string
 
-export interface EtcdPort {
+export interface EtcdIo {
   /** Writes the key unless it exists, and returns the value that it has afterwards. */
   putOnce(key: string, value: string): Promise<string>
   /** Writes a key that is deleted when `lease` ends. Returns false if the lease no longer exists. */
@@ -71,7 +71,7 @@ const remedies: ReadonlyArray<[pattern: RegExp, remedy: string]> = [
 
 type Json = Readonly<Record<string, unknown>>
 
-export class EtcdClient implements EtcdPort {
+export class EtcdClient implements EtcdIo {
   readonly #endpoints: readonly string[]
   readonly #timeoutMs: number
   readonly #access: EtcdAccess

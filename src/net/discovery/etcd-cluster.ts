@@ -11,7 +11,7 @@
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import type { MemberId, NodeId } from '../../base/ids.ts'
-import type { EtcdPort, Lease } from './etcd-client.ts'
+import type { EtcdIo, Lease } from './etcd-client.ts'
 import { DiscoveryError, founderOf, type Joined } from './membership.ts'
 import { readDiscovered } from './responses.ts'
 import { askToJoin, type Newcomer, reasonOf } from './newcomer.ts'
@@ -33,12 +33,12 @@ export interface BrokerRecord extends ClusterRecord {
 }
 
 export class EtcdCluster {
-  readonly #etcd: EtcdPort
+  readonly #etcd: EtcdIo
   readonly #clusterKey: string
   readonly #brokersPrefix: string
 
   /** @param name  the setting `cluster_name` */
-  constructor (etcd: EtcdPort, name: string) {
+  constructor (etcd: EtcdIo, name: string) {
     this.#etcd = etcd
     this.#clusterKey = `/ringmq/${name}/cluster`
     this.#brokersPrefix = `/ringmq/${name}/brokers/`

@@ -31,12 +31,12 @@ export type ClientsRequest = ListConnections | CloseConnection | ListAudit | Lis
 export interface ConnectionsListed extends Reply {
   readonly kind: 'connections-listed'
   readonly total: number
-  readonly connections: readonly ConnectionRow[]
+  readonly connections: readonly ConnectionEntry[]
 }
 export interface ConnectionClosed extends Reply {
   readonly kind: 'connection-closed'
   /** Absent if the thread has no such connection. */
-  readonly connection?: ConnectionRow
+  readonly connection?: ConnectionEntry
 }
 export interface AuditListed extends Reply {
   readonly kind: 'audit-listed'
@@ -48,9 +48,9 @@ export interface TrafficListed extends Reply {
 }
 export type ClientsReply = ConnectionsListed | ConnectionClosed | AuditListed | TrafficListed
 
-export type ConnectionRow = ReturnType<typeof rowOf>
+export type ConnectionEntry = ReturnType<typeof entryOf>
 
-export const busiestFirst = (a: ConnectionRow, b: ConnectionRow): number =>
+export const busiestFirst = (a: ConnectionEntry, b: ConnectionEntry): number =>
   b.bytesInPerSecond + b.bytesOutPerSecond - a.bytesInPerSecond - a.bytesOutPerSecond || a.ageMs - b.ageMs
 
 export function respondAboutClients (
@@ -63,7 +63,7 @@ export function respondAboutClients (
   if (request.kind === 'close-connection') {
     const client = clients().find(one => idOf(one) === request.id)
     client?.connection.destroy('an administrator has disconnected the client')
-    return { kind: 'connection-closed', correlation, ...client && { connection: rowOf(client, nowMs) } }
+    return { kind: 'connection-closed', correlation, ...client && { connection: entryOf(client, nowMs) } }
   }
   if (request.kind === 'list-traffic') {
     for (const client of clients()) traffic.collect(client, nowMs)
@@ -76,17 +76,17 @@ export function respondAboutClients (
     const lines = (audit.recent?.(request.event) ?? []).filter(matches).sort().reverse()
     return { kind: 'audit-listed', correlation, lines: lines.slice(0, request.limit) }
   }
-  const rows = clients().map(client => rowOf(client, nowMs))
+  const entries = clients().map(client => entryOf(client, nowMs))
     .filter(({ principal, clientId, address }) => [principal, clientId, address].some(matches))
-  const connections = rows.sort(busiestFirst).slice(0, request.limit)
-  return { kind: 'connections-listed', correlation, total: rows.length, connections }
+  const connections = entries.sort(busiestFirst).slice(0, request.limit)
+  return { kind: 'connections-listed', correlation, total: entries.length, connections }
 }
 
 /** Returns a connection's admin API id. Connection numbers repeat after a restart, so the start time is added. */
 const idOf = ({ protocol, connection, meter }: ConnectedClient): string =>
   `${protocol === 'beanstalk' ? 'b' : 'k'}${connection.id}.${Math.floor(meter.startedAtMs).toString(36)}`
 
-function rowOf (client: ConnectedClient, nowMs: number) {
+function entryOf (client: ConnectedClient, nowMs: number) {
   const { protocol, connection, meter, caller, clientId, openedAtMs, requestsInFlight, throttleMs } = client
   return {
     id: idOf(client),

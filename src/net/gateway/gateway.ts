@@ -9,7 +9,7 @@
  * gateway makes the connection wait.
  */
 import { emptyList } from '../../base/collections/empty-list.ts'
-import { SharedWatches } from './shared-watches.ts'
+import { SharedSubscriptions } from './shared-subscriptions.ts'
 import type {
   MetadataChanged,
   MetadataImage,
@@ -66,8 +66,8 @@ export const bytesInFlightMax = 16 * 1024 * 1024
 const requestsPerFrame = 2048
 /** Long polls leave this many of the requests in flight to others, so that idle consumers cannot block the thread. */
 const keptFromPolls = 32_768
-/** How long a long poll waits at most if it cannot watch all its partitions. Its client then asks again. */
-export const unwatchedMsMax = 500
+/** How long a long poll waits at most if it cannot subscribe to all its partitions. Its client then asks again. */
+export const unsubscribedMsMax = 500
 
 export interface GatewayOptions {
   readonly self: ActorId
@@ -176,7 +176,7 @@ export class Gateway implements Actor {
   scheduleWarnings: (() => string[]) | undefined
   /** Returns warnings about the TLS certificates of this thread's clients, for `security status`. */
   tlsWarnings: (() => string[]) | undefined
-  readonly sharedWatches: SharedWatches = new SharedWatches(this)
+  readonly sharedSubscriptions: SharedSubscriptions = new SharedSubscriptions(this)
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
 

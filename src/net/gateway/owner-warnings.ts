@@ -1,5 +1,5 @@
 /** Lists, for `security status`, the stored work (such as schedules) whose owner is missing or has lost its rights. */
-import { claimWarning } from './claims.ts'
+import { retryOwnerWarning } from './retry-owners.ts'
 import type { Gateway } from './gateway.ts'
 
 /** The most warnings that a thread lists about schedules, or a broker about retry and dead-letter topics. */
@@ -18,9 +18,9 @@ export function firstWarnings (warnings: Iterable<string>, noun: string): string
  * Warns about topics that are set to receive a consumer group's failed messages, if that setting has no valid owner. To
  * avoid duplicates, only the broker that leads a topic's partition 0 reports it.
  */
-export function claimWarnings (gateway: Gateway): string[] {
+export function retryOwnerWarnings (gateway: Gateway): string[] {
   const { metadata, rights } = gateway
   if (rights === undefined) return []
   const led = [...metadata.topics()].filter(({ partitions }) => partitions[0]?.leader === metadata.cluster.self)
-  return firstWarnings(led.flatMap(topic => claimWarning(topic, gateway) ?? []), 'claims')
+  return firstWarnings(led.flatMap(topic => retryOwnerWarning(topic, gateway) ?? []), 'claims')
 }

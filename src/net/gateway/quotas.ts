@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { Message } from '../../base/effect.ts'
-import { type MetricRow, metrics, quotaNames } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics, quotaNames } from '../../runtime/metrics/metrics.ts'
 import type { TimerId } from '../../runtime/actor.ts'
 import { anonymousPrincipal, type Caller, hostOf } from '../../security/caller.ts'
 import type { ConnectionCounts } from '../../runtime/threads/connection-counts.ts'
@@ -25,14 +25,14 @@ export interface QuotaGateway {
   cancelTimer(timer: TimerId): void
 }
 
-export interface QuotasParts {
+export interface QuotasDependencies {
   readonly gateway: QuotaGateway
   readonly security: Pick<SecurityCache, 'tables' | 'onChange'>
   /** The network actors of all threads. */
   readonly gateways: readonly ActorId[]
   readonly connections: ConnectionCounts
   readonly clock: Pick<Clock, 'monotonicMs'>
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
 }
 
 const reportMs = 100
@@ -40,20 +40,20 @@ const reportMs = 100
 const addressKey = (host: string): string => `ip ${host}`
 
 export class Quotas implements ThrottleHost {
-  readonly #parts: QuotasParts
+  readonly #dependencies: QuotasDependencies
   readonly #buckets = new QuotaBuckets()
   #isReportDue = false
   revision = 0
 
-  constructor (parts: QuotasParts) {
-    this.#parts = parts
-    parts.security.onChange(({ quotas }) => {
+  constructor (dependencies: QuotasDependencies) {
+    this.#dependencies = dependencies
+    dependencies.security.onChange(({ quotas }) => {
       if (quotas) this.revision++
     })
   }
 
   get stored (): ThrottleHost['stored'] {
-    return this.#parts.security.tables.quotas
+    return this.#dependencies.security.tables.quotas
   }
 
   /**
@@ -105,11 +105,11 @@ export class Quotas implements ThrottleHost {
   // ---- what throttles use (ThrottleHost)
 
   nowMs (): number {
-    return this.#parts.clock.monotonicMs()
+    return this.#dependencies.clock.monotonicMs()
   }
 
   later (delayMs: number, timeUp: () => void): () => void {
-    const { gateway } = this.#parts
+    const { gateway } = this.#dependencies
     const timer = gateway.onTimer(delayMs, { timeUp })
     return () => gateway.cancelTimer(timer)
   }
@@ -123,11 +123,11 @@ export class Quotas implements ThrottleHost {
   }
 
   countThrottle (name: QuotaName): void {
-    this.#parts.metrics.add(metrics.quotaThrottles, 1, quotaNames.indexOf(name))
+    this.#dependencies.metrics.add(metrics.quotaThrottles, 1, quotaNames.indexOf(name))
   }
 
   addConnection (key: string, limit: Limit | undefined): string | undefined {
-    const total = this.#parts.connections.change(key, 1)
+    const total = this.#dependencies.connections.change(key, 1)
     if (limit === undefined || total <= limit.value) return undefined
     this.removeConnection(key)
     this.countThrottle(limit.name)
@@ -135,11 +135,11 @@ export class Quotas implements ThrottleHost {
   }
 
   removeConnection (key: string): void {
-    this.#parts.connections.change(key, -1)
+    this.#dependencies.connections.change(key, -1)
   }
 
   #report (): void {
-    const { gateway, gateways } = this.#parts
+    const { gateway, gateways } = this.#dependencies
     this.#isReportDue = false
     const report: QuotaReport = { kind: 'quota-report', spent: this.#buckets.report() }
     for (const other of gateways) if (other !== gateway.self) gateway.tell<QuotaReport>(other, report)

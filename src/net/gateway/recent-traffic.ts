@@ -11,7 +11,7 @@ import {
   ranked,
   sourceOf,
   type TrafficReport,
-  type TrafficRow
+  type TrafficEntry
 } from '../../protocol/domain/traffic.ts'
 import { shortName } from '../traffic-meter.ts'
 import type { ConnectedClient } from './connected-client.ts'
@@ -25,7 +25,7 @@ export const sourcesMax = 256
 
 interface Period {
   readonly startMs: number
-  readonly tables: Record<Grouping, Map<string, TrafficRow>>
+  readonly tables: Record<Grouping, Map<string, TrafficEntry>>
 }
 
 export class RecentTraffic {
@@ -37,7 +37,7 @@ export class RecentTraffic {
     if (isInHandshake && nowMs - meter.startedAtMs < handshakeMsMax) return
     const counts = meter.takeCounts(connection.latestTraffic)
     if (counts === undefined) return
-    const row = {
+    const entry = {
       principal: shortName(caller.principal),
       clientId: shortName(clientId ?? meter.firstClientId),
       protocol,
@@ -47,7 +47,7 @@ export class RecentTraffic {
     const { tables } = this.#advance(nowMs)
     for (const grouping of groupings) {
       const table = tables[grouping]
-      addTraffic(table, sourceOf(grouping, row), row)
+      addTraffic(table, sourceOf(grouping, entry), entry)
       if (table.size < sourcesMax) continue
       for (const quiet of ranked([...table.values()]).slice(sourcesMax / 2)) table.delete(sourceOf(grouping, quiet))
     }

@@ -15,7 +15,7 @@ import {
   type OwnPartitions,
   ownPartitions
 } from '../gateway/cluster-status.ts'
-import { settingsInForce } from '../gateway/claims.ts'
+import { settingsInForce } from '../gateway/retry-owners.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { monitorHost, type MonitorResponded } from '../gateway/monitor-queries.ts'
 import { GroupLagReader } from './group-lag.ts'

@@ -11,7 +11,7 @@ import type { Connection } from '../connection.ts'
 import type { Rights } from '../gateway/rights.ts'
 import type { AttemptOptions, LoginResult, Logins } from '../login/logins.ts'
 
-export interface HttpGuardParts {
+export interface HttpGuardDependencies {
   readonly logins: Pick<Logins, 'identify' | 'byPassword' | 'byToken'>
   readonly rights: Pick<Rights, 'allows'>
   readonly audit: Audit
@@ -40,7 +40,7 @@ const attempt = { mayBeStale: true }
 /** Returns undefined if the request is allowed. */
 export async function guard (
   { connection, listener, path, authorization }: GuardedRequest,
-  { logins, rights, audit }: HttpGuardParts
+  { logins, rights, audit }: HttpGuardDependencies
 ): Promise<Rejection | undefined> {
   let caller = logins.identify(connection, listener)
   const schemes = schemesOf(listener, caller)
@@ -69,7 +69,7 @@ export function schemesOf ({ mechanisms }: ListenerConfig, { isTls }: Pick<Calle
 
 /** Logs in with the `Authorization` header. Returns undefined if it is missing, or its scheme is not offered. */
 export async function logInByHeader (
-  logins: HttpGuardParts['logins'],
+  logins: HttpGuardDependencies['logins'],
   origin: Caller,
   schemes: readonly Scheme[],
   authorization: string | undefined,

@@ -3,7 +3,13 @@
  * It is loaded with the first page, so a broker that is never scraped does not pay for it.
  */
 import type { Registry as PromRegistry } from 'prom-client'
-import { type Metric, type MetricRow, metricList, metricRows, metrics } from '../../runtime/metrics/metrics.ts'
+import {
+  type Metric,
+  type ThreadCounters,
+  metricList,
+  countersByThread,
+  metrics
+} from '../../runtime/metrics/metrics.ts'
 import { residentBytes } from '../../runtime/metrics/resident-memory.ts'
 import { topicMetricList, topicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import type { OwnPartitions } from '../gateway/cluster-status.ts'
@@ -77,14 +83,16 @@ export async function metricsPage (
     }
     registry.registerMetric(metric as unknown as Parameters<typeof registry.registerMetric>[0])
   }
-  const rows = metricRows(shared)
+  const allCounters = countersByThread(shared)
   for (const metric of metricList) {
     const name = `ringmq_${metric.name}`
-    const samples = metric.kind === 'histogram' ? histogramSamples(metric, name, rows) : sumSamples(metric, rows, names)
+    const samples = metric.kind === 'histogram'
+      ? histogramSamples(metric, name, allCounters)
+      : sumSamples(metric, allCounters, names)
     const isReadiness = metric === metrics.catchingUpReplicas
     add(name, metric.kind, metric.help, isReadiness ? [{ labels: {}, value: facts.replicasBehind }] : samples)
     if (metric.perThread) {
-      add(`ringmq_thread_${metric.name}`, metric.kind, `${metric.help}, by thread`, threadSamples(metric, rows))
+      add(`ringmq_thread_${metric.name}`, metric.kind, `${metric.help}, by thread`, threadSamples(metric, allCounters))
     }
   }
   const { version, isController, partitions, topics, slots, groups, tubes } = facts
@@ -158,13 +166,15 @@ export async function metricsPage (
   }
 }
 
-const sum = (metric: Metric, rows: readonly MetricRow[], index: number): number =>
-  rows.reduce((total, row) => total + row.at(metric, index), 0)
+const sum = (metric: Metric, allCounters: readonly ThreadCounters[], index: number): number =>
+  allCounters.reduce((total, counters) => total + counters.at(metric, index), 0)
 
-function sumSamples (metric: Metric, rows: readonly MetricRow[], names: LabelNames): Sample[] {
+function sumSamples (metric: Metric, allCounters: readonly ThreadCounters[], names: LabelNames): Sample[] {
   const { label } = metric
   const valueAt = (index: number): number =>
-    metric.isMax ? Math.max(...rows.map(row => row.at(metric, index))) : sum(metric, rows, index)
+    metric.isMax
+      ? Math.max(...allCounters.map(counters => counters.at(metric, index)))
+      : sum(metric, allCounters, index)
   if (label === undefined) return [{ labels: {}, value: valueAt(0) }]
   return label.values.flatMap((text, index) => {
     const name = label.name in names ? names[label.name]!(Number(text)) : text
@@ -173,21 +183,21 @@ function sumSamples (metric: Metric, rows: readonly MetricRow[], names: LabelNam
   })
 }
 
-function threadSamples (metric: Metric, rows: readonly MetricRow[]): Sample[] {
-  return rows.map((row, index) => ({
+function threadSamples (metric: Metric, allCounters: readonly ThreadCounters[]): Sample[] {
+  return allCounters.map((counters, index) => ({
     labels: { thread: index === 0 ? 'main' : String(index - 1) },
-    value: row.at(metric)
+    value: counters.at(metric)
   }))
 }
 
-function histogramSamples (metric: Metric, name: string, rows: readonly MetricRow[]): Sample[] {
+function histogramSamples (metric: Metric, name: string, allCounters: readonly ThreadCounters[]): Sample[] {
   const samples: Sample[] = []
   let count = 0
   for (let bucket = 0; bucket <= metric.bounds.length; bucket++) {
-    count += sum(metric, rows, bucket)
+    count += sum(metric, allCounters, bucket)
     samples.push({ metricName: `${name}_bucket`, labels: { le: metric.bounds[bucket] ?? '+Inf' }, value: count })
   }
-  samples.push({ metricName: `${name}_sum`, labels: {}, value: sum(metric, rows, metric.bounds.length + 1) })
+  samples.push({ metricName: `${name}_sum`, labels: {}, value: sum(metric, allCounters, metric.bounds.length + 1) })
   samples.push({ metricName: `${name}_count`, labels: {}, value: count })
   return samples
 }

@@ -8,19 +8,19 @@ import type { MetricsPage } from './metrics-page.ts'
 /** The pause and the waits for the page's figures must stay well below the ten seconds that a scrape may take. */
 export const pagePause = { lengthMin: 2 ** 20, ms: 2000 }
 
-interface Parts {
+interface Dependencies {
   readonly memory: Pick<Gateway['memory'], 'isOverloaded'>
   readonly later: (delayMs: number, callback: () => void) => void
   readonly render: () => Promise<MetricsPage>
 }
 
 export class SharedPage {
-  readonly #parts: Parts
+  readonly #dependencies: Dependencies
   #rendering: Promise<MetricsPage> | undefined
   #wasLarge = false
 
-  constructor (parts: Parts) {
-    this.#parts = parts
+  constructor (dependencies: Dependencies) {
+    this.#dependencies = dependencies
   }
 
   async read (): Promise<MetricsPage> {
@@ -28,7 +28,7 @@ export class SharedPage {
   }
 
   async #render (): Promise<MetricsPage> {
-    const { memory, later, render } = this.#parts
+    const { memory, later, render } = this.#dependencies
     if (this.#wasLarge && memory.isOverloaded) await new Promise<void>(resolve => later(pagePause.ms, resolve))
     const page = await render()
     this.#wasLarge = page.text.length >= pagePause.lengthMin

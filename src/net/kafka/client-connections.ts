@@ -1,7 +1,7 @@
 /** The Kafka connections of one thread. Enforces the connection limit, closes idle connections and counts traffic. */
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type Metric, type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type Metric, type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
 import {
   type ConnectionCapacity,
@@ -19,7 +19,7 @@ import { type FrameMemory, FramePool } from '../frame-pool.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import type { Quotas } from '../gateway/quotas.ts'
 import type { Throttle } from '../gateway/throttle.ts'
-import { UploadWatch } from '../upload-watch.ts'
+import { UploadWatchdog } from '../upload-watchdog.ts'
 import { WriteJoiner } from '../write-joiner.ts'
 import type { KafkaLogins } from './login/kafka-logins.ts'
 import { ConnectionMoves, type MoveOptions, type Parcel } from './moves/connection-moves.ts'
@@ -48,9 +48,9 @@ export interface ConnectionOptions extends ConnectionCapacity {
   readonly moves?: MoveOptions | undefined
 }
 
-export interface ConnectionParts {
+export interface ConnectionDependencies {
   readonly gateway: Gateway
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly logger: Logger
   /** Undefined if security is off. */
   readonly logins?: KafkaLogins | undefined
@@ -61,10 +61,10 @@ export interface ConnectionParts {
 export class ClientConnections {
   readonly moves: ConnectionMoves | undefined
   readonly #options: ConnectionOptions
-  readonly #parts: ConnectionParts
+  readonly #dependencies: ConnectionDependencies
   readonly #host: SessionHost
   readonly #pool: FramePool
-  readonly #uploads: UploadWatch
+  readonly #uploads: UploadWatchdog
   readonly #shared = new Uint8Array(Buffer.allocUnsafeSlow(sharedReadBytes).buffer)
   readonly #joiner = new WriteJoiner(joinedBytesMax)
   readonly #writer = new Writer(undefined, 'cut')
@@ -74,23 +74,23 @@ export class ClientConnections {
   #next = 1
 
   /** @param host  serves the requests, and calls {@link closed} */
-  constructor (options: ConnectionOptions, parts: ConnectionParts, host: SessionHost) {
+  constructor (options: ConnectionOptions, dependencies: ConnectionDependencies, host: SessionHost) {
     this.#options = options
-    this.#parts = parts
+    this.#dependencies = dependencies
     this.#host = host
-    this.#warnings = new RateLimitedLogger(parts.logger)
-    this.#pool = parts.logins?.pool ?? new FramePool(options.requestMemoryBytes)
-    this.#uploads = new UploadWatch(this.#pool, parts.gateway.memory, parts.sockets ?? nodeSockets)
+    this.#warnings = new RateLimitedLogger(dependencies.logger)
+    this.#pool = dependencies.logins?.pool ?? new FramePool(options.requestMemoryBytes)
+    this.#uploads = new UploadWatchdog(this.#pool, dependencies.gateway.memory, dependencies.sockets ?? nodeSockets)
     this.#surplus = new SurplusConnections({
       host,
       countMax: options.surplusMax,
-      metrics: parts.metrics,
-      logger: parts.logger
+      metrics: dependencies.metrics,
+      logger: dependencies.logger
     })
     this.moves = options.moves && new ConnectionMoves(options.moves, {
-      gateway: parts.gateway,
-      sockets: parts.sockets ?? nodeSockets,
-      metrics: parts.metrics,
+      gateway: dependencies.gateway,
+      sockets: dependencies.sockets ?? nodeSockets,
+      metrics: dependencies.metrics,
       adopt: (handle, parcel) => this.#adopt(handle, parcel)
     })
   }
@@ -135,7 +135,7 @@ export class ClientConnections {
   }
 
   #admit (handle: unknown, remote: string, resume: () => void): Throttle | string | undefined {
-    const { gateway: { quotas }, logins } = this.#parts
+    const { gateway: { quotas }, logins } = this.#dependencies
     if (quotas === undefined || logins !== undefined) return quotas?.open(remote, resume)
     // No administrator can log in to lift a limit on connections that is too low, so the HTTP API must get in.
     const { delegated } = channelOf(handle)
@@ -154,13 +154,13 @@ export class ClientConnections {
   #findPlace (handle: unknown): string | undefined {
     const { elsewhere } = this.#options
     const count = this.#placesTaken
-    const jobClients = this.#parts.metrics.at(metrics.jobConnections) + elsewhere(metrics.jobConnections)
+    const jobClients = this.#dependencies.metrics.at(metrics.jobConnections) + elsewhere(metrics.jobConnections)
     const rejectionAt = (taken: number): string | undefined =>
       rejectionOf(handle, taken, this.#options) ??
-        memoryShortageOf(taken + jobClients, this.#parts.gateway.memory)
+        memoryShortageOf(taken + jobClients, this.#dependencies.gateway.memory)
     if (rejectionAt(count) === undefined) return undefined
     // Make room by closing a client that has not logged in. With a count of 0, only file descriptors are checked.
-    if (this.#parts.logins?.makeRoom() === true) return rejectionOf(handle, 0, this.#options)
+    if (this.#dependencies.logins?.makeRoom() === true) return rejectionOf(handle, 0, this.#options)
     // This thread cannot close other threads' clients that have not logged in. Leave them out of the count, so that
     // they cannot lock out new clients here.
     return rejectionAt(count - elsewhere(metrics.pendingLogins))
@@ -172,8 +172,9 @@ export class ClientConnections {
   }
 
   readonly #isFull = (): boolean => {
-    const strangers = this.#parts.metrics.at(metrics.pendingLogins) + this.#options.elsewhere(metrics.pendingLogins)
-    return this.#placesTaken - strangers >= this.#options.connectionsMax
+    const unauthenticated = this.#dependencies.metrics.at(metrics.pendingLogins) +
+      this.#options.elsewhere(metrics.pendingLogins)
+    return this.#placesTaken - unauthenticated >= this.#options.connectionsMax
   }
 
   isSurplus (session: Session): boolean {
@@ -182,7 +183,7 @@ export class ClientConnections {
 
   /** Takes over a connection, with its session state, that another thread has moved to this one. */
   #adopt (handle: unknown, { unread, session: moved }: Parcel): void {
-    const { gateway } = this.#parts
+    const { gateway } = this.#dependencies
     // This call refreshes `gateway.now`, which can be seconds old on an idle thread.
     gateway.turnEnd()
     const listener = this.#options.moves!.listeners.find(({ name }) => name === moved.listener)!
@@ -198,7 +199,7 @@ export class ClientConnections {
   }
 
   #open (host: SessionHost, handle: unknown, remote: string, listener: ListenerConfig, moved?: MovedSession): Session {
-    const { gateway, logins } = this.#parts
+    const { gateway, logins } = this.#dependencies
     // An HTTP-only listener limits Kafka requests to zero bytes, which rejects them all.
     const limits = listener.protocol === 'http' ? { ...this.#options.limits, requestBytesMax: 0 } : this.#options.limits
     const create = (pool: FrameMemory): Session => {
@@ -212,7 +213,7 @@ export class ClientConnections {
         pool,
         joiner: this.#joiner,
         responses: gateway.responses,
-        sockets: this.#parts.sockets
+        sockets: this.#dependencies.sockets
       }))
       if (moved !== undefined) restoreSession(session, moved, gateway)
       return session
@@ -221,8 +222,8 @@ export class ClientConnections {
       (host === this.#surplus ? logins?.openSurplus(create) : logins?.open(create, this.#isFull, moved?.login)) ??
         create(this.#pool)
     this.#sessions.add(session)
-    if (moved === undefined) this.#parts.metrics.add(metrics.connectionsOpened)
-    this.#parts.metrics.set(metrics.connections, this.#sessions.size)
+    if (moved === undefined) this.#dependencies.metrics.add(metrics.connectionsOpened)
+    this.#dependencies.metrics.set(metrics.connections, this.#sessions.size)
     return session
   }
 
@@ -230,9 +231,9 @@ export class ClientConnections {
     const { connection } = session
     this.#sessions.delete(session)
     this.moves?.closed(session)
-    this.#parts.metrics.set(metrics.connections, this.#sessions.size)
+    this.#dependencies.metrics.set(metrics.connections, this.#sessions.size)
     this.#countTraffic(session, now)
-    this.#parts.gateway.traffic.collect(session.describe(), now)
+    this.#dependencies.gateway.traffic.collect(session.describe(), now)
     logClosed(this.#warnings, connection, now, 'connection closed')
   }
 
@@ -270,8 +271,8 @@ export class ClientConnections {
   #countTraffic ({ connection, meter }: Session, now: number): number {
     const { read, written } = connection.takeTraffic()
     meter.add({ read, written }, now)
-    this.#parts.metrics.add(metrics.bytesIn, read)
-    this.#parts.metrics.add(metrics.bytesOut, written)
+    this.#dependencies.metrics.add(metrics.bytesIn, read)
+    this.#dependencies.metrics.add(metrics.bytesOut, written)
     return read + written
   }
 }

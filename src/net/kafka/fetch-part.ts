@@ -5,7 +5,7 @@ import type { ActorId, NodeId } from '../../base/ids.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import type { FileRange } from '../file-socket.ts'
-import type { Watch, Watcher } from '../gateway/shared-watches.ts'
+import type { Subscription, Subscriber } from '../gateway/shared-subscriptions.ts'
 import type { ReadLease } from './fetch-reader.ts'
 
 /** A topic of a session, with the name or id that the client used. */
@@ -21,7 +21,7 @@ interface Owner {
   woken(part: FetchPart, reply: Reply): void
 }
 
-export class FetchPart implements Watcher {
+export class FetchPart implements Subscriber {
   readonly #session: Owner
   readonly topic: FetchTopic
   readonly index: number
@@ -39,8 +39,8 @@ export class FetchPart implements Watcher {
   /** The partition's place in the serving order, lowest first. */
   rank = 0
   isDue = false
-  watch: Watch | undefined
-  watchIndex = 0
+  subscription: Subscription | undefined
+  subscriberIndex = 0
   /** The partition's actor, or {@link noActor} if the partition is unknown, not on this broker, or internal. */
   actor: ActorId = noActor
   /** The folder of the partition's log, once a read has needed it. */
@@ -66,7 +66,7 @@ export class FetchPart implements Watcher {
 
   errorCode: number = ErrorCode.NONE
   plan: Fetched['plan'] = null
-  isThawing = false
+  isDownloading = false
   diverging: NonNullable<Fetched['diverging']> | null = null
   /** The replica that the client should read from instead, or {@link noNode} to stay here. */
   readReplica: NodeId = noNode
@@ -93,8 +93,8 @@ export class FetchPart implements Watcher {
     this.#session.woken(this, reply)
   }
 
-  unwatch (): void {
-    this.watch?.leave(this)
+  unsubscribe (): void {
+    this.subscription?.leave(this)
   }
 
   /** Forgets the result of a fetch. The caller has taken over the lease. */
@@ -102,7 +102,7 @@ export class FetchPart implements Watcher {
     this.mustAsk ||= this.isUrgent
     this.errorCode = ErrorCode.NONE
     this.plan = this.diverging = null
-    this.isThawing = false
+    this.isDownloading = false
     this.readReplica = noNode
     this.plannedBytes = 0
     this.lease = this.passed = this.marker = undefined

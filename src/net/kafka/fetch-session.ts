@@ -15,7 +15,7 @@ import { FetchPart, type FetchTopic } from './fetch-part.ts'
 type Request = Pick<RequestOf<typeof fetch>, 'topics' | 'forgottenTopics'>
 
 export const sessionPartitionsMax = 100_000
-/** The memory of a partition or a topic in a session, with its watch and its entry in a response. */
+/** The memory of a partition or a topic in a session, with its subscription and its entry in a response. */
 export const entryBytes = 512
 const epochMax = 2 ** 31 - 1
 /** A fetch with no more due partitions than `dueMin` asks them all, and none goes unasked for longer than `msMax`. */
@@ -31,7 +31,7 @@ export interface FetchMode {
 }
 
 export interface SessionFetch {
-  /** Takes the reply to a watch. Returns false if it comes too late for this fetch. */
+  /** Takes the reply to a subscription. Returns false if it comes too late for this fetch. */
   woken(part: FetchPart, reply: Reply): boolean
 }
 
@@ -49,7 +49,7 @@ export class FetchSession {
   epoch = 0
   /** The number of partitions that the client fetches. */
   size = 0
-  /** The partitions that a fetch must visit. All others are watched, or cannot change. */
+  /** The partitions that a fetch must visit. All others have a subscription, or cannot change. */
   due: FetchPart[] = []
   /** The due partitions that the fetch in flight leaves to later ones. */
   #postponed: FetchPart[] = []
@@ -80,7 +80,7 @@ export class FetchSession {
     return { id: this.id, epoch: this.epoch, parts: this.#parts().sort(byRank).map(savePart) }
   }
 
-  /** Whether further fetches may follow, so that watches are worth keeping. */
+  /** Whether further fetches may follow, so that subscriptions are worth keeping. */
   get isLasting (): boolean {
     return this.id !== 0 && !this.#isClosed
   }
@@ -162,7 +162,7 @@ export class FetchSession {
     this.due.push(part)
   }
 
-  /** Returns the due partitions in serving order. The caller must watch each, or mark it as due again. */
+  /** Returns the due partitions in serving order. The caller must subscribe to each, or mark it as due again. */
   takeDue (): FetchPart[] {
     const { due } = this
     this.due = []
@@ -181,11 +181,11 @@ export class FetchSession {
     if (this.#isClosed) this.close()
   }
 
-  /** Ends all watches, as soon as no fetch waits for them. */
+  /** Ends all subscriptions, as soon as no fetch waits for them. */
   close (): void {
     this.#isClosed = true
     if (this.#fetch !== undefined) return
-    for (const part of this.#parts()) part.unwatch()
+    for (const part of this.#parts()) part.unsubscribe()
   }
 
   #parts (): FetchPart[] {
@@ -207,7 +207,7 @@ export class FetchSession {
       this.size++
       this.rotate(part)
     }
-    part.unwatch()
+    part.unsubscribe()
     this.markDue(part)
     return part
   }
@@ -219,7 +219,7 @@ export class FetchSession {
       for (const index of partitions) {
         const part = parts.get(index)
         if (part === undefined) continue
-        part.unwatch()
+        part.unsubscribe()
         part.isDue = false
         parts.delete(index)
         this.size--
@@ -245,7 +245,7 @@ export class FetchSession {
   }
 
   #invalidate (part: FetchPart): void {
-    part.unwatch()
+    part.unsubscribe()
     part.mustAsk = true
     part.directory = undefined
     this.markDue(part)

@@ -13,7 +13,7 @@ import { assert } from '../../base/assert.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import { errorClass, ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { TopicId } from '../../base/ids.ts'
-import { apiIndex, errorIndex, metrics, type Metric, type MetricRow } from '../../runtime/metrics/metrics.ts'
+import { apiIndex, errorIndex, metrics, type Metric, type ThreadCounters } from '../../runtime/metrics/metrics.ts'
 import type { AnyApi } from '../../protocol/api.ts'
 import { advertise, apis } from '../../protocol/apis.ts'
 import { ownSoftware } from '../../protocol/apis/api-versions.ts'
@@ -31,17 +31,17 @@ import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import { nodeSockets } from '../node-sockets.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { shortName, type TrafficMeter } from '../traffic-meter.ts'
-import { ClientConnections, type ConnectionOptions, type ConnectionParts } from './client-connections.ts'
+import { ClientConnections, type ConnectionOptions, type ConnectionDependencies } from './client-connections.ts'
 import { detach, DetachedShareSessions, type ShareSessionDetached } from './detached-share-sessions.ts'
 import type { FetchReader } from './fetch-reader.ts'
 import { LargeRequests, putWeightMax, type WeightLimits } from './large-requests.ts'
 import { MetadataPrompts, promptable, promptsAtRequest } from './metadata-prompts.ts'
 import { isWork } from './moves/affinity.ts'
-import { claimedBytesMin, RequestClaims } from './request-claims.ts'
+import { allocationBytesMin, RequestAllocations } from './request-allocations.ts'
 import type { RequestContext, RequestOptions } from './request-context.ts'
 import { describeFeatures } from './requests/admin/features.ts'
 import type { ShareRequest } from './requests/share/share-request.ts'
-import { pacingOf } from './response-sizes.ts'
+import { admissionRuleOf } from './response-sizes.ts'
 import { routedApis, routes, type Guard, type Handler, type Routes } from './routes.ts'
 import { Exchange, type Session, type SessionHost } from './session.ts'
 import { handleWithQuotas } from './throttling.ts'
@@ -52,7 +52,7 @@ export interface KafkaServerOptions extends RequestOptions, ConnectionOptions {
   readonly weights: WeightLimits
 }
 
-export interface HttpPort {
+export interface HttpIo {
   /** Takes over a connection as HTTP. Before each console request, `admit` is called with the client's identity. */
   serve(
     connection: Connection,
@@ -73,44 +73,44 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   readonly gateway: Gateway
   readonly metadata: MetadataCache
   readonly reader: FetchReader
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly connections: ClientConnections
   /** The number of produce and fetch requests so far. During shutdown, it shows whether clients are still active. */
   recordRequests = 0
 
   readonly #routes: Routes
-  readonly #http: HttpPort
+  readonly #http: HttpIo
   readonly #warnings: RateLimitedLogger
   readonly #frame = new Reader()
   readonly #prompts = new MetadataPrompts()
   readonly #detached = new DetachedShareSessions()
   readonly #large: LargeRequests
-  readonly #claims: RequestClaims
+  readonly #allocations: RequestAllocations
   readonly #httpBacklog: Backlog
   #fetchSessionNext = 1
   #closing = false
 
   constructor (
     options: KafkaServerOptions,
-    parts: ConnectionParts & { reader: FetchReader, http: HttpPort, guard?: Guard | undefined }
+    dependencies: ConnectionDependencies & { reader: FetchReader, http: HttpIo, guard?: Guard | undefined }
   ) {
     this.options = options
-    this.gateway = parts.gateway
-    this.metadata = parts.gateway.metadata
-    this.reader = parts.reader
-    this.metrics = parts.metrics
-    this.connections = new ClientConnections(options, parts, this)
-    const { guard, gateway } = parts
+    this.gateway = dependencies.gateway
+    this.metadata = dependencies.gateway.metadata
+    this.reader = dependencies.reader
+    this.metrics = dependencies.metrics
+    this.connections = new ClientConnections(options, dependencies, this)
+    const { guard, gateway } = dependencies
     assert((guard === undefined) === (gateway.rights === undefined), 'a secured server guards its handlers')
     this.#routes = guard?.routes ?? routes
     gateway.security?.onChange(({ acls }) => {
       if (acls) guard!.reviewSessions(this.connections.sessions, this)
     })
     this.#large = new LargeRequests(gateway, options.weights)
-    this.#claims = new RequestClaims(gateway.memory, parts.sockets ?? nodeSockets)
+    this.#allocations = new RequestAllocations(gateway.memory, dependencies.sockets ?? nodeSockets)
     this.#httpBacklog = new Backlog(httpBacklogBytes, gateway.memory)
-    this.#http = parts.http
-    this.#warnings = new RateLimitedLogger(parts.logger)
+    this.#http = dependencies.http
+    this.#warnings = new RateLimitedLogger(dependencies.logger)
   }
 
   /** Closes the topic's files, because open files would keep the disk space of its partitions allocated. */
@@ -180,7 +180,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
 
   handleClosed (session: Session): void {
     this.connections.closed(session, this.gateway.now)
-    this.#claims.closed(session)
+    this.#allocations.closed(session)
     if (session.shareSession === undefined || this.#closing) return
     const message = detach(session.shareSession)
     for (const actor of this.options.security?.networkActors ?? [this.gateway.self]) {
@@ -242,11 +242,11 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const request = readRequest(frame, codec)
     const weight = this.#large.chargeOf(request, frame.weight)
     if (!this.#large.admits(session, weight)) return false
-    const pacing = pacingOf(api, apiVersion, request, this.metadata)
-    const kind = pacing && this.gateway.responses.kind(pacing === 'counted' ? pacing : api.name)
-    if (kind !== undefined && !session.admitsResponse(kind, pacing!)) return false
-    const mayClaim = weight >= claimedBytesMin || end - start >= claimedBytesMin
-    const turn = mayClaim ? this.#claims.admit(session, api, end - start, weight) : 'granted'
+    const admission = admissionRuleOf(api, apiVersion, request, this.metadata)
+    const kind = admission && this.gateway.responses.kind(admission === 'counted' ? admission : api.name)
+    if (kind !== undefined && !session.admitsResponse(kind, admission!)) return false
+    const mayAllocate = weight >= allocationBytesMin || end - start >= allocationBytesMin
+    const turn = mayAllocate ? this.#allocations.admit(session, api, end - start, weight) : 'granted'
     if (turn === 'waiting') return false
     if (session.promptable !== undefined && promptsAtRequest(session, api, request)) return false
     session.login?.limitWait(request)
@@ -258,7 +258,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     exchange.kind = kind
     const affinity = this.gateway.tally = isWork(api) ? session.affinity : undefined
     const isTaken = turn === 'refused'
-      ? this.#claims.refuse(exchange, request, end - start)
+      ? this.#allocations.refuse(exchange, request, end - start)
       : session.throttle?.select(header.clientId ?? '') === true
       ? handleWithQuotas(handler, exchange, request, this, end - start)
       : handler(exchange, request, this)
@@ -266,9 +266,9 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       this.metrics.add(metrics.readsPaused)
       return false
     }
-    if (pacing === 'lookup') kind!.open.add(exchange)
+    if (admission === 'lookup') kind!.open.add(exchange)
     this.#large.add(exchange, weight)
-    if (mayClaim) this.#claims.begin(exchange)
+    if (mayAllocate) this.#allocations.begin(exchange)
     session.begin(exchange)
     const wanted = affinity?.choose(this.gateway.now)
     if (wanted !== undefined) this.connections.moves!.consider(session, wanted)

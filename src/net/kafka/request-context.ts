@@ -2,7 +2,7 @@ import type { FeatureRange } from '../../actors/controller/messages.ts'
 import type { SecurityMode } from '../../config/listeners.ts'
 import type { ActorId, MemberId, TopicId } from '../../base/ids.ts'
 import type { SharedLevel } from '../../base/logging/shared-level.ts'
-import type { Metric, MetricRow } from '../../runtime/metrics/metrics.ts'
+import type { Metric, ThreadCounters } from '../../runtime/metrics/metrics.ts'
 import type { DescribedSetting } from '../../config/setting-value.ts'
 import type { TopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import type { ResponseOf } from '../../protocol/api.ts'
@@ -80,7 +80,7 @@ export interface RequestContext {
   /** The gateway's metadata, which nearly every handler reads. */
   readonly metadata: MetadataCache
   readonly reader: FetchReader
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
 
   nextFetchSessionId(): number
   countLatency(histogram: Metric, exchange: Exchange): void

@@ -14,9 +14,9 @@ export const lookups: ReadonlySet<AnyApi> = new Set([
  * A lookup responds at once, so few may be in flight. A poll may wait for long, and takes no memory meanwhile. The
  * others are only counted, because they carry acknowledgements, keep a group together, or are known to be small.
  */
-export type Pacing = 'lookup' | 'poll' | 'counted'
+export type AdmissionRule = 'lookup' | 'poll' | 'counted'
 
-const pacings = new Map<AnyApi, Pacing>([
+const admissionRules = new Map<AnyApi, AdmissionRule>([
   ...[...lookups, apis.clusterStatus, apis.ownAcls, apis.backupRead].map(api => [api, 'lookup'] as const),
   ...[apis.jobReserve, apis.jobWait, apis.halfCheck].map(api => [api, 'poll'] as const),
   ...[apis.joinGroup, apis.syncGroup, apis.shareFetch].map(api => [api, 'counted'] as const)
@@ -28,13 +28,18 @@ const { produce, fetch } = apis
 const fewPartitions = 200
 
 /** Returns undefined if the response is about as large as its request, or if its handler does the counting. */
-export function pacingOf (api: AnyApi, version: number, request: unknown, metadata: MetadataCache): Pacing | undefined {
+export function admissionRuleOf (
+  api: AnyApi,
+  version: number,
+  request: unknown,
+  metadata: MetadataCache
+): AdmissionRule | undefined {
   if (api === produce || api === fetch) return undefined
   if (api === apis.jobTubes) return (request as RequestOf<typeof apis.jobTubes>).tube === '' ? 'lookup' : undefined
   if (api === apis.scheduleControl) {
     return (request as RequestOf<typeof apis.scheduleControl>).action === 'show' ? 'lookup' : undefined
   }
-  if (api !== apis.metadata) return pacings.get(api)
+  if (api !== apis.metadata) return admissionRules.get(api)
   const { topics } = request as RequestOf<typeof apis.metadata>
   let count = 0
   for (const { name, topicId } of topics ?? []) count += metadata.find(name ?? '', topicId)?.partitions.length ?? 1

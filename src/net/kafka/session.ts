@@ -15,7 +15,7 @@ import { TrafficMeter } from '../traffic-meter.ts'
 import type { FetchSession } from './fetch-session.ts'
 import type { Affinity } from './moves/affinity.ts'
 import { RedirectedFetches } from './redirected-fetches.ts'
-import { lookups, type Pacing, weigh } from './response-sizes.ts'
+import { lookups, type AdmissionRule, weigh } from './response-sizes.ts'
 import type { ShareSession } from './share-session.ts'
 import type { ThreadAddresses } from './thread-addresses.ts'
 import { throttleResponse } from './throttling.ts'
@@ -225,12 +225,12 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   }
 
   /** Whether a request whose response may be large can begin. If not, the connection is resumed when it can. */
-  admitsResponse (kind: ResponseKind, pacing: Pacing): boolean {
+  admitsResponse (kind: ResponseKind, admission: AdmissionRule): boolean {
     if (this.account.isBehind && this.exchanges().some(({ done, heldBytes }) => done && heldBytes > 0)) {
       this.#stalled = true
       return false
     }
-    return pacing === 'counted' || this.account.admitsNext(kind, this.connection)
+    return admission === 'counted' || this.account.admitsNext(kind, this.connection)
   }
 
   hurry (): void {

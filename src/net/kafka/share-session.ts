@@ -17,7 +17,7 @@ export interface SessionPartition {
   /** The retries that the last acquisition has left, if the client limits them. The lowest ticket has the next turn. */
   retryCount: number
   retryTicket: number
-  /** The monotonic time at which a fetch last asked or watched the partition. */
+  /** The monotonic time at which a fetch last asked or subscribed to the partition. */
   checkedAt: number
   /** The error in the last response, or undefined if no response has listed the partition. */
   sentErrorCode: number | undefined

@@ -5,7 +5,7 @@
  * connections, the oldest one that is not being served is closed.
  */
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { adminPrincipal } from '../../security/caller.ts'
 import type { Session, SessionHost } from './session.ts'
 
@@ -16,7 +16,7 @@ export interface SurplusOptions {
   readonly host: SessionHost
   /** The most surplus connections that may be open at a time. */
   readonly countMax: number
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly logger: Logger
 }
 
@@ -41,8 +41,8 @@ export class SurplusConnections implements SessionHost {
 
   /** @param reason  why the client is not served, for the log */
   add (session: Session, reason: string, nowMs: number): void {
-    const { countMax, logger, metrics: row } = this.#options
-    row.add(metrics.connectionsRefused)
+    const { countMax, logger, metrics: counters } = this.#options
+    counters.add(metrics.connectionsRefused)
     this.#unlogged++
     if (nowMs - this.#loggedAt >= quietMs) {
       logger.warn({ remote: session.connection.remote, connections: this.#unlogged }, `connections rejected: ${reason}`)
@@ -50,7 +50,7 @@ export class SurplusConnections implements SessionHost {
       this.#unlogged = 0
     }
     this.#waiting.add(session)
-    row.set(metrics.surplusConnections, this.count)
+    counters.set(metrics.surplusConnections, this.count)
     const [oldest] = this.#waiting
     if (this.count > countMax) oldest!.connection.destroy('')
   }

@@ -11,7 +11,7 @@ const bytesMax = 8 * 1024 * 1024
 const waitMsMax = 5000
 const pollMs = 1
 
-export interface CheckQueueParts {
+export interface CheckQueueDependencies {
   readonly clock: Clock
   readonly sleep: (delayMs: number) => Promise<void>
   /** The semaphore that limits how many checks run at once across all threads. */
@@ -26,13 +26,13 @@ interface Waiting {
 }
 
 export class CheckQueue {
-  readonly #parts: CheckQueueParts
+  readonly #dependencies: CheckQueueDependencies
   readonly #waiting = new ByAddress<Waiting>()
   #bytes = 0
   #isServing = false
 
-  constructor (parts: CheckQueueParts) {
-    this.#parts = parts
+  constructor (dependencies: CheckQueueDependencies) {
+    this.#dependencies = dependencies
   }
 
   /**
@@ -44,7 +44,7 @@ export class CheckQueue {
     const { promise, resolve, reject } = Promise.withResolvers<Result | undefined>()
     this.#waiting.add(host, {
       bytes,
-      sinceMs: this.#parts.clock.monotonicMs(),
+      sinceMs: this.#dependencies.clock.monotonicMs(),
       run: async () => await check().then(resolve, reject),
       drop: () => resolve(undefined)
     })
@@ -59,7 +59,7 @@ export class CheckQueue {
   }
 
   async #serve (): Promise<void> {
-    const { clock, sleep, slots } = this.#parts
+    const { clock, sleep, slots } = this.#dependencies
     this.#isServing = true
     for (let next; (next = this.#waiting.takeNext()) !== undefined;) {
       this.#bytes -= next.bytes

@@ -5,7 +5,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
 import { subjectRules } from '../../config/subject-rules.ts'
-import { loginOutcomes, type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { loginOutcomes, type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import {
   isScram,
   SaslError,
@@ -32,7 +32,7 @@ import {
 import { keyReloadMsMin, type SecurityFiles } from '../../security/security-files.ts'
 import type { PeerCertificate } from '../client-socket.ts'
 import type { Connection } from '../connection.ts'
-import { CheckQueue, type CheckQueueParts } from './check-queue.ts'
+import { CheckQueue, type CheckQueueDependencies } from './check-queue.ts'
 import { Passwords, type StoredUsers } from './passwords.ts'
 import { Tokens } from './tokens.ts'
 import { surplusReason, type Verdict } from './verdict.ts'
@@ -95,11 +95,11 @@ export interface LoginOptions {
   readonly audience: string
 }
 
-export interface LoginParts extends CheckQueueParts {
+export interface LoginDependencies extends CheckQueueDependencies {
   readonly users: Users
   readonly files: SecurityFiles
   readonly audit: Audit
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
 }
 
 interface Attempt extends AttemptOptions {
@@ -111,7 +111,7 @@ type Close = (reason: string) => void
 
 export class Logins {
   readonly #options: LoginOptions
-  readonly #parts: LoginParts
+  readonly #dependencies: LoginDependencies
   readonly #clock: Clock
   readonly #queue: CheckQueue
   readonly #passwords: Passwords
@@ -121,14 +121,14 @@ export class Logins {
   /** Unsubscribes from changes of the security files, which outlive this object if the network actor restarts. */
   readonly close: () => void
 
-  constructor (options: LoginOptions, parts: LoginParts) {
-    const { users, files, clock } = parts
+  constructor (options: LoginOptions, dependencies: LoginDependencies) {
+    const { users, files, clock } = dependencies
     this.#options = options
-    this.#parts = parts
+    this.#dependencies = dependencies
     this.#clock = clock
-    this.#queue = new CheckQueue(parts)
+    this.#queue = new CheckQueue(dependencies)
     this.#passwords = new Passwords(users, files)
-    const onUnknownKey = (): void => parts.metrics.add(metrics.unknownTokenKeys)
+    const onUnknownKey = (): void => dependencies.metrics.add(metrics.unknownTokenKeys)
     this.#tokens = new Tokens({ ...options, files, clock, onUnknownKey })
     users.onChange(change => {
       for (const user of change.users) this.#passwords.forget(user)
@@ -142,7 +142,7 @@ export class Logins {
 
   /** Whether logins can be checked. It is false at startup, while this broker's users and ACLs may be outdated. */
   get isReady (): boolean {
-    return this.#parts.users.isCurrent || !this.#options.isEnforced
+    return this.#dependencies.users.isCurrent || !this.#options.isEnforced
   }
 
   /**
@@ -214,15 +214,17 @@ export class Logins {
   epochOf ({ principal, mechanism }: Caller): string | number | undefined {
     if (!usesPassword(mechanism)) return undefined
     return principal === adminPrincipal
-      ? this.#parts.files.current.adminVerifiers?.join()
-      : this.#parts.users.epochOf(principal.slice(principalOf('').length))
+      ? this.#dependencies.files.current.adminVerifiers?.join()
+      : this.#dependencies.users.epochOf(principal.slice(principalOf('').length))
   }
 
   /** Returns a string, equal on all brokers, that changes when the user gets a new password or is disconnected. */
   stampOf (caller: Caller): string {
     if (!usesPassword(caller.mechanism)) return ''
     const user = caller.principal.slice(principalOf('').length)
-    const keys = scramMechanisms.map(mechanism => this.#parts.users.credential(user, mechanism)?.storedKey.join())
+    const keys = scramMechanisms.map(mechanism =>
+      this.#dependencies.users.credential(user, mechanism)?.storedKey.join()
+    )
     return JSON.stringify([this.epochOf(caller), keys])
   }
 
@@ -246,7 +248,7 @@ export class Logins {
     const verifier = this.#passwords.verifier(user, mechanism)
     // A failed login is worth retrying if the credentials came from an outdated user list. Check that now, because the
     // list may have caught up by the time the client responds.
-    const isTemporary = !this.#parts.users.isCurrent && user !== adminUser
+    const isTemporary = !this.#dependencies.users.isCurrent && user !== adminUser
     const next: Conversation = async final => {
       let signature: Uint8Array | undefined
       const result = await this.#decide(attempt, () => {
@@ -275,7 +277,7 @@ export class Logins {
     const principal = principalOf(user)
     if (isSurplus === true && user !== adminUser) return { ...surplus, principal }
     if (passwords.isConfirmed(credentials)) return { principal }
-    const isTemporary = !this.#parts.users.isCurrent && user !== adminUser
+    const isTemporary = !this.#dependencies.users.isCurrent && user !== adminUser
     const bytes = user.length + password.length
     const isRight = await this.#queue.run(origin.host, bytes, async () => await passwords.check(credentials))
     if (isRight === undefined) return { ...overloaded, principal }
@@ -298,7 +300,7 @@ export class Logins {
     if (isSurplus === true) return surplus
     const claim = this.#options.listeners.find(({ name }) => name === origin.listener)?.tokenName
     const check = async (): Promise<Verdict> => await this.#tokens.check(token, claim)
-    const { files, sleep } = this.#parts
+    const { files, sleep } = this.#dependencies
     const { jwks, jwksLoadedAtMs = 0 } = files.current
     const verdict = await this.#queue.run(origin.host, token.length, check) ?? overloaded
     if (verdict.wantsKeys !== true || this.#clock.wallMs() - jwksLoadedAtMs < keyReloadMsMin) return verdict
@@ -328,7 +330,7 @@ export class Logins {
     // Skip the failure delay on a connection above the connection limit. No credentials were checked, and keeping the
     // connection open could take a place that the administrator needs.
     if (verdict.failure === surplusReason) return { kind }
-    await this.#parts.sleep(Math.max(0, startMs + failureMs - this.#clock.monotonicMs()))
+    await this.#dependencies.sleep(Math.max(0, startMs + failureMs - this.#clock.monotonicMs()))
     return { kind }
   }
 
@@ -343,11 +345,11 @@ export class Logins {
   #record ({ origin, mechanism }: Attempt, { principal, failure, isTemporary }: Verdict): LoginResult['kind'] {
     const outcome = failure === undefined ? 'accepted' : isTemporary === true ? 'unavailable' : 'rejected'
     const audited = failure === undefined ? principal : principal.slice(0, auditedLengthMax)
-    this.#parts.audit.login(
+    this.#dependencies.audit.login(
       { principal: audited, host: origin.host, listener: origin.listener },
       { mechanism, failure }
     )
-    this.#parts.metrics.add(metrics.logins, 1, loginOutcomes.indexOf(outcome))
+    this.#dependencies.metrics.add(metrics.logins, 1, loginOutcomes.indexOf(outcome))
     return outcome
   }
 }

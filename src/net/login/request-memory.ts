@@ -1,11 +1,11 @@
 /**
- * Divides up the memory in which a thread buffers partly received requests. Clients that have not logged in (strangers)
+ * Divides up the memory in which a thread buffers partly received requests. Unauthenticated connections
  * get a separate pool, and each user gets a limited share, so that none of them can starve the others.
  */
 import { type FrameMemory, FramePool, type FrameWaiter, type Upload } from '../frame-pool.ts'
 
-const strangerBytesMax = 4 * 1024 * 1024
-const strangerIdleBytesMax = 64 * 1024
+const unauthenticatedBytesMax = 4 * 1024 * 1024
+const unauthenticatedIdleBytesMax = 64 * 1024
 /** Buffers up to this size bypass the pool. A typical OAuth token fits; Go clients send theirs in several parts. */
 const ownBytes = 8 * 1024
 
@@ -13,7 +13,7 @@ const ownBytes = 8 * 1024
  * The memory pool of connections that have not logged in. A few of them can exhaust it, so ordinary login messages get
  * small buffers outside the pool. The number of such connections bounds the total size of those buffers.
  */
-class StrangerPool extends FramePool {
+class UnauthenticatedPool extends FramePool {
   override acquire (bytes: number): Uint8Array | undefined {
     return bytes <= ownBytes ? new Uint8Array(ownBytes) : super.acquire(bytes)
   }
@@ -24,7 +24,7 @@ class StrangerPool extends FramePool {
 }
 
 export class RequestMemory {
-  readonly strangers: FramePool = new StrangerPool(strangerBytesMax, strangerIdleBytesMax)
+  readonly unauthenticated: FramePool = new UnauthenticatedPool(unauthenticatedBytesMax, unauthenticatedIdleBytesMax)
   readonly whole: FramePool
   readonly #shareBytes: number
   readonly #shares = new Map<string, { readonly pool: FramePool, connections: number }>()

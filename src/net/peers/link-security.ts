@@ -11,7 +11,7 @@ import { hostOf } from '../../security/caller.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
 import { PreparedHandle } from '../client-socket.ts'
 import { StreamSocket } from '../stream-socket.ts'
-import { type Accept, Acceptor, type AcceptorParts, type TlsPort } from '../tls/acceptor.ts'
+import { type Accept, Acceptor, type AcceptorDependencies, type TlsPort } from '../tls/acceptor.ts'
 import { secureOptions } from '../tls/server-options.ts'
 
 /** OpenSSL requires a SHA-256 cipher for keys from `pskCallback`. The empty `ca` means no certificate is trusted. */
@@ -29,7 +29,7 @@ interface LinkKey {
   readonly psk: Uint8Array
 }
 
-export interface LinkParts extends AcceptorParts {
+export interface LinkDependencies extends AcceptorDependencies {
   readonly files: SecurityFiles
   readonly audit: Pick<Audit, 'insecure'>
 }
@@ -37,7 +37,7 @@ export interface LinkParts extends AcceptorParts {
 export class LinkSecurity implements TlsPort {
   /** Whether to accept plaintext links, and use plaintext if TLS fails. Needed to talk to brokers with security off. */
   readonly allowsPlaintext: boolean
-  readonly #audit: LinkParts['audit']
+  readonly #audit: LinkDependencies['audit']
   readonly #acceptor: Acceptor
   readonly #context = tls.createSecureContext(contextOptions)
   readonly #server: tls.Server
@@ -45,10 +45,10 @@ export class LinkSecurity implements TlsPort {
   /** For each connection, the identity of its pre-shared key, so that it can be closed if the key is removed. */
   readonly #identities = new Map<tls.TLSSocket, string>()
 
-  constructor ({ allowsPlaintext }: { readonly allowsPlaintext: boolean }, parts: LinkParts) {
+  constructor ({ allowsPlaintext }: { readonly allowsPlaintext: boolean }, dependencies: LinkDependencies) {
     this.allowsPlaintext = allowsPlaintext
-    this.#audit = parts.audit
-    this.#acceptor = new Acceptor(parts)
+    this.#audit = dependencies.audit
+    this.#acceptor = new Acceptor(dependencies)
     this.#server = tls.createServer({
       ...contextOptions,
       pskCallback: (socket, identity) => {
@@ -57,8 +57,8 @@ export class LinkSecurity implements TlsPort {
         return key?.psk ?? null
       }
     })
-    this.#setSecrets(parts.files.current.clusterSecrets!)
-    parts.files.onChange(({ clusterSecrets }) => this.#setSecrets(clusterSecrets!))
+    this.#setSecrets(dependencies.files.current.clusterSecrets!)
+    dependencies.files.onChange(({ clusterSecrets }) => this.#setSecrets(clusterSecrets!))
   }
 
   accept (handle: unknown, remote: string, accept: Accept): void {

@@ -27,7 +27,7 @@ const lateMsMax = 300
 /** False alarms extend the permitted silence up to this time. It is also what each of a peer's threads is permitted. */
 export const patienceMsMax = 3000
 /** The heartbeat interval, and how far false alarms extend the timeout. Simulations vary them. */
-export const livenessPace = { beatMs: 100, extendedMsMax: patienceMsMax }
+export const livenessTiming = { beatMs: 100, extendedMsMax: patienceMsMax }
 /** The permitted silence halves after this long without a late response. */
 const shrinkMs = 30_000
 /** How often each thread probes its connections, and reports which of the peers' threads it has heard. */
@@ -157,7 +157,7 @@ export class Liveness {
     // A much longer silence was an outage, for which the alarm was right.
     if (silentMs <= peer.silentMsMax / 2 || silentMs > 2 * patienceMsMax) return
     const wantedMs = 2 * Math.max(peer.silentMsMax, silentMs)
-    peer.silentMsMax = Math.max(this.#silentMsMax, Math.min(wantedMs, livenessPace.extendedMsMax))
+    peer.silentMsMax = Math.max(this.#silentMsMax, Math.min(wantedMs, livenessTiming.extendedMsMax))
     peer.adjustedAt = this.#tickedAt
   }
 
@@ -180,7 +180,7 @@ export class Liveness {
 
   /** Marks silent peers as down. Called every `beatMs`, or later if the thread is busy. */
   tick (now: number): void {
-    const hasStalled = now - this.#tickedAt > livenessPace.beatMs + lateMsMax
+    const hasStalled = now - this.#tickedAt > livenessTiming.beatMs + lateMsMax
     this.#tickedAt = now
     for (const [member, peer] of this.#peers) {
       if (now - peer.adjustedAt > shrinkMs && peer.heard) {
@@ -206,7 +206,7 @@ export class Liveness {
   }
 
   #hadChances (peer: Peer): boolean {
-    return peer.silentTicks * livenessPace.beatMs >= responseMs
+    return peer.silentTicks * livenessTiming.beatMs >= responseMs
   }
 
   #set (member: MemberId, peer: Peer, up: boolean, wasFalseAlarm = false): void {

@@ -82,7 +82,7 @@ export interface OutgoingHost {
   /** Called for each further welcome, which may be the first with an incarnation if the feature level has risen. */
   confirmed(link: Outgoing): void
   /** Called when a peer has found another process at this broker's registered address. */
-  rejectedAsTwin(reason: string): void
+  rejectedAsDuplicate(reason: string): void
   /**
    * Called when the link's connection ended or could not be opened, except after {@link Outgoing.renew}. `absent` means
    * that the peer is certainly not at its address.
@@ -413,7 +413,7 @@ class Attempt implements FrameHandler {
     const { code, reason } = readRejection(reader)
     this.#absent = code === RejectReason.cluster || code === RejectReason.member || code === RejectReason.unavailable
     this.#connection.destroy(`rejected (${rejectReasonNames[code] ?? code}): ${reason}`)
-    if (code === RejectReason.twin) this.#host.rejectedAsTwin(reason)
+    if (code === RejectReason.twin) this.#host.rejectedAsDuplicate(reason)
   }
 
   #onHelloResponse (key: number, reader: Reader): void {

@@ -3,7 +3,7 @@ import type { Outage } from '../../replication/replica/link-messages.ts'
 import type { Message } from '../../base/effect.ts'
 import type { ActorId, MemberId, ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import type { MetricRow } from '../../runtime/metrics/metrics.ts'
+import type { ThreadCounters } from '../../runtime/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { RemoteKinds } from '../../replication/replica/link-messages.ts'
 import type { HostPort } from '../../base/address.ts'
@@ -67,7 +67,7 @@ export interface PeerRuntime {
   tell<M extends Message>(to: ActorId, message: NoInfer<M>): void
 }
 
-export interface PeerLinksParts {
+export interface PeerLinksDependencies {
   readonly self: ActorId
   readonly runtime: PeerRuntime
   /** What this thread's replicas and its Kafka server know about the links. */
@@ -84,7 +84,7 @@ export interface PeerLinksParts {
   /** Absent if the transport needs no IP addresses. */
   readonly resolver?: Resolver | undefined
   readonly random: RandomSource
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly logger: Logger
   readonly acceptClient?: ReceptionHost['acceptClient']
 }

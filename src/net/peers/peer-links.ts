@@ -32,7 +32,7 @@ import type {
 } from '../../replication/replica/link-messages.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId, RaftGroupKey } from '../../base/ids.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { decodeUntrusted, encode } from '../../base/encoding/msgpack.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { groupKeyBytes, raftMessageBytes, readRaftMessage, writeRaftMessage } from '../../replication/raft/wire.ts'
@@ -49,17 +49,17 @@ import {
   writePrefix
 } from './frames.ts'
 import { RaftGroups } from './raft-groups.ts'
-import { livenessPace, sweepMs } from './liveness.ts'
+import { livenessTiming, sweepMs } from './liveness.ts'
 import { OpenJoins } from './open-joins.ts'
 import { OutgoingRequests } from './outgoing-requests.ts'
 import type { Outgoing } from './outgoing.ts'
 import { readRemoteReply, readRemoteMessage } from './partition-frames.ts'
-import type { PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
+import type { PeerLinksOptions, PeerLinksDependencies } from './peer-links-options.ts'
 import { Drop, type LinkTimer, Peers } from './peers.ts'
 import { type Identity, type Incoming, Reception, type ReceptionHost } from './reception.ts'
 import type { FrameConnection, FrameHandler, TransportListener } from './transport.ts'
 
-export type { PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
+export type { PeerLinksOptions, PeerLinksDependencies } from './peer-links-options.ts'
 
 const subscribeMs = 250
 
@@ -81,8 +81,8 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   readonly acceptClient: ReceptionHost['acceptClient']
   readonly #frameBytesMax: number
   readonly #options: PeerLinksOptions
-  readonly #parts: PeerLinksParts
-  readonly #metrics: MetricRow
+  readonly #dependencies: PeerLinksDependencies
+  readonly #metrics: ThreadCounters
   readonly #reception: Reception
   readonly #warnings: RateLimitedLogger
   readonly #groups = new RaftGroups()
@@ -97,19 +97,19 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   /** A cached view of the buffer in which the last frame arrived. */
   #view: DataView = new DataView(new ArrayBuffer(0))
 
-  private constructor (options: PeerLinksOptions, parts: PeerLinksParts) {
+  private constructor (options: PeerLinksOptions, dependencies: PeerLinksDependencies) {
     this.#options = options
-    this.#parts = parts
-    this.#metrics = parts.metrics
+    this.#dependencies = dependencies
+    this.#metrics = dependencies.metrics
     this.identity = options.identity
-    this.acceptClient = parts.acceptClient
+    this.acceptClient = dependencies.acceptClient
     this.#frameBytesMax = options.limits.frameBytesMax
     const threads = options.isPacking && options.listen?.reusePort === true ? options.links.length : 0
     this.#reception = new Reception(this, options.limits, { thread: options.thread, threads })
-    this.#warnings = new RateLimitedLogger(parts.logger)
+    this.#warnings = new RateLimitedLogger(dependencies.logger)
     this.#peers = new Peers(
       options,
-      parts,
+      dependencies,
       this.#warnings,
       status => this.#tellStatus(status),
       member => this.#outgoingRequests.lost(member, this.#out!)
@@ -117,7 +117,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     const kinds = options.remoteKinds
     this.#outgoingRequests = new OutgoingRequests({
       thread: options.thread,
-      random: parts.random,
+      random: dependencies.random,
       kinds,
       send: (to, group, kind, packed) => {
         if (kinds.get(kind)?.replyKind !== undefined && this.#peers.avoids(to)) return false
@@ -138,10 +138,10 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   }
 
   /** Starts listening and returns the actor. @throws the system's error if the port cannot be bound */
-  static async open (options: PeerLinksOptions, parts: PeerLinksParts): Promise<PeerLinks> {
-    const links = new PeerLinks(options, parts)
+  static async open (options: PeerLinksOptions, dependencies: PeerLinksDependencies): Promise<PeerLinks> {
+    const links = new PeerLinks(options, dependencies)
     if (options.listen !== undefined) {
-      links.#listener = await parts.transport.listen(options.listen, connection => links.#accept(connection))
+      links.#listener = await dependencies.transport.listen(options.listen, connection => links.#accept(connection))
     }
     return links
   }
@@ -156,7 +156,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#peers.start(out)
     out.timer(sweepMs, sweep)
     this.#subscribe(out)
-    if (this.#peers.tracksLiveness) out.tick(livenessPace.beatMs, beatDue)
+    if (this.#peers.tracksLiveness) out.tick(livenessTiming.beatMs, beatDue)
   }
 
   receive (message: PeersMessage | Message, out: Outbox, now: number): void {
@@ -195,7 +195,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
         this.#peers.heardThreads((message as ThreadsHeard).threads)
         break
       case 'beat-due':
-        out.tick(livenessPace.beatMs, beatDue)
+        out.tick(livenessTiming.beatMs, beatDue)
         this.#peers.beat(now)
         break
       case 'sweep':
@@ -302,7 +302,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   // ---- peers and their liveness
 
   #changePeers ({ peers, level }: PeersChanged): void {
-    if (this.#parts.shared !== undefined) this.#parts.shared.loggedLevel = level
+    if (this.#dependencies.shared !== undefined) this.#dependencies.shared.loggedLevel = level
     this.#subscribed = true
     this.#peers.change(peers)
     // Tell the controller again which peers are up, because it may have restarted and forgotten that.
@@ -340,7 +340,7 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
   // ---- input (ReceptionHost)
 
   get now (): number {
-    return this.#parts.runtime.now
+    return this.#dependencies.runtime.now
   }
 
   #accept (connection: FrameConnection): FrameHandler {
@@ -354,8 +354,8 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.#outgoingRequests.expire(now, out)
     this.#reception.sweep()
     this.#peers.pool.trim()
-    this.#parts.transport.trim?.()
-    this.#peers.check(this.#reception.takeHeard(this.#parts.shared?.allRely === true))
+    this.#dependencies.transport.trim?.()
+    this.#peers.check(this.#reception.takeHeard(this.#dependencies.shared?.allRely === true))
   }
 
   discovered (): object {
@@ -393,13 +393,13 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     const actor = this.#groups.actorAt(bytes, start)
     if (actor === undefined) return this.#drop(Drop['no-group'])
     const isResponse = message.kind === 'entries-appended' || message.kind === 'heartbeat-response'
-    this.#parts.runtime.tell<RaftIn>(actor, { kind: 'raft-in', message, isResponse })
+    this.#dependencies.runtime.tell<RaftIn>(actor, { kind: 'raft-in', message, isResponse })
   }
 
   #receiveController (from: MemberId, packed: Uint8Array): void {
     const body = decodeUntrusted(packed) as Message | null | undefined
     if (typeof body?.kind !== 'string') throw new ProtocolError('an invalid message for the controller')
-    this.#parts.runtime.tell<ControllerIn>(this.#options.controller, { kind: 'controller-in', from, body })
+    this.#dependencies.runtime.tell<ControllerIn>(this.#options.controller, { kind: 'controller-in', from, body })
   }
 
   #receiveRequest (from: MemberId, bytes: Uint8Array, start: number, end: number): void {
@@ -415,7 +415,12 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     const { life, number, thread, reply } = readRemoteReply(packed)
     const links = this.#options.links[thread]
     if (links !== undefined) {
-      this.#parts.runtime.tell<PartitionReply>(links, { kind: 'partition-reply', incarnation: life, number, reply })
+      this.#dependencies.runtime.tell<PartitionReply>(links, {
+        kind: 'partition-reply',
+        incarnation: life,
+        number,
+        reply
+      })
     }
   }
 

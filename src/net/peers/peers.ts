@@ -9,12 +9,12 @@ import type {
   PeerOutages,
   PeerStatus,
   ThreadsHeard,
-  TwinRejected
+  DuplicateRejected
 } from '../../replication/replica/link-messages.ts'
 import { formatAddress } from '../../base/address.ts'
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
-import { type MetricRow, metrics, type peerDropReasons } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics, type peerDropReasons } from '../../runtime/metrics/metrics.ts'
 import { protocolRange } from '../../protocol/domain/versions.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import type { Reader } from '../../protocol/reader.ts'
@@ -25,7 +25,7 @@ import { beatBytes, FrameKey, type Hello, Purpose, writeBeat } from './frames.ts
 import { Liveness, patienceMsMax, responseMs, silenceLimitMs, sweepMs } from './liveness.ts'
 import { Outages } from './outages.ts'
 import { Outgoing, type OutgoingHost } from './outgoing.ts'
-import type { PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
+import type { PeerLinksOptions, PeerLinksDependencies } from './peer-links-options.ts'
 import type { SendLimits } from './send-queue.ts'
 import type { FrameConnection, FrameHandler } from './transport.ts'
 
@@ -77,8 +77,8 @@ export class Peers implements OutgoingHost {
   readonly silentMsMax: number
   readonly thread: number
   readonly #options: PeerLinksOptions
-  readonly #parts: PeerLinksParts
-  readonly #metrics: MetricRow
+  readonly #dependencies: PeerLinksDependencies
+  readonly #metrics: ThreadCounters
   readonly #warnings: RateLimitedLogger
   readonly #lost: (member: MemberId) => void
   readonly #peers = new Map<MemberId, Peer>()
@@ -93,14 +93,14 @@ export class Peers implements OutgoingHost {
    */
   constructor (
     options: PeerLinksOptions,
-    parts: PeerLinksParts,
+    dependencies: PeerLinksDependencies,
     warnings: RateLimitedLogger,
     changed: (status: PeerStatus) => void,
     lost: (member: MemberId) => void
   ) {
     this.#options = options
-    this.#parts = parts
-    this.#metrics = parts.metrics
+    this.#dependencies = dependencies
+    this.#metrics = dependencies.metrics
     this.#warnings = warnings
     this.#lost = lost
     this.pool = new FramePool(options.limits.sendMemoryBytes, options.limits.idleMemoryBytes)
@@ -116,7 +116,7 @@ export class Peers implements OutgoingHost {
       this.renew(status, this.now)
       this.#count()
       const silentThread = this.#liveness!.silentThread(member)
-      parts.logger.info({ member, up, silentThread }, up ? 'peer is up' : 'peer is down')
+      dependencies.logger.info({ member, up, silentThread }, up ? 'peer is up' : 'peer is down')
     }
     const paused = (member: MemberId): void =>
       this.#out!.tell<MemberPaused>(options.controller, { kind: 'member-paused', member })
@@ -130,7 +130,7 @@ export class Peers implements OutgoingHost {
 
   start (out: Outbox): void {
     this.#out = out
-    if (this.#parts.resolver !== undefined) this.#parts.resolver.onChange = host => this.#redial(host)
+    if (this.#dependencies.resolver !== undefined) this.#dependencies.resolver.onChange = host => this.#redial(host)
   }
 
   #redial (host: string): void {
@@ -153,7 +153,7 @@ export class Peers implements OutgoingHost {
    * @param threads  the peers' threads from which this thread has received anything since the last call
    */
   check (threads: ThreadsHeard['threads']): void {
-    const isWatched = this.#parts.shared?.allRely === true
+    const isWatched = this.#dependencies.shared?.allRely === true
     const checksMax = isWatched ? Math.max(patienceMsMax, this.silentMsMax) / sweepMs : Infinity
     for (const [member, peer] of this.#peers) {
       peer.bulk.check(checksMax)
@@ -179,7 +179,7 @@ export class Peers implements OutgoingHost {
 
   #shareOutages (): void {
     const outages = this.#outages.list(this.now)
-    if (outages.length === 0 && !this.#parts.shared?.outages.size) return
+    if (outages.length === 0 && !this.#dependencies.shared?.outages.size) return
     this.setOutages(outages)
     for (const links of this.#options.links.slice(1)) {
       this.#out!.tell<PeerOutages>(links, { kind: 'peer-outages', outages })
@@ -187,8 +187,8 @@ export class Peers implements OutgoingHost {
   }
 
   setOutages (outages: PeerOutages['outages']): void {
-    this.#parts.shared?.outages.clear()
-    for (const [member, outage] of outages) this.#parts.shared?.outages.set(member, outage)
+    this.#dependencies.shared?.outages.clear()
+    for (const [member, outage] of outages) this.#dependencies.shared?.outages.set(member, outage)
   }
 
   /** Returns the link for Raft and other messages to a member, or undefined if the member is not a peer. */
@@ -205,8 +205,8 @@ export class Peers implements OutgoingHost {
   }
 
   /**
-   * Whether a hello comes from another process than the one at the member's address: a new one, or a twin. A sender
-   * without an incarnation has yet to learn the feature level, for which it must be heard.
+   * Whether a hello comes from another process than the one at the member's address: a new one, or a duplicate broker.
+   * A sender without an incarnation has yet to learn the feature level, for which it must be heard.
    */
   doubts ({ from, incarnation }: Hello): boolean {
     return incarnation !== undefined && (this.#peers.get(from)?.incarnation ?? incarnation) !== incarnation
@@ -299,8 +299,8 @@ export class Peers implements OutgoingHost {
    * be dead without any error. Even one opened during the outage may lead to a process that has since ended.
    */
   renew ({ member, up, wasFalseAlarm }: PeerStatus, now: number): void {
-    if (up) this.#parts.shared?.down.delete(member)
-    else this.#parts.shared?.down.add(member)
+    if (up) this.#dependencies.shared?.down.delete(member)
+    else this.#dependencies.shared?.down.add(member)
     const peer = this.#peers.get(member)
     if (peer === undefined) return
     peer.avoidedUntil = up ? -Infinity : now + avoidMsMax
@@ -310,7 +310,7 @@ export class Peers implements OutgoingHost {
     } else {
       // A peer that was only busy still has the connection, and replacing it would drop what is queued for that peer.
       const wasBusy = wasFalseAlarm === true && now - peer.downAt < patienceMsMax &&
-        this.#parts.shared?.allRely === true
+        this.#dependencies.shared?.allRely === true
       if (!wasBusy && peer.bulk.isOpen && peer.bulk.openedAt <= Math.max(peer.downAt, now - responseMs)) {
         peer.bulk.renew('the peer was down')
         this.#lost(member)
@@ -331,17 +331,20 @@ export class Peers implements OutgoingHost {
   // ---- OutgoingHost
 
   get now (): number {
-    return this.#parts.runtime.now
+    return this.#dependencies.runtime.now
   }
 
   lookUp ({ host }: PeerAddress): boolean {
-    const { resolver } = this.#parts
+    const { resolver } = this.#dependencies
     resolver?.refresh(host)
     return resolver === undefined || resolver.known(host) !== undefined
   }
 
   connect ({ host, port }: PeerAddress, handler: FrameHandler): FrameConnection {
-    return this.#parts.transport.connect({ host, port, addresses: this.#parts.resolver?.known(host) }, handler)
+    return this.#dependencies.transport.connect(
+      { host, port, addresses: this.#dependencies.resolver?.known(host) },
+      handler
+    )
   }
 
   hello ({ member }: PeerAddress, purpose: Purpose): Hello {
@@ -356,7 +359,7 @@ export class Peers implements OutgoingHost {
       to: member,
       purpose,
       thread: this.thread,
-      incarnation: this.#parts.shared?.tellsIncarnation === true ? incarnation : undefined
+      incarnation: this.#dependencies.shared?.tellsIncarnation === true ? incarnation : undefined
     }
   }
 
@@ -369,7 +372,7 @@ export class Peers implements OutgoingHost {
   }
 
   nextRandom (): number {
-    return this.#parts.random.next()
+    return this.#dependencies.random.next()
   }
 
   sent (bytes: number): void {
@@ -385,7 +388,7 @@ export class Peers implements OutgoingHost {
     this.#peers.get(peer.member)!.incarnation = link.peerIncarnation
     if (purpose === Purpose.beat) this.#sendBeat(link)
     this.#count()
-    this.#parts.logger.debug(
+    this.#dependencies.logger.debug(
       { member: peer.member, purpose: purposeNames[purpose], version, peerThread },
       'link to a peer is open'
     )
@@ -395,8 +398,8 @@ export class Peers implements OutgoingHost {
     this.#peers.get(peer.member)!.incarnation ??= peerIncarnation
   }
 
-  rejectedAsTwin (reason: string): void {
-    this.#parts.runtime.tell<TwinRejected>(this.#options.controller, { kind: 'twin-rejected', reason })
+  rejectedAsDuplicate (reason: string): void {
+    this.#dependencies.runtime.tell<DuplicateRejected>(this.#options.controller, { kind: 'twin-rejected', reason })
   }
 
   lost (link: Outgoing, reason: string, { wasOpen, absent }: { wasOpen: boolean, absent: boolean }): void {
@@ -419,6 +422,6 @@ export class Peers implements OutgoingHost {
     body.expectEnd()
     this.#liveness?.heard(peer.member, incarnation)
     // A response that a busy peer repeats by itself has no correlation id.
-    if (correlation !== 0) this.#parts.onBeat?.(peer.member, this.now - ((this.now - correlation) | 0))
+    if (correlation !== 0) this.#dependencies.onBeat?.(peer.member, this.now - ((this.now - correlation) | 0))
   }
 }

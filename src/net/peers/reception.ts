@@ -13,7 +13,7 @@
  * other side, if the input was a frame at all.
  *
  * A member is the process that responds at its address. The messages of any other are dropped until it responds there
- * itself, is rejected as a twin, or the former process is out of reach. A restarted broker loses little by that,
+ * itself, is rejected as a duplicate, or the former process is out of reach. A restarted broker loses little by that,
  * because no reply could reach it yet.
  */
 import type { MemberId } from '../../base/ids.ts'
@@ -78,7 +78,7 @@ export interface ReceptionHost {
   welcomed(from: Incoming): void
   /** Whether the sender differs from the process that last responded at its member's address. */
   doubts?(hello: Hello): boolean
-  /** Calls that address, and returns the reason for a rejection if the response proves that the sender is a twin. */
+  /** Calls that address, and returns the reason for a rejection if the response proves the sender a duplicate. */
   findOriginal?(hello: Hello): Promise<string | undefined>
   /** Hands a connection from another broker's web console to the Kafka server, which serves it like any client. */
   readonly acceptClient?: ((handle: PreparedHandle) => void) | undefined
@@ -451,7 +451,7 @@ export class Incoming implements FrameHandler {
   }
 
   #warn (code: RejectReason, reason: string): void {
-    // The reason for a twin is written for its own operator.
+    // The reason for a duplicate is written for its own operator.
     const text = code === RejectReason.twin ? `the remote process, not this broker, was told: "${reason}"` : reason
     this.#reception.host.warn(code, { remote: this.remote }, `rejected (${rejectReasonNames[code]}): ${text}`)
   }

@@ -101,7 +101,7 @@ export class ResponseAccount implements Holder, BufferAccount {
   /** Learns the size of a response that has been counted, and closes the connection if it cannot stay. */
   responded (kind: ResponseKind, bytes: number): void {
     kind.recentBytes = Math.max(kind.recentBytes ?? 0, bytes)
-    this.memory.pace(kind, bytes)
+    this.memory.throttle(kind, bytes)
     this.#modestKind = bytes <= ordinaryBytesMax ? kind : undefined
     if (this.#bytes > ordinaryBytesMax && !this.memory.tolerates(bytes)) this.#evict('a large response does not fit')
   }

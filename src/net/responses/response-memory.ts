@@ -147,7 +147,7 @@ export class ResponseMemory {
   }
 
   /** Pauses a kind after a large lookup. Fast clients would otherwise pile up its copies before a collection. */
-  pace (kind: ResponseKind, bytes: number): void {
+  throttle (kind: ResponseKind, bytes: number): void {
     if (bytes <= ordinaryBytesMax || kind.isPaused) return
     const { isShort, isOverloaded, leftBytes, usableBytes, threads } = this.#memory
     if (bytes < lookupBytes.min && !isOverloaded) return

@@ -11,7 +11,7 @@
 import type net from 'node:net'
 import type tls from 'node:tls'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { avoidedInterfaces } from '../../base/private-interfaces.ts'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
@@ -49,9 +49,9 @@ export interface TlsPort {
   explain(error: NodeJS.ErrnoException): string
 }
 
-export interface AcceptorParts {
+export interface AcceptorDependencies {
   readonly scheduler: Scheduler
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly logger: Logger
   readonly memory?: MemoryBudget | undefined
   /** Returns a reason if this file descriptor's number shows that the process is running out of descriptors. */
@@ -62,7 +62,7 @@ export type Accept = (handle: PreparedHandle, remote: string) => void
 
 export class Acceptor {
   readonly #queue: HandshakeQueue
-  readonly #parts: AcceptorParts
+  readonly #dependencies: AcceptorDependencies
   readonly #limits: typeof acceptorLimits
   readonly #warnings: RateLimitedLogger
   /**
@@ -75,11 +75,11 @@ export class Acceptor {
   /** For each pending connection, the set that it is in: `#ordinary` or `#reserved`. */
   readonly #arrivals = new Map<Arrival, ByAddress<Arrival>>()
 
-  constructor (parts: AcceptorParts, limits = acceptorLimits) {
-    this.#parts = parts
+  constructor (dependencies: AcceptorDependencies, limits = acceptorLimits) {
+    this.#dependencies = dependencies
     this.#limits = limits
-    this.#queue = new HandshakeQueue(parts.scheduler)
-    this.#warnings = new RateLimitedLogger(parts.logger)
+    this.#queue = new HandshakeQueue(dependencies.scheduler)
+    this.#warnings = new RateLimitedLogger(dependencies.logger)
   }
 
   /** The number of connections that have not been handed on or closed yet. */
@@ -90,11 +90,11 @@ export class Acceptor {
   /** Takes over a new connection. `handle` comes from a listener, and must not have been read from yet. */
   accept (handle: unknown, remote: string, port: TlsPort, accept: Accept): void {
     const { openMsMax } = this.#limits
-    const { leftBytes = Infinity, threads = 1 } = this.#parts.memory ?? {}
+    const { leftBytes = Infinity, threads = 1 } = this.#dependencies.memory ?? {}
     const fittingCount = Math.max(reservedConnectionsMax, Math.floor(leftBytes / 3 / threads / handshakeBytes))
     const connectionsMax = Math.min(this.#limits.connectionsMax, fittingCount)
     const fd = descriptorIn(handle)
-    const shortage = fd === undefined ? undefined : this.#parts.descriptorShortage?.(fd)
+    const shortage = fd === undefined ? undefined : this.#dependencies.descriptorShortage?.(fd)
     const group = shortage === undefined ? this.#ordinary : this.#reserved
     if (group.count >= (shortage === undefined ? connectionsMax : reservedConnectionsMax)) {
       group.takeCrowded()!.giveUp(
@@ -102,7 +102,7 @@ export class Acceptor {
       )
     }
     const arrival = new Arrival(this, { handle, fd, remote, port, accept })
-    arrival.cancelTimer = this.#parts.scheduler.later(
+    arrival.cancelTimer = this.#dependencies.scheduler.later(
       openMsMax,
       () => arrival.giveUp(`no TLS handshake was completed within ${openMsMax} ms`)
     )
@@ -122,7 +122,10 @@ export class Acceptor {
    */
   enqueue (arrival: Arrival): () => void {
     this.#queue.add(arrival)
-    return this.#parts.scheduler.later(this.#limits.openMsMax / 2, () => arrival.close('too many TLS handshakes wait'))
+    return this.#dependencies.scheduler.later(
+      this.#limits.openMsMax / 2,
+      () => arrival.close('too many TLS handshakes wait')
+    )
   }
 
   /** Moves a connection whose handshake has progressed to the end of the eviction order, to survive a flood. */
@@ -167,12 +170,17 @@ export class Acceptor {
   }
 
   secured (): void {
-    this.#parts.metrics.add(metrics.tlsHandshakes)
+    this.#dependencies.metrics.add(metrics.tlsHandshakes)
   }
 
   rejected (remote: string, reason: string): void {
-    this.#parts.metrics.add(metrics.tlsRejections)
-    this.#warnings.warn(reason, this.#parts.scheduler.clock.monotonicMs(), { remote }, `connection closed: ${reason}`)
+    this.#dependencies.metrics.add(metrics.tlsRejections)
+    this.#warnings.warn(
+      reason,
+      this.#dependencies.scheduler.clock.monotonicMs(),
+      { remote },
+      `connection closed: ${reason}`
+    )
   }
 }
 

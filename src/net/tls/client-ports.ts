@@ -9,7 +9,7 @@ import { principalOf } from '../../security/caller.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
 import type { Channel } from '../client-socket.ts'
 import { allowPartialChains } from '../socket-internals.ts'
-import type { AcceptorParts, TlsPort } from './acceptor.ts'
+import type { AcceptorDependencies, TlsPort } from './acceptor.ts'
 import { CertifiedSockets } from './certified-sockets.ts'
 import { chainLengthMax, ClientTrust } from './client-trust.ts'
 import { asTrustAnchor, serverOptions } from './server-options.ts'
@@ -33,7 +33,7 @@ const remedies: Partial<Record<string, string>> = {
 
 type Origin = Omit<AuditedClient, 'principal'>
 
-export interface ClientPortParts extends Pick<AcceptorParts, 'scheduler' | 'metrics' | 'logger'> {
+export interface ClientPortDependencies extends Pick<AcceptorDependencies, 'scheduler' | 'metrics' | 'logger'> {
   readonly files: SecurityFiles
   readonly audit: Pick<Audit, 'login'>
   /** Lowers OpenSSL's limits on the client certificate chains that it verifies, or returns why it cannot. */
@@ -42,14 +42,14 @@ export interface ClientPortParts extends Pick<AcceptorParts, 'scheduler' | 'metr
 
 export class ClientPorts {
   readonly unlistedIssuers: UnlistedIssuers
-  readonly #parts: ClientPortParts
+  readonly #dependencies: ClientPortDependencies
   /** The TLS server of each listener, by name. They are rebuilt when the certificate files change. */
   readonly #servers = new Map<string, tls.Server>()
   readonly #certified: CertifiedSockets
   #trust: ClientTrust | undefined
 
-  constructor (parts: ClientPortParts) {
-    const { files, scheduler, logger } = this.#parts = parts
+  constructor (dependencies: ClientPortDependencies) {
+    const { files, scheduler, logger } = this.#dependencies = dependencies
     const trust = (): ClientTrust => (this.#trust ??= new ClientTrust(files.current.tls!))
     this.#certified = new CertifiedSockets(scheduler, trust)
     this.unlistedIssuers = new UnlistedIssuers(trust, scheduler.clock, logger)
@@ -82,16 +82,19 @@ export class ClientPorts {
   #server (listener: string, requestCert: boolean): tls.Server {
     let server = this.#servers.get(listener)
     if (server !== undefined) return server
-    const files = this.#parts.files.current.tls!
+    const files = this.#dependencies.files.current.tls!
     const pair = files.listeners?.find(({ name }) => name === listener) ?? files
     const avoided = avoidedInterfaces.get('tls-contexts')
     const ca = requestCert && avoided !== undefined ? files.ca.map(asTrustAnchor) : files.ca
     // A client without a certificate may still log in with a password, so `#verify` decides instead of Node.
     server = tls.createServer({ ...serverOptions(pair, ca), requestCert, rejectUnauthorized: false })
     if (requestCert) {
-      const problem = avoided ?? this.#parts.limitChains(allowPartialChains(server))
+      const problem = avoided ?? this.#dependencies.limitChains(allowPartialChains(server))
       if (problem !== undefined) {
-        this.#parts.logger.warn({}, `a stranger's long certificate chain can stall this thread, because ${problem}`)
+        this.#dependencies.logger.warn(
+          {},
+          `a stranger's long certificate chain can stall this thread, because ${problem}`
+        )
       }
       server.on('keylog', readCertificateFirst)
     }
@@ -106,7 +109,7 @@ export class ClientPorts {
     const chain = sentWith(certificate)
     const code = socket.authorized ? this.#certified.add({ socket, chain, refuse }) : String(socket.authorizationError)
     if (code !== undefined) {
-      this.#parts.metrics.add(metrics.logins, 1, loginOutcomes.indexOf('rejected'))
+      this.#dependencies.metrics.add(metrics.logins, 1, loginOutcomes.indexOf('rejected'))
       return this.#refused(certificate, origin, code)
     }
     try {
@@ -121,7 +124,7 @@ export class ClientPorts {
   #refused (certificate: X509Certificate, origin: Origin, code: string): string {
     const cause = `the client's certificate is invalid (${code})`
     const names = `serial ${certificate.serialNumber} from ${String(certificate.issuer).split('\n').reverse().join()}`
-    this.#parts.audit.login(
+    this.#dependencies.audit.login(
       { ...origin, principal: principalOf(subjectOf(certificate)).slice(0, auditedLengthMax) },
       { mechanism: 'certificate', failure: `${cause}: ${names.slice(0, auditedLengthMax)}` }
     )

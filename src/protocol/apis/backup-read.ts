@@ -12,7 +12,7 @@
  *
  * Since version 0.5.0, `hasHistory` says that only the archive has the partition's oldest messages. Reads within a cut
  * are then refused without `knowsArchive`, because the backup would lack those. With `isHistory`, `archive` names the
- * store, and `data` is MessagePack `{generation, start, end, rows}`, with up to 500 rows that end above `offset`.
+ * store, and `data` is MessagePack `{generation, start, end, rows}`, with up to 500 extents that end above `offset`.
  * Since version 0.6.0, they include those below the request's `end` whose messages the log still has.
  */
 import { defineApi } from '../api.ts'

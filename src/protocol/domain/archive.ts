@@ -3,14 +3,15 @@
  *
  * ```
  *  CLUSTER/TOPIC_ID-GENERATION/PARTITION/START-END-RANDOM.log     a chunk of batches
- *                                        START-END-RANDOM.json    an index, which lists the chunks of one row
+ *                                        START-END-RANDOM.json    an index, which lists the chunks of one extent
  * ```
- * Rows and indexes name objects without their folder, so a restore can copy them to another cluster's folder unchanged.
+ * Extents and indexes name objects without their folder, so a restore can copy them to another cluster's folder
+ * unchanged.
  */
 import type { Offset } from '../../base/ids.ts'
 
 /** What a partition's log records about a range of archived offsets. */
-export interface ArchiveRow {
+export interface ArchiveExtent {
   readonly start: Offset
   /** The end of the last batch, which is one that clients can see. */
   readonly end: Offset
@@ -19,7 +20,7 @@ export interface ArchiveRow {
   readonly maxTimestamp: number
   /** The date from which retention counts. The upload's time replaces missing and future timestamps. */
   readonly newestMs: number
-  /** The value of `newestMs` before later uploads extended the row. */
+  /** The value of `newestMs` before later uploads extended the extent. */
   readonly begunMs: number
   /** The name of the {@link ArchiveIndex}. */
   readonly index: string
@@ -44,14 +45,14 @@ export interface ArchiveChunk {
 }
 
 export interface ArchiveIndex {
-  /** A salvage takes the row from here if no log has it any more. */
-  readonly row: ArchiveRow
-  /** Contiguous and in order. The first may begin below the row's start, if that lies inside a batch. */
+  /** A salvage takes the extent from here if no log has it any more. */
+  readonly row: ArchiveExtent
+  /** Contiguous and in order. The first may begin below the extent's start, if that lies inside a batch. */
   readonly chunks: readonly ArchiveChunk[]
 }
 
 /** What the store notes about a topic. */
-export interface TopicNote {
+export interface TopicManifest {
   readonly topic: string
   readonly partitions: number
   /** The topic's own settings. */
@@ -93,7 +94,7 @@ export function partsOfName (name: string) {
 export interface ArchiveLoss {
   /** The missing or damaged object. */
   readonly name: string
-  /** The index of the object's row. */
+  /** The index of the object's extent. */
   readonly index: string
   readonly start: number
   readonly end: number
@@ -112,7 +113,7 @@ export type CheckStep = typeof checkSteps[number]
 export interface ArchiveCheck {
   /** The {@link partitionFolder}. */
   readonly folder: string
-  /** Only a leader checks all rows. */
+  /** Only a leader checks all extents. */
   readonly leads: boolean
   /** The check has ended when this is 0. */
   readonly dueRows: number

@@ -1,25 +1,25 @@
 /** The steps that a replica performs for a backup's cut. See docs/internals/backup.md. */
-import type { ArchiveRow } from './archive.ts'
+import type { ArchiveExtent } from './archive.ts'
 export const cutSteps = ['hold', 'mark', 'resume', 'confirm', 'renew', 'release'] as const
 export type CutStep = typeof cutSteps[number]
 
 /** The cut id of a request that belongs to no cut. */
 export const noCut = 0
 
-/** The offsets `[start, end)` that a replica serves from the archive, and the rows that hold them. */
+/** The offsets `[start, end)` that a replica serves from the archive, and the extents that hold them. */
 export interface ListedHistory {
   readonly generation: number
   readonly start: number
   readonly end: number
-  readonly rows: readonly ArchiveRow[]
+  readonly rows: readonly ArchiveExtent[]
 }
 
 /** The limits on what a backup may cost a broker. Simulations lower them. */
 export const cutLimits = {
   /** How many partitions a backup surveys in one request. */
   surveyedMax: 250,
-  /** How many rows of the archive one read returns. */
-  rowsMax: 500,
+  /** How many extents of the archive one read returns. */
+  extentsMax: 500,
   /** A hold ends if it is not renewed for this long. */
   holdMs: 60_000,
   /** A replica keeps this many holds, and snapshots of this total size. Only its newest hold may exceed the size. */
@@ -37,8 +37,8 @@ export const cutLimits = {
 export const digestOf = (data: Uint8Array | string): string =>
   process.getBuiltinModule('node:crypto').hash('sha256', data)
 
-/** The name of an index has a random part, so it identifies its row. */
-export function historyDigest ({ generation, start, end, rows }: ListedHistory): string {
-  const indexes = rows.filter(row => row.end > start && row.start < end).map(({ index }) => index)
+/** The name of an index has a random part, so it identifies its extent. */
+export function historyDigest ({ generation, start, end, rows: extents }: ListedHistory): string {
+  const indexes = extents.filter(extent => extent.end > start && extent.start < end).map(({ index }) => index)
   return digestOf(JSON.stringify([generation, start, end, indexes]))
 }

@@ -1,13 +1,13 @@
 /** Names retry and dead-letter topics, and parses the setting that ties each to its original topic and group. */
 import { crc32c } from '../../base/encoding/crc32c.ts'
 
-export interface Claim {
+export interface RetrySource {
   /** The original topic. */
   readonly topic: string
   readonly group: string
 }
 
-export const claimSetting = 'ringmq.retry.of'
+export const retrySourceKey = 'ringmq.retry.of'
 export const retrySuffix = '.retry'
 /** Begins the metadata of a committed offset while a message of the partition waits in its consumer for a retry. */
 export const retryingMark = 'retrying'
@@ -16,10 +16,10 @@ export const nameCharsMax = 249
 
 /** Whether a topic holds dead letters. Retry topics have `ringmq.retry.of` too, but also have delays enabled. */
 export const holdsDeadLetters = (config: Readonly<Record<string, string>>): boolean =>
-  Boolean(config[claimSetting]) && config['ringmq.delay'] !== 'true'
+  Boolean(config[retrySourceKey]) && config['ringmq.delay'] !== 'true'
 
 /** Parses the value of `ringmq.retry.of`, or returns undefined if it is malformed. */
-export function parseClaim (value: string): Claim | undefined {
+export function parseRetrySource (value: string): RetrySource | undefined {
   const at = value.indexOf('/')
   return at < 1 || at === value.length - 1 ? undefined : { topic: value.slice(0, at), group: value.slice(at + 1) }
 }
@@ -32,7 +32,7 @@ export function parseClaim (value: string): Claim | undefined {
  * would be too long is truncated and gets a hash before its suffix. Only such names can collide, and the topic's
  * setting `ringmq.retry.of` reveals that.
  */
-export function derivedName ({ topic, group }: Claim, suffix: string): string {
+export function derivedName ({ topic, group }: RetrySource, suffix: string): string {
   const part = [...Buffer.from(group)].map(byte =>
     /[A-Za-z0-9-]/.test(String.fromCharCode(byte))
       ? String.fromCharCode(byte)
@@ -45,8 +45,8 @@ export function derivedName ({ topic, group }: Claim, suffix: string): string {
 }
 
 /** Whether `name` is the retry or dead-letter topic name for this topic and group, whatever its suffix. */
-export const isDerivedName = (name: string, claim: Claim): boolean =>
-  name === derivedName(claim, name.slice(name.lastIndexOf('.')))
+export const isDerivedName = (name: string, source: RetrySource): boolean =>
+  name === derivedName(source, name.slice(name.lastIndexOf('.')))
 
 /**
  * Returns how many members a range assignor skips for each topic that a group reads together with its retry topic.

@@ -7,8 +7,8 @@ export interface TrafficCounts {
   newConnections: number
 }
 
-/** A text is null if the row covers several values of it. A client without an id has an empty one. */
-export interface TrafficRow extends TrafficCounts {
+/** A text is null if the entry covers several values of it. A client without an id has an empty one. */
+export interface TrafficEntry extends TrafficCounts {
   principal: string | null
   clientId: string | null
   protocol: string | null
@@ -18,10 +18,10 @@ export interface TrafficRow extends TrafficCounts {
 /** Each grouping counts all traffic, so a user or host that spreads its load over many client ids still stands out. */
 export const groupings = ['users', 'clients', 'hosts'] as const
 export type Grouping = (typeof groupings)[number]
-export type TrafficReport = Readonly<Record<Grouping, TrafficRow[]>>
+export type TrafficReport = Readonly<Record<Grouping, TrafficEntry[]>>
 
-/** The most rows of one grouping in a report. */
-export const trafficRowsMax = 100
+/** The most entries of one grouping in a report. */
+export const trafficEntriesMax = 100
 
 const counts = ['bytesIn', 'bytesOut', 'requests', 'newConnections'] as const
 /** A light load for one minute. No total counts as less, so that most of a tiny total is still a small share. */
@@ -34,36 +34,36 @@ export const byGrouping = <T>(make: (grouping: Grouping) => T): Record<Grouping,
   hosts: make('hosts')
 })
 
-export function sourceOf (grouping: Grouping, { principal, clientId, protocol, host }: TrafficRow): string {
+export function sourceOf (grouping: Grouping, { principal, clientId, protocol, host }: TrafficEntry): string {
   if (grouping === 'clients') return `${principal}\0${protocol}\0${clientId}`
   return grouping === 'users' ? principal! : host!
 }
 
-export function addTraffic (table: Map<string, TrafficRow>, source: string, row: TrafficRow): void {
+export function addTraffic (table: Map<string, TrafficEntry>, source: string, entry: TrafficEntry): void {
   const sum = table.get(source)
-  if (sum === undefined) table.set(source, { ...row })
+  if (sum === undefined) table.set(source, { ...entry })
   else {
-    for (const name of counts) sum[name] += row[name]
-    for (const name of texts) if (sum[name] !== row[name]) sum[name] = null
+    for (const name of counts) sum[name] += entry[name]
+    for (const name of texts) if (sum[name] !== entry[name]) sum[name] = null
   }
 }
 
-/** Ranks rows by their shares of the four counts, so that a flood of connections shows beside one of bytes. */
-export function ranked (rows: readonly TrafficRow[]): TrafficRow[] {
-  const totals = counts.map(name => Math.max(lightLoad[name], rows.reduce((sum, row) => sum + row[name], 0)))
-  return rows.map(row => ({ row, share: counts.reduce((sum, name, at) => sum + row[name] / totals[at]!, 0) }))
-    .sort((a, b) => b.share - a.share).map(({ row }) => row)
+/** Ranks entries by their shares of the four counts, so that a flood of connections shows beside one of bytes. */
+export function ranked (entries: readonly TrafficEntry[]): TrafficEntry[] {
+  const totals = counts.map(name => Math.max(lightLoad[name], entries.reduce((sum, entry) => sum + entry[name], 0)))
+  return entries.map(entry => ({ entry, share: counts.reduce((sum, name, at) => sum + entry[name] / totals[at]!, 0) }))
+    .sort((a, b) => b.share - a.share).map(({ entry }) => entry)
 }
 
 /** Adds reports up, and keeps the busiest sources whose names contain `search`, in any case. */
 export function mergeTraffic (reports: readonly TrafficReport[], search = ''): TrafficReport {
   const wanted = search.toLowerCase()
   return byGrouping(grouping => {
-    const table = new Map<string, TrafficRow>()
-    for (const row of reports.flatMap(report => report[grouping])) {
-      const source = sourceOf(grouping, row)
-      if (source.toLowerCase().includes(wanted)) addTraffic(table, source, row)
+    const table = new Map<string, TrafficEntry>()
+    for (const entry of reports.flatMap(report => report[grouping])) {
+      const source = sourceOf(grouping, entry)
+      if (source.toLowerCase().includes(wanted)) addTraffic(table, source, entry)
     }
-    return ranked([...table.values()]).slice(0, trafficRowsMax)
+    return ranked([...table.values()]).slice(0, trafficEntriesMax)
   })
 }

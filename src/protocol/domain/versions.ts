@@ -95,7 +95,7 @@ export const admissionLevel = 14
 export const jobControlLevel = 14
 
 /** From this feature level on, a retry or dead-letter topic records who set it up. Older controllers reject that. */
-export const claimOwnersLevel = 14
+export const retryOwnersLevel = 14
 
 /** From this feature level on, all brokers take part in backups, and the metadata records the last one. */
 export const backupLevel = 14
@@ -158,7 +158,7 @@ export const clockLevel = 16
  * From this level on, the metadata stores reassignments that wait for a place, and a throttle that outlasts a plan.
  * Brokers report full disks and stalled moves, and the controller says why a move waits.
  */
-export const pacedMovesLevel = 16
+export const moveLimitsLevel = 16
 
 /** From this level on, a broker with a full disk learns of metadata and deletions that its logs cannot store. */
 export const fullDisksLevel = 16
@@ -200,7 +200,7 @@ export const tieredLevel = 16
 export const surveyLevel = 17
 
 /** From this level on, a large `.rows` file is written in parts. Earlier versions skip it, and replay the log. */
-export const rowsInPartsLevel = 17
+export const storeInPartsLevel = 17
 
 /** From this level on, a log's checkpoint lists offsets that hold no hidden batch. Earlier versions ignore the list. */
 export const savedSpansLevel = 17
@@ -221,12 +221,12 @@ export const agreedRetentionLevel = 17
  * From this level on, a broker notes in `meta/archive` which folder has its marker. It also registers a tag of its
  * `archive.store`, and reports whether it can use that store.
  */
-export const archiveNoteLevel = 17
+export const storePointerLevel = 17
 
-/** From this level on, followers repair the archive too, because its notes tell them of deletions that they lack. */
+/** From this level on, followers repair the archive too, because its manifests show them deletions that they lack. */
 export const archiveRepairLevel = 17
 
-/** From this level on, tiered logs say why they delete, and the archive's store has notes, which count its grace. */
+/** From this level on, tiered logs say why they delete, and the archive has manifests, which count its grace. */
 export const graceLevel = 17
 
 /** From this level on, brokers tell each other when they are short of memory, and which puts come from workers. */
@@ -244,11 +244,11 @@ export function keyLimitsLevelProblem (option: 'keyRate' | 'holdKey', featureLev
   return `${option} needs feature level ${keyLimitsLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
 }
 
-/** From this level on, a delay that begins while the date is in doubt is stored with its beginning. */
-export const doubtedDelaysLevel = 17
+/** From this level on, a delay that begins during a clock jump is stored with its beginning. */
+export const jumpDelaysLevel = 17
 
-/** From this level on, brokers tell each other their incarnations and reject twins, which write `meta/copy-of`. */
-export const twinsLevel = 17
+/** From this level on, brokers tell each other their incarnations and reject duplicates, which write `meta/copy-of`. */
+export const duplicateBrokersLevel = 17
 
 /** From this level on, jobs and share states store counts of postponements, and share states the dates of waits. */
 export const postponementsLevel = 17

@@ -9,7 +9,7 @@
  * | 101 | MessagePack {offset, run?, reason?}: the records below this offset are deleted, and the run is hidden |
  * | 102 | MessagePack {cleanTo, purgeTo}: how far the replicas compact the log |
  * | 103 | MessagePack {generation}: batches that were routed by an earlier slot table are rejected from here on |
- * | 104 | MessagePack {generation, row, offset, reason?}: the row is archived, and `offset` acts as in type 101 |
+ * | 104 | MessagePack {generation, row, offset, reason?}: the extent is archived, and `offset` acts as in type 101 |
  */
 import { decode, encode } from '../../base/encoding/msgpack.ts'
 import { ControlType } from './control-types.ts'
@@ -51,7 +51,7 @@ interface LogStartEntry {
 
 interface ArchivedEntry {
   readonly generation: number
-  /** An `ArchiveRow`. */
+  /** An `ArchiveExtent`. */
   readonly row: object
   readonly offset: number
   readonly reason?: StartReason | undefined
@@ -106,8 +106,8 @@ export function compactionBatch ({ cleanTo, purgeTo }: CompactionEntry): Uint8Ar
   return controlBatch(ControlType.compaction, encode({ cleanTo, purgeTo }))
 }
 
-export function archivedBatch ({ generation, row, offset, reason }: ArchivedEntry): Uint8Array {
-  return controlBatch(ControlType.archived, encode({ generation, row, offset, ...reason && { reason } }))
+export function archivedBatch ({ generation, row: extent, offset, reason }: ArchivedEntry): Uint8Array {
+  return controlBatch(ControlType.archived, encode({ generation, row: extent, offset, ...reason && { reason } }))
 }
 
 export function slotFenceBatch (generation: number): Uint8Array {

@@ -28,7 +28,7 @@ import { RecordError } from './records.ts'
 const unpackedBytesMax = 64 << 20
 const keyBytesMax = 16 << 20
 
-/** The layout of the five integers that `#rows` stores for each record. A record ends where the next one starts. */
+/** The layout of the five integers that `#fields` stores for each record. A record ends where the next one starts. */
 const Column = { start: 0, offsetDelta: 1, keyAt: 2, keyBytes: 3, flags: 4 } as const
 const columns = 5
 const tombstoneFlag = 1
@@ -43,7 +43,7 @@ export class KeyedRecords {
   count = 0
   removedCount = 0
   readonly #parts = new RecordParts()
-  #rows = new Int32Array(0)
+  #fields = new Int32Array(0)
   #payload: Uint8Array = noBytes
   #batch: Uint8Array = noBytes
   #thinned = new Uint8Array(0)
@@ -74,25 +74,25 @@ export class KeyedRecords {
   }
 
   offsetDelta (index: number): number {
-    return this.#rows[index * columns + Column.offsetDelta]!
+    return this.#fields[index * columns + Column.offsetDelta]!
   }
 
   keyAt (index: number): number {
-    return this.#rows[index * columns + Column.keyAt]!
+    return this.#fields[index * columns + Column.keyAt]!
   }
 
   /** Returns -1 for a record without a key. */
   keyBytes (index: number): number {
-    return this.#rows[index * columns + Column.keyBytes]!
+    return this.#fields[index * columns + Column.keyBytes]!
   }
 
   hasNullValue (index: number): boolean {
-    return (this.#rows[index * columns + Column.flags]! & tombstoneFlag) !== 0
+    return (this.#fields[index * columns + Column.flags]! & tombstoneFlag) !== 0
   }
 
   /** Marks a record to be left out of the batch that {@link thinned} builds. Call it at most once per record. */
   remove (index: number): void {
-    this.#rows[index * columns + Column.flags]! |= removedFlag
+    this.#fields[index * columns + Column.flags]! |= removedFlag
     this.removedCount++
   }
 
@@ -122,32 +122,32 @@ export class KeyedRecords {
     const payload = this.#payload
     const parts = this.#parts
     const { count } = this
-    if (this.#rows.length <= count * columns) this.#rows = new Int32Array((count + 1) * columns)
-    const rows = this.#rows
+    if (this.#fields.length <= count * columns) this.#fields = new Int32Array((count + 1) * columns)
+    const fields = this.#fields
     const deltaMax = lastOffsetDeltaOf(this.#batch, 0)
     let at = 0
-    for (let row = 0, before = -1; row < count * columns; row += columns) {
+    for (let base = 0, before = -1; base < count * columns; base += columns) {
       parts.read(payload, at)
       const delta = varint(payload, parts.deltaAt)
       const keyBytes = Math.max(-1, varint(payload, parts.keyAt))
       if (!(delta > before && delta <= deltaMax && keyBytes <= keyBytesMax)) return false
-      rows[row + Column.start] = at
-      rows[row + Column.offsetDelta] = before = delta
-      rows[row + Column.keyAt] = next
-      rows[row + Column.keyBytes] = keyBytes
-      rows[row + Column.flags] = varint(payload, next + Math.max(0, keyBytes)) < 0 ? tombstoneFlag : 0
+      fields[base + Column.start] = at
+      fields[base + Column.offsetDelta] = before = delta
+      fields[base + Column.keyAt] = next
+      fields[base + Column.keyBytes] = keyBytes
+      fields[base + Column.flags] = varint(payload, next + Math.max(0, keyBytes)) < 0 ? tombstoneFlag : 0
       at = parts.end
     }
-    rows[count * columns + Column.start] = at
+    fields[count * columns + Column.start] = at
     return at === payload.length
   }
 
   #isRemoved (index: number): boolean {
-    return (this.#rows[index * columns + Column.flags]! & removedFlag) !== 0
+    return (this.#fields[index * columns + Column.flags]! & removedFlag) !== 0
   }
 
   #startOf (index: number): number {
-    return this.#rows[index * columns + Column.start]!
+    return this.#fields[index * columns + Column.start]!
   }
 
   #reserve (payloadBytes: number): Uint8Array {

@@ -82,12 +82,12 @@ export class Candidacy {
 
   /** Requests a vote or pre-vote from each voter that has not responded. Repeats are harmless: each counts once. */
   ask (isRetry = false): void {
-    const { self, role, term, log, port, configurations: { current } } = this.#raft
+    const { self, role, term, log, io, configurations: { current } } = this.#raft
     const { lastTerm, endOffset } = log
     const votes = role === 'pre-candidate' ? this.#preVotes : this.#votes
     for (const to of membersOf(current)) {
       if (to === self || !isVoter(current, to) || votes.has(to)) continue
-      if (isRetry && port.links?.mayRetry(to) === false) continue
+      if (isRetry && io.links?.mayRetry(to) === false) continue
       if (role === 'pre-candidate') {
         this.#raft.send({
           kind: 'pre-vote',

@@ -86,7 +86,7 @@ export class Follower {
   }
 
   append (message: AppendEntries): void {
-    const { log, port } = this.#raft
+    const { log, io } = this.#raft
     this.#raft.wake()
     if (message.isEstablished === true) this.#inheritedEnd = message.highWatermark
     // The leader detects an ignored append with its next heartbeat and resends. A full log must still be compared,
@@ -101,8 +101,8 @@ export class Follower {
     const conflict = this.#conflict(from, message.endOffset, message.entryTerm)
     if (conflict !== none) {
       if (log.full) this.#stuckEnd = log.endOffset
-      if (conflict < this.#raft.highWatermark) port.stray(conflict)
-      else port.truncate(conflict)
+      if (conflict < this.#raft.highWatermark) io.stray(conflict)
+      else io.truncate(conflict)
       return
     }
     if (!log.writable) {
@@ -113,11 +113,11 @@ export class Follower {
       return
     }
     if (message.endOffset > log.endOffset) {
-      if (!port.accepts(message.edition)) return
-      port.append(message.batches, log.endOffset)
+      if (!io.accepts(message.edition)) return
+      io.append(message.batches, log.endOffset)
     }
     this.#verify(Math.max(from, message.endOffset) as Offset, message.highWatermark)
-    this.#checkAmnesiaEnd(message.highWatermark)
+    this.#checkLogLossEnd(message.highWatermark)
     const awaitsDisk = log.durableEnd < this.#verified
     if (!awaitsDisk || message.endOffset === message.offset) this.#respond()
   }
@@ -156,7 +156,7 @@ export class Follower {
   }
 
   reset (message: ResetLog): void {
-    const { log, port } = this.#raft
+    const { log, io } = this.#raft
     this.#raft.wake()
     if (!log.writable && log.canShrink !== true) return
     const { offset, previousTerm } = message
@@ -169,7 +169,7 @@ export class Follower {
       if (log.full) this.#stuckEnd = log.endOffset
       // This follower lacks committed entries that the leader has already deleted, so replace its log with the leader's
       // snapshot. That is safe, because any entries that conflict with the leader's were never committed.
-      port.reset(offset, previousTerm, message.state)
+      io.reset(offset, previousTerm, message.state)
       this.#establishedAt = message.highWatermark
       this.#established = false
     }
@@ -254,9 +254,9 @@ export class Follower {
    * That offset counts only if it covers the commits of earlier terms. The high watermark in a heartbeat is of no use
    * here, because the leader caps it at what the follower has acknowledged.
    */
-  #checkAmnesiaEnd (leadersHighWatermark: Offset): void {
-    const { amnesia, log } = this.#raft
-    if (!amnesia || this.#recoveredAt !== none) return
+  #checkLogLossEnd (leadersHighWatermark: Offset): void {
+    const { hasLogLoss, log } = this.#raft
+    if (!hasLogLoss || this.#recoveredAt !== none) return
     if (this.#mark === none) this.#mark = leadersHighWatermark
     if (this.#verified < this.#mark) return
     const mark = this.#mark
@@ -271,7 +271,7 @@ export class Follower {
     if (to === noMember || this.#verified === none) return
     const endOffset = Math.min(this.#verified, log.durableEnd) as Offset
     this.#acknowledged = endOffset
-    const amnesia = this.#raft.amnesia || this.#raft.port.isAmnesiaNoted()
+    const amnesia = this.#raft.hasLogLoss || this.#raft.io.isLogLossMarked()
     this.#raft.send({
       kind: 'entries-appended',
       from,

@@ -11,7 +11,7 @@ import type { Raft } from './raft.ts'
 
 /** Whether the member has a role that it could keep, once its writes in flight have ended. */
 export const isSteady = (raft: Raft): boolean =>
-  raft.leader !== noMember && raft.established && !raft.isSaving && !raft.amnesia && raft.log.writable &&
+  raft.leader !== noMember && raft.established && !raft.isSaving && !raft.hasLogLoss && raft.log.writable &&
   (raft.leading?.transferee ?? noMember) === noMember
 
 /** Whether the member waits for its disk or, as a leader, for a commit. */

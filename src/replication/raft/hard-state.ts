@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.ts'
 import type { MemberId, Term } from '../../base/ids.ts'
 import { noMember } from './configuration.ts'
 import type { RaftMessage } from './messages.ts'
-import type { RaftPort } from './ports.ts'
+import type { RaftIo } from './io.ts'
 
 /**
  * The most messages that may wait for term and vote to be saved; beyond it the oldest is dropped. Only one message per
@@ -15,15 +15,15 @@ import type { RaftPort } from './ports.ts'
 const heldMax = 64
 
 export class HardState {
-  readonly #port: RaftPort
+  readonly #io: RaftIo
   term: Term
   vote: MemberId
   #unsaved = false
   #held: RaftMessage[] = []
 
   /** @param term, vote  the last durable values */
-  constructor (port: RaftPort, term: Term, vote: MemberId) {
-    this.#port = port
+  constructor (io: RaftIo, term: Term, vote: MemberId) {
+    this.#io = io
     this.term = term
     this.vote = vote
   }
@@ -39,11 +39,11 @@ export class HardState {
     this.#unsaved = true
     // Messages that were waiting for the previous term and vote to be saved are obsolete.
     this.#held = []
-    this.#port.persist(term, vote)
+    this.#io.persist(term, vote)
   }
 
   /**
-   * Handles the completion of {@link RaftPort.persist}, and sends the messages that were waiting for it.
+   * Handles the completion of {@link RaftIo.persist}, and sends the messages that were waiting for it.
    * @returns whether the current state has just become durable; false for an older state or a repeated completion
    */
   saved (term: Term, vote: MemberId): boolean {
@@ -51,7 +51,7 @@ export class HardState {
     this.#unsaved = false
     const held = this.#held
     this.#held = []
-    for (const message of held) this.#port.send(message)
+    for (const message of held) this.#io.send(message)
     return true
   }
 
@@ -61,7 +61,7 @@ export class HardState {
    * held.
    */
   send (message: RaftMessage): void {
-    if (!this.#unsaved) return this.#port.send(message)
+    if (!this.#unsaved) return this.#io.send(message)
     // A message replaces a waiting one of the same kind and recipient. Otherwise, while the disk is slow, responses to
     // repeated requests would fill the queue and push out the one response that matters.
     const before = this.#held.findIndex(({ kind, to }) => kind === message.kind && to === message.to)

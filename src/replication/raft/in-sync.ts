@@ -44,7 +44,7 @@ interface Judging {
   readonly inSync: InSyncSet
   readonly highWatermark: Offset
   readonly log: { readonly endOffset: Offset, readonly writable: boolean }
-  readonly port: { readonly isUnfit?: ((member: MemberId) => boolean) | undefined }
+  readonly io: { readonly isUnfit?: ((member: MemberId) => boolean) | undefined }
   readonly timing: { readonly heartbeatTicks: number, readonly electionTicks: number }
   isDown(member: MemberId): boolean
 }
@@ -59,8 +59,8 @@ interface Position {
 }
 
 /** Whether a follower is dependable, as far as it knows itself. It may have heard of no in-sync set yet. */
-export function isDependable ({ self, inSync: { announced }, log, port }: Judging): boolean {
-  return log.writable && (announced.length === 0 || announced.includes(self)) && port.isUnfit?.(self) !== true
+export function isDependable ({ self, inSync: { announced }, log, io }: Judging): boolean {
+  return log.writable && (announced.length === 0 || announced.includes(self)) && io.isUnfit?.(self) !== true
 }
 
 /** Commits can no longer count on a follower that has been behind for this many election timeouts. */
@@ -107,7 +107,7 @@ export class Standing {
   }
 
   get isDependable (): boolean {
-    return this.isInSync && this.#raft.port.isUnfit?.(this.#position.member) !== true
+    return this.isInSync && this.#raft.io.isUnfit?.(this.#position.member) !== true
   }
 
   /** Whether commits can count on the follower. One whose disk has stalled stays in sync for much longer. */

@@ -6,7 +6,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Offset } from '../../base/ids.ts'
 import type { RaftLimits } from './options.ts'
-import type { LargeAppends } from './ports.ts'
+import type { LargeAppends } from './io.ts'
 
 /** The most large messages that do not count, however low the size limit of a message is configured. */
 const largeCountMax = 32

@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts'
 import type { MemberId, Offset, Term } from '../../base/ids.ts'
 import { hasQuorum, isJoint, membersOf, noMember } from './configuration.ts'
-import { backstopTicks, HeartbeatPace } from './heartbeat-pace.ts'
+import { backstopTicks, HeartbeatTimer } from './heartbeat-timer.ts'
 import { Membership, type Target } from './membership.ts'
 import type { AppendEntries, EntriesAppended, HeartbeatResponse } from './messages.ts'
 import { Progress } from './progress.ts'
@@ -63,14 +63,14 @@ export class Leader {
   /**
    * Appends a batch that marks the start of this term. Raft can commit log entries from earlier terms only by
    * committing one from the current term. An empty or inherited log needs no such batch, and neither does the only
-   * member, which needs no quorum. A sole voter's learners do: their amnesia ends only with a commit of this term.
+   * member, which needs no quorum. A sole voter's learners do: their log loss ends only with a commit of this term.
    * @returns whether a batch was appended
    */
   #openTerm (): boolean {
-    const { log, port } = this.#raft
+    const { log, io } = this.#raft
     if (log.endOffset > this.termStart || !log.writable || this.hasInherited) return false
     if (this.termStart > 0 && this.#progress.size > 0) {
-      port.appendLeaderChange()
+      io.appendLeaderChange()
       return true
     }
     return false
@@ -129,7 +129,7 @@ export class Leader {
   tick (): void {
     const { heartbeatTicks, electionTicks, checkQuorum } = this.#raft.timing
     this.#ticks++
-    for (const { pace } of this.#progress.values()) if (pace !== undefined) pace.silentTicks++
+    for (const { timer } of this.#progress.values()) if (timer !== undefined) timer.silentTicks++
     if (this.#mustResign()) return this.stepAside()
     this.#recoverFromFullDisk()
     if (this.#ticks % electionTicks === 0 && !this.established) this.#commitUnanimous()
@@ -139,11 +139,11 @@ export class Leader {
       if (!this.#membership.turnBack()) this.#raft.becomeFollower(this.#raft.term, noMember)
       return
     }
-    const isPaced = this.#raft.port.links?.allRely === true
+    const usesTimers = this.#raft.io.links?.allRely === true
     const { stepTicks } = this
     if (this.#ticks % stepTicks !== 0) return
-    const isDone = isPaced && this.#checkDone()
-    if (isPaced && !isDone) { for (const one of this.#progress.values()) this.#paceHeartbeats(one, stepTicks) }
+    const isDone = usesTimers && this.#checkDone()
+    if (usesTimers && !isDone) { for (const one of this.#progress.values()) this.#stepHeartbeatTimer(one, stepTicks) }
     if (this.#ticks % heartbeatTicks !== 0 && !isDone) return
     for (const { standing } of this.#progress.values()) standing.passed(heartbeatTicks)
     this.#membership.converge()
@@ -152,9 +152,9 @@ export class Leader {
     this.#idle = this.#canSleep() ? this.#idle + 1 : 0
     // An idle leader stops sending heartbeats. But a leader that is cut off from the network looks idle too, so first
     // require a fresh response from every live follower, unless the links would report the cut.
-    if (this.#idle <= 1 && !isPaced) { for (const progress of this.#progress.values()) progress.heard = false }
+    if (this.#idle <= 1 && !usesTimers) { for (const progress of this.#progress.values()) progress.heard = false }
     if (isDone || (this.#idle >= idleHeartbeats && this.#isHeard())) this.#sleep()
-    else if (!isPaced) this.#heartbeats(false)
+    else if (!usesTimers) this.#heartbeats(false)
   }
 
   /**
@@ -162,7 +162,7 @@ export class Leader {
    * carries the high watermark. Only the consumers of followers wait for that.
    */
   get stepTicks (): number {
-    const { port: { links }, timing } = this.#raft
+    const { io: { links }, timing } = this.#raft
     return links?.allRely === true && !links.hasFollowerReads ? timing.heartbeatTicks : 1
   }
 
@@ -181,8 +181,8 @@ export class Leader {
 
   #sleep (): void {
     this.#heartbeats(true)
-    for (const { pace, standing } of this.#progress.values()) {
-      if (pace !== undefined) pace.silentTicks = 0
+    for (const { timer, standing } of this.#progress.values()) {
+      if (timer !== undefined) timer.silentTicks = 0
       standing.slept()
     }
     this.#idle = 0
@@ -210,13 +210,13 @@ export class Leader {
   }
 
   /** Sends a heartbeat if the follower needs one at this step. */
-  #paceHeartbeats (progress: Progress, ticks: number): void {
-    const { timing, port, highWatermark, configurations } = this.#raft
+  #stepHeartbeatTimer (progress: Progress, ticks: number): void {
+    const { timing, io, highWatermark, configurations } = this.#raft
     const { member, state, match, next, heard, readRound, down, whole } = progress
     const isWaiting = state !== 'replicate' || match < next || !heard || readRound < this.readRound
     const usableMark = Math.min(highWatermark, match) as Offset
     // Held batches put off the announcement of sleep, which will carry the high watermark soon enough.
-    let need = progress.pace!.step(ticks, timing, isWaiting && !down, this.#isHolding() ? 0 as Offset : usableMark)
+    let need = progress.timer!.step(ticks, timing, isWaiting && !down, this.#isHolding() ? 0 as Offset : usableMark)
     if (this.#ticks % timing.heartbeatTicks === 0 && state === 'replicate' && !down) {
       // These followers keep their short election timer; see `Raft.reliesOnLinks`.
       const isSettled = configurations.offset < usableMark && !isJoint(configurations.current)
@@ -224,7 +224,7 @@ export class Leader {
       // Nothing is in flight after a throttle or a failed read, so no response would resume the replication.
       this.#send(progress)
     }
-    if (need === 'due' || (need === 'retry' && port.links!.mayRetry(member))) this.#heartbeat(progress, false)
+    if (need === 'due' || (need === 'retry' && io.links!.mayRetry(member))) this.#heartbeat(progress, false)
   }
 
   #isHolding (): boolean {
@@ -237,9 +237,9 @@ export class Leader {
     const progress = this.#progress.get(member)
     if (progress === undefined) return
     this.#raft.wake()
-    if (progress.pace === undefined) return
+    if (progress.timer === undefined) return
     progress.heard = false
-    progress.pace.restartRetries()
+    progress.timer.restartRetries()
     this.#heartbeat(progress, false)
   }
 
@@ -259,8 +259,8 @@ export class Leader {
    * ends if its target lacks entries that only the stalled disk has.
    */
   #mustResign (): boolean {
-    const { self, port, timing, configurations } = this.#raft
-    this.#unfitTicks = port.isUnfit?.(self) === true ? this.#unfitTicks + 1 : 0
+    const { self, io, timing, configurations } = this.#raft
+    this.#unfitTicks = io.isUnfit?.(self) === true ? this.#unfitTicks + 1 : 0
     return this.#unfitTicks > unfitTimeouts * timing.electionTicks && hasQuorum(configurations.current, member => {
       const progress = this.#progress.get(member)
       return progress?.whole === true && couldLead(progress, this.#raft)
@@ -271,8 +271,8 @@ export class Leader {
     const { self, configurations, timing } = this.#raft
     const reached = hasQuorum(configurations.current, member => {
       if (member === self) return true
-      const { active, pace } = this.#progress.get(member)!
-      return active || (pace !== undefined && !this.#raft.isDown(member) && pace.silentTicks < backstopTicks(timing))
+      const { active, timer } = this.#progress.get(member)!
+      return active || (timer !== undefined && !this.#raft.isDown(member) && timer.silentTicks < backstopTicks(timing))
     })
     for (const progress of this.#progress.values()) progress.active = false
     return reached
@@ -284,7 +284,7 @@ export class Leader {
     const end = log.endOffset
     if (
       highWatermark !== end || log.durableEnd !== end || !log.writable || this.transferee !== noMember ||
-      !this.#membership.settled || this.#raft.port.isClosing?.() === true
+      !this.#membership.settled || this.#raft.io.isClosing?.() === true
     ) return false
     for (const { down, state, match, readRound } of this.#progress.values()) {
       if (!down && (state !== 'replicate' || match !== end || readRound !== this.readRound)) return false
@@ -306,10 +306,10 @@ export class Leader {
     for (const progress of this.#progress.values()) this.#heartbeat(progress, quiesce)
   }
 
-  #heartbeat ({ member, match, next, state, pace }: Progress, quiesce: boolean): void {
+  #heartbeat ({ member, match, next, state, timer }: Progress, quiesce: boolean): void {
     const { self, term, log } = this.#raft
     const highWatermark = Math.min(this.#raft.highWatermark, match) as Offset
-    pace?.sentHeartbeat(highWatermark)
+    timer?.sentHeartbeat(highWatermark)
     this.#raft.send({
       kind: 'heartbeat',
       from: self,
@@ -339,7 +339,7 @@ export class Leader {
   }
 
   #send (progress: Progress): void {
-    const { log, limits, port } = this.#raft
+    const { log, limits, io } = this.#raft
     progress.isHeld = false
     if (progress.loading) return
     if (progress.state !== 'replicate') {
@@ -354,17 +354,17 @@ export class Leader {
         this.#probe(progress)
         return
       }
-      if (port.isThrottled?.(progress.member) === true) return
-      progress.isHeld = port.holds?.(progress.member) === true
+      if (io.isThrottled?.(progress.member) === true) return
+      progress.isHeld = io.holds?.(progress.member) === true
       if (progress.isHeld) return
       const end = Math.min(log.epochEnd(entryTerm)!.endOffset, log.endOffset) as Offset
       let entries = log.entries(offset, end, limits.messageBytesMax)
-      const bytesMax = port.admit?.(progress.member, entries?.bytes) ?? limits.messageBytesMax
+      const bytesMax = io.admit?.(progress.member, entries?.bytes) ?? limits.messageBytesMax
       if (bytesMax === 0) return
       if (entries !== undefined && entries.bytes > bytesMax) entries = log.entries(offset, end, bytesMax)
       if (entries === undefined) {
         progress.loading = true
-        port.load(progress.member, offset, end, bytesMax)
+        io.load(progress.member, offset, end, bytesMax)
         return
       }
       this.#sendEntries(progress, entryTerm, entries.endOffset, entries.pieces, entries.bytes)
@@ -378,11 +378,11 @@ export class Leader {
     batches: readonly Uint8Array[],
     bytes: number
   ): void {
-    const { self, term, highWatermark, port } = this.#raft
+    const { self, term, highWatermark, io } = this.#raft
     const offset = progress.next
     progress.inflights.add(endOffset, bytes)
     progress.next = endOffset
-    progress.pace?.sentAppend(highWatermark)
+    progress.timer?.sentAppend(highWatermark)
     const message: AppendEntries = {
       kind: 'append-entries',
       from: self,
@@ -395,7 +395,7 @@ export class Leader {
       highWatermark,
       batches
     }
-    const edition = port.edition(offset)
+    const edition = io.compactionGeneration(offset)
     this.#sendAppend(edition === undefined ? message : { ...message, edition })
   }
 
@@ -404,12 +404,12 @@ export class Leader {
    * the follower is told to reset its log to a snapshot instead.
    */
   #probe (progress: Progress): void {
-    const { self, term, log, port, highWatermark } = this.#raft
+    const { self, term, log, io, highWatermark } = this.#raft
     progress.isProbeInFlight = true
     if (progress.state !== 'reset' && progress.next >= log.startOffset) {
       return this.#sendEmptyAppend(progress.member, progress.next)
     }
-    const { offset, state } = port.snapshot()
+    const { offset, state } = io.snapshot()
     progress.becomeReset(offset)
     this.#raft.send({
       kind: 'reset-log',
@@ -468,20 +468,20 @@ export class Leader {
     if (progress === undefined) return // no longer a member
     progress.active = true
     progress.down = false
-    if (progress.pace !== undefined) this.#noteResponse(progress, progress.pace, message)
+    if (progress.timer !== undefined) this.#noteResponse(progress, progress.timer, message)
     if (message.kind === 'heartbeat-response') this.#onHeartbeatResponse(progress, message)
     else if (message.rejected) this.#rejected(progress, message)
     else this.#accepted(progress, message)
   }
 
-  #noteResponse (progress: Progress, pace: HeartbeatPace, message: EntriesAppended | HeartbeatResponse): void {
-    pace.silentTicks = 0
+  #noteResponse (progress: Progress, timer: HeartbeatTimer, message: EntriesAppended | HeartbeatResponse): void {
+    timer.silentTicks = 0
     progress.heard = true
     if (message.kind === 'heartbeat-response') {
-      if (message.readRound > progress.readRound) pace.restartRetries()
+      if (message.readRound > progress.readRound) timer.restartRetries()
     } else if (progress.readRound === this.readRound && !message.rejected && message.endOffset > progress.match) {
       // An acknowledgement does not confirm a read, so it must not put off the heartbeat that would.
-      pace.progressed()
+      timer.progressed()
     }
   }
 
@@ -660,7 +660,7 @@ export class Leader {
     if (progress === undefined) return
     // A broker that has restarted may need a minute to open this replica. If all its groups stayed awake until then,
     // they would slow it down, so the follower counts as down until it responds.
-    if (up && progress.down && !wasFalseAlarm && this.#raft.port.links?.allRely === true && this.#hasLiveQuorum()) {
+    if (up && progress.down && !wasFalseAlarm && this.#raft.io.links?.allRely === true && this.#hasLiveQuorum()) {
       progress.isProbeInFlight = false
       return this.#heartbeat(progress, false)
     }
@@ -668,9 +668,9 @@ export class Leader {
     progress.down = !up
     if (!up) progress.wentDown()
     if (up) progress.isProbeInFlight = false
-    if (progress.pace !== undefined) {
+    if (progress.timer !== undefined) {
       progress.heard = false
-      progress.pace.silentTicks = 0
+      progress.timer.silentTicks = 0
       // The report may be a false alarm, so the follower gets an election timeout to respond.
       progress.active ||= !up
     }
@@ -684,7 +684,7 @@ export class Leader {
       if (member === self || this.#progress.has(member)) continue
       const progress = new Progress(member, this.#raft)
       progress.down = this.#raft.isDown(member)
-      if (this.#raft.port.links !== undefined) progress.pace = new HeartbeatPace()
+      if (this.#raft.io.links !== undefined) progress.timer = new HeartbeatTimer()
       this.#progress.set(member, progress)
     }
     for (const member of this.#progress.keys()) if (!members.includes(member)) this.#progress.delete(member)

@@ -6,7 +6,7 @@ import type { RaftOptions } from './options.ts'
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
 
-export interface Member extends Pick<RaftOptions, 'self' | 'log' | 'port' | 'configurations' | 'timing' | 'limits'> {
+export interface Member extends Pick<RaftOptions, 'self' | 'log' | 'io' | 'configurations' | 'timing' | 'limits'> {
   readonly role: Role
   readonly term: Term
   readonly leader: MemberId
@@ -14,7 +14,7 @@ export interface Member extends Pick<RaftOptions, 'self' | 'log' | 'port' | 'con
   readonly leading: object | undefined
   readonly highWatermark: Offset
   readonly isOnlyVoter: boolean
-  readonly amnesia: boolean
+  readonly hasLogLoss: boolean
   readonly quiescent: boolean
   readonly inSync: InSyncSet
   send(message: RaftMessage): void

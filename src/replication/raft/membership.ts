@@ -78,7 +78,7 @@ export class Membership {
   /** Takes the next step towards the desired membership, if possible. Called at each commit and each heartbeat. */
   converge (): void {
     const raft = this.#raft
-    const { configurations, log, port, self } = raft
+    const { configurations, log, io, self } = raft
     const present = configurations.current
     if (present === this.#reached) return
     if (isJoint(present) && this.#isInVain(present) && this.turnBack()) return
@@ -88,10 +88,10 @@ export class Membership {
     if (next === undefined) this.#reached = present
     if (next === undefined || !this.#isReady(present, next)) return
     if (this.#leader.hasCommitted) {
-      if (!next.voters.includes(self) && port.mayLeave?.() === false) return
+      if (!next.voters.includes(self) && io.mayLeave?.() === false) return
       this.#append(next)
     } else if (log.endOffset === this.#leader.termStart) {
-      port.appendLeaderChange()
+      io.appendLeaderChange()
       this.#leader.replicate()
     }
   }
@@ -114,7 +114,7 @@ export class Membership {
   }
 
   #append (next: Configuration): void {
-    this.#raft.configurations.append(this.#raft.port.appendConfiguration(next), next)
+    this.#raft.configurations.append(this.#raft.io.appendConfiguration(next), next)
     this.#leader.configured()
   }
 

@@ -45,7 +45,7 @@ export interface Voted extends Between {
  * Identifies one version of the old part of a compacted log, in which tombstones may have been removed. A follower must
  * copy that whole part from one version, or it could get a value and miss the tombstone that deletes it.
  */
-export interface Edition {
+export interface CompactionGeneration {
   /** Compaction may have removed tombstones (records that delete a key) before this offset. Never 0. */
   readonly purgeTo: Offset
   /** Identifies this version of the compacted log. A follower may mix two leaders' batches only if their ids match. */
@@ -72,7 +72,7 @@ export interface AppendEntries extends Between {
   /**
    * The version of the leader's compacted log. Set only if the batches begin where tombstones may have been removed.
    */
-  readonly edition?: Edition
+  readonly edition?: CompactionGeneration
   /** Says that `highWatermark` covers all earlier commits, although the leader has committed nothing in its term. */
   readonly isEstablished?: true
 }

@@ -2,7 +2,7 @@
 import type { MemberId, Offset, Term } from '../../base/ids.ts'
 import type { Configurations } from './configurations.ts'
 import type { InSyncSet } from './in-sync.ts'
-import type { RaftLog, RaftPort } from './ports.ts'
+import type { RaftLog, RaftIo } from './io.ts'
 
 export interface RaftTiming {
   readonly heartbeatTicks: number
@@ -26,7 +26,7 @@ export interface RaftLimits {
 export interface RaftOptions {
   readonly self: MemberId
   readonly log: RaftLog
-  readonly port: RaftPort
+  readonly io: RaftIo
   readonly configurations: Configurations
   /**
    * The last saved term, or the term of the last log entry if that is higher. The log can be ahead, because entries may
@@ -39,8 +39,8 @@ export interface RaftOptions {
   readonly timing: RaftTiming
   readonly limits: RaftLimits
   readonly inSync?: InSyncSet
-  /** Whether the log has lost (`surely`) or may have lost (`maybe`) acknowledged entries; see {@link Amnesia}. */
-  readonly amnesia?: 'maybe' | 'surely' | undefined
+  /** Whether the log has lost (`surely`) or may have lost (`maybe`) acknowledged entries; see {@link LogLossGuard}. */
+  readonly logLoss?: 'maybe' | 'surely' | undefined
   /** The members that the controller has assigned to the group; see {@link Raft.intendedMembers}. Empty by default. */
   readonly intendedMembers?: readonly MemberId[]
 }

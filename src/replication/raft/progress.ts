@@ -12,7 +12,7 @@
  * - `reset`: the leader has told the follower to reset its log to an offset that the leader's log still has.
  */
 import { assert } from '../../base/assert.ts'
-import type { HeartbeatPace } from './heartbeat-pace.ts'
+import type { HeartbeatTimer } from './heartbeat-timer.ts'
 import type { MemberId, Offset } from '../../base/ids.ts'
 import { Inflights } from './inflights.ts'
 import { Standing } from './in-sync.ts'
@@ -23,7 +23,7 @@ export class Progress {
   readonly inflights: Inflights
   readonly standing: Standing
   /** Undefined unless the group relies on the links between brokers. */
-  pace: HeartbeatPace | undefined
+  timer: HeartbeatTimer | undefined
   state: 'probe' | 'replicate' | 'reset' = 'probe'
   /** How far the follower has confirmed, in this term, that its log is durable. The offset is exclusive. */
   match = 0 as Offset
@@ -35,7 +35,7 @@ export class Progress {
   isProbeInFlight = false
   /** Whether batches for this follower are being read from disk. */
   loading = false
-  /** Whether the batches from `next` on are held back; see {@link RaftPort.holds}. */
+  /** Whether the batches from `next` on are held back; see {@link RaftIo.holds}. */
   isHeld = false
   /** Whether the follower has responded since the last quorum check. */
   active = true
@@ -53,17 +53,17 @@ export class Progress {
   constructor (member: MemberId, raft: Member) {
     this.member = member
     this.next = raft.log.endOffset
-    this.inflights = new Inflights(raft.limits, raft.port.links?.windowTo?.(member))
+    this.inflights = new Inflights(raft.limits, raft.io.links?.windowTo?.(member))
     this.standing = new Standing(raft, this)
   }
 
   /**
    * Takes note of a response in which the follower says that its log matches up to `endOffset`.
-   * @param setsPace  whether commits wait for this follower. It then has all committed data, however slow it is.
+   * @param holdsUpCommits  whether commits wait for this follower. It then has all committed data, however slow it is.
    */
-  responded (endOffset: Offset, setsPace = false): void {
+  responded (endOffset: Offset, holdsUpCommits = false): void {
     this.isPresent = true
-    this.standing.holds(Math.min(endOffset, this.match) as Offset, setsPace || this.standing.isCaughtUp)
+    this.standing.holds(Math.min(endOffset, this.match) as Offset, holdsUpCommits || this.standing.isCaughtUp)
   }
 
   wentDown (): void {

@@ -1,6 +1,6 @@
 /**
  * One member of a Raft group, as a state machine without its own clock, disk, network or randomness. Events arrive as
- * method calls (a message, a tick, an append that became durable), and effects leave through {@link RaftPort}.
+ * method calls (a message, a tick, an append that became durable), and effects leave through {@link RaftIo}.
  *
  * ```
  *                 election timeout            majority would vote            majority votes
@@ -25,16 +25,16 @@ import { Candidacy } from './candidacy.ts'
 import { isJoint, isOnlyVoter, isVoter, membersOf, noMember } from './configuration.ts'
 import type { Configurations } from './configurations.ts'
 import { Follower } from './follower.ts'
-import { Amnesia } from './amnesia.ts'
+import { LogLossGuard } from './log-loss.ts'
 import { HardState } from './hard-state.ts'
 import { InSyncSet } from './in-sync.ts'
-import { backstopTicks } from './heartbeat-pace.ts'
+import { backstopTicks } from './heartbeat-timer.ts'
 import { Leader } from './leader.ts'
 import { isLonger } from './log-end.ts'
 import type { Member, Role } from './member.ts'
 import type { Heartbeat, PreVote, PreVoted, RaftMessage, Vote, Voted } from './messages.ts'
 import type { RaftHandover, RaftLimits, RaftOptions, RaftTiming } from './options.ts'
-import type { RaftLog, RaftPort } from './ports.ts'
+import type { RaftLog, RaftIo } from './io.ts'
 
 /**
  * A member with a full disk campaigns only after this many consecutive election timeouts without a leader, so that
@@ -45,7 +45,7 @@ const fullTimeouts = 3
 export class Raft implements Member {
   readonly self: MemberId
   readonly log: RaftLog
-  readonly port: RaftPort
+  readonly io: RaftIo
   readonly configurations: Configurations
   readonly timing: RaftTiming
   readonly limits: RaftLimits
@@ -93,24 +93,24 @@ export class Raft implements Member {
   #isQueued = false
   /** The number of consecutive election timeouts in which this member could not campaign and heard no leader. */
   #leaderlessTimeouts = 0
-  readonly #amnesia: Amnesia
+  readonly #logLoss: LogLossGuard
 
   constructor (options: RaftOptions) {
     assert(options.term >= options.log.lastTerm, 'the term is at least the last term of the log')
     this.self = options.self
     this.log = options.log
-    this.port = options.port
+    this.io = options.io
     this.configurations = options.configurations
     this.timing = options.timing
     this.limits = options.limits
     this.inSync = options.inSync ?? new InSyncSet()
     this.intendedMembers = options.intendedMembers ?? []
-    this.#hardState = new HardState(options.port, options.term, options.vote)
+    this.#hardState = new HardState(options.io, options.term, options.vote)
     this.highWatermark = options.highWatermark
     this.configurations.commit(options.highWatermark)
-    this.#amnesia = new Amnesia(options.amnesia, options.self, options.timing.electionTicks)
-    this.#down = new Set(options.port.links?.down)
-    if (options.port.links !== undefined && options.term === 0) {
+    this.#logLoss = new LogLossGuard(options.logLoss, options.self, options.timing.electionTicks)
+    this.#down = new Set(options.io.links?.down)
+    if (options.io.links !== undefined && options.term === 0) {
       this.#founder = this.configurations.current.voters[0] ?? noMember
     }
     this.#drawTimeout()
@@ -161,7 +161,7 @@ export class Raft implements Member {
    */
   get reliesOnLinks (): boolean {
     const leader = this.leader === noMember ? this.#founder : this.leader
-    if (this.role !== 'follower' || this.port.links === undefined || leader === this.self) return false
+    if (this.role !== 'follower' || this.io.links === undefined || leader === this.self) return false
     const { configurations } = this
     if (leader === this.#reliedLeader && configurations.version === this.#reliedVersion) return true
     const relies = this.#canRelyOn(leader)
@@ -173,7 +173,7 @@ export class Raft implements Member {
   #canRelyOn (leader: MemberId): boolean {
     const { configurations } = this
     const { current } = configurations
-    return current.voters.includes(leader) && !isJoint(current) && !this.isDown(leader) && !this.amnesia &&
+    return current.voters.includes(leader) && !isJoint(current) && !this.isDown(leader) && !this.hasLogLoss &&
       configurations.isCommitted(this.highWatermark)
   }
 
@@ -203,7 +203,7 @@ export class Raft implements Member {
   /** Advances the Raft clock by one tick. A sleeping member needs a rare one while {@link Leader.awaitsReturn}. */
   tick (): void {
     if (this.quiescent) return this.#leading?.callReturning()
-    this.#amnesia.tick(this.configurations.current, this.intendedMembers, this.log)
+    this.#logLoss.tick(this.configurations.current, this.intendedMembers, this.log)
     if (this.#leading !== undefined) {
       this.#leading.tick()
       return
@@ -251,7 +251,7 @@ export class Raft implements Member {
 
   step (message: RaftMessage): void {
     assert(message.to === this.self, 'a message reaches the member it was sent to')
-    this.#amnesia.heard(message.from)
+    this.#logLoss.heard(message.from)
     if (message.kind === 'pre-vote') return this.#respondToPreVote(message)
     if (message.kind === 'vote' && this.#hearsFromLeader && !message.transfer && message.from !== this.leader) return
     if (message.term < this.term) return this.#rejectOldTerm(message)
@@ -299,7 +299,7 @@ export class Raft implements Member {
     }
   }
 
-  /** Reports that the term and vote given to {@link RaftPort.persist} are on disk. */
+  /** Reports that the term and vote given to {@link RaftIo.persist} are on disk. */
   persisted (term: Term, vote: MemberId): void {
     if (!this.#hardState.saved(term, vote) || vote !== this.self) return
     this.#candidacy.voteSaved()
@@ -319,7 +319,7 @@ export class Raft implements Member {
     else this.#follower.acknowledge()
   }
 
-  /** Reports that the log was truncated, by {@link RaftPort.truncate} or after a disk failure. */
+  /** Reports that the log was truncated, by {@link RaftIo.truncate} or after a disk failure. */
   cut (): void {
     // An idle group stops its timers. Restart them, so that the leader finds out that this member lacks entries.
     this.wake()
@@ -335,12 +335,12 @@ export class Raft implements Member {
     this.#reliedVersion = -1
   }
 
-  /** Reports that {@link RaftPort.reset} has completed. */
+  /** Reports that {@link RaftIo.reset} has completed. */
   wasReset (): void {
     this.#follower.wasReset()
   }
 
-  /** Delivers the result of {@link RaftPort.load}. `pieces` is undefined if the batches could not be read. */
+  /** Delivers the result of {@link RaftIo.load}. `pieces` is undefined if the batches could not be read. */
   loaded (to: MemberId, offset: Offset, endOffset: Offset, pieces: readonly Uint8Array[] | undefined): void {
     this.#leading?.loaded(to, offset, endOffset, pieces)
   }
@@ -364,7 +364,7 @@ export class Raft implements Member {
     if (!membersOf(this.configurations.current).includes(member)) return
     if (this.#leading !== undefined) this.#leading.peerStatus(member, up, wasFalseAlarm)
     else if (!up && (member === this.leader || member === this.#founder)) {
-      if (this.port.links !== undefined) this.#suspect = this.leader
+      if (this.io.links !== undefined) this.#suspect = this.leader
       this.#forgetLeader(this.#drawShortTimeout())
     } else if (up && member === this.#suspect) {
       this.#suspect = noMember
@@ -385,7 +385,7 @@ export class Raft implements Member {
   becomeFollower (term: Term, leader: MemberId, vote = noMember): void {
     this.wake()
     // Followers that rely on the links would wait for their backstop. A vote means that a successor has told them.
-    if (this.#leading !== undefined && this.port.links !== undefined && vote === noMember) {
+    if (this.#leading !== undefined && this.io.links !== undefined && vote === noMember) {
       this.#poll(this.#leading.progress.keys())
     }
     this.#leading = undefined
@@ -417,11 +417,11 @@ export class Raft implements Member {
    * was committed when it began to follow the leader.
    */
   caughtUp (): void {
-    this.#amnesia.end()
+    this.#logLoss.end()
   }
 
-  get amnesia (): boolean {
-    return this.#amnesia.lasts
+  get hasLogLoss (): boolean {
+    return this.#logLoss.lasts
   }
 
   isDown (member: MemberId): boolean {
@@ -436,7 +436,7 @@ export class Raft implements Member {
    * election.
    */
   get #mayLead (): boolean {
-    return this.#canLead && !this.amnesia && !this.#amnesia.yields &&
+    return this.#canLead && !this.hasLogLoss && !this.#logLoss.yields &&
       this.configurations.entries.some(({ configuration }) => isVoter(configuration, this.self))
   }
 
@@ -446,8 +446,8 @@ export class Raft implements Member {
    */
   get #canLead (): boolean {
     if (this.#leaderlessTimeouts >= fullTimeouts) return this.log.writable || this.log.full
-    if (!this.isOnlyVoter && this.port.isReluctant?.() === true) return false
-    return this.log.writable && (this.isOnlyVoter || this.port.isUnfit?.(this.self) !== true)
+    if (!this.isOnlyVoter && this.io.isReluctant?.() === true) return false
+    return this.log.writable && (this.isOnlyVoter || this.io.isUnfit?.(this.self) !== true)
   }
 
   /**
@@ -461,8 +461,8 @@ export class Raft implements Member {
    * A member whose removal is not known to be committed does vote, because its vote may still be needed.
    */
   #mayVoteFor (candidate: PreVote | Vote): boolean {
-    if (this.#amnesia.isSure && candidate.from === this.otherOfTwo) return true
-    return (!this.amnesia || this.#amnesia.prefers(candidate)) &&
+    if (this.#logLoss.isSure && candidate.from === this.otherOfTwo) return true
+    return (!this.hasLogLoss || this.#logLoss.prefers(candidate)) &&
       this.configurations.entries.some(({ configuration }) => membersOf(configuration).includes(this.self))
   }
 
@@ -490,7 +490,7 @@ export class Raft implements Member {
 
   /** Postpones a timeout once, if many groups of this thread campaign at the same time. */
   #queues (): boolean {
-    const ticks = this.#isQueued ? 0 : this.port.links?.queueCampaign() ?? 0
+    const ticks = this.#isQueued ? 0 : this.io.links?.queueCampaign() ?? 0
     this.#isQueued = ticks > 0
     if (this.#isQueued) this.#timeout = this.#elapsed + ticks
     return this.#isQueued
@@ -498,12 +498,12 @@ export class Raft implements Member {
 
   /** Returns a few ticks, which differ between members so that they do not split the vote. */
   #drawShortTimeout (): number {
-    return 1 + Math.floor(this.port.random() * this.timing.heartbeatTicks * 2)
+    return 1 + Math.floor(this.io.random() * this.timing.heartbeatTicks * 2)
   }
 
   #drawTimeout (): void {
     this.#isQueued = false
-    this.#timeout = this.timing.electionTicks + Math.floor(this.port.random() * this.timing.electionTicks)
+    this.#timeout = this.timing.electionTicks + Math.floor(this.io.random() * this.timing.electionTicks)
   }
 
   #remember (term: Term, vote: MemberId): void {
@@ -544,7 +544,7 @@ export class Raft implements Member {
     if (!members.includes(this.self)) return
     // After a possible data loss, a member may vote again sooner if it hears from every possible voter. So it also
     // polls the members that the controller has assigned, which may not know of this member.
-    this.#poll(this.amnesia ? new Set([...members, ...this.intendedMembers]) : members)
+    this.#poll(this.hasLogLoss ? new Set([...members, ...this.intendedMembers]) : members)
   }
 
   #poll (members: Iterable<MemberId>): void {
@@ -569,7 +569,7 @@ export class Raft implements Member {
 
   #respondToPreVote (message: PreVote): void {
     // A member that only looks for the leader sends a pre-vote with `endOffset` 0. Do not count it as a candidate.
-    if (message.endOffset > 0) this.#amnesia.heardCandidate(message.from, message, isLonger(message, this.log))
+    if (message.endOffset > 0) this.#logLoss.heardCandidate(message.from, message, isLonger(message, this.log))
     // An idle leader sends no heartbeats. If a follower asks for votes, resume the heartbeats to make it back down.
     this.#leading?.remind(message.from)
     if (message.term > this.term) {
@@ -676,7 +676,7 @@ export class Raft implements Member {
     }
     this.#elapsed = this.#leaderlessTimeouts = 0
     this.#candidacy.decided()
-    this.#amnesia.heardLeader()
+    this.#logLoss.heardLeader()
   }
 
   #heartbeat (message: Heartbeat): void {

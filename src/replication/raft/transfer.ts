@@ -19,8 +19,8 @@ interface Leadership {
   readonly progress: ReadonlyMap<MemberId, Progress>
 }
 
-export const couldLead = ({ member, down }: Progress, { configurations, port }: Member): boolean =>
-  !down && isVoter(configurations.current, member) && port.isUnfit?.(member) !== true
+export const couldLead = ({ member, down }: Progress, { configurations, io }: Member): boolean =>
+  !down && isVoter(configurations.current, member) && io.isUnfit?.(member) !== true
 
 export class Transfer {
   /** The target of the transfer in progress, if any. */
@@ -40,8 +40,8 @@ export class Transfer {
 
   /** @returns false if the transfer is not possible */
   begin ({ member, standing, whole }: Progress): boolean {
-    const { configurations, timing, port } = this.#raft
-    if (!configurations.current.voters.includes(member) || port.isUnfit?.(member) === true) return false
+    const { configurations, timing, io } = this.#raft
+    if (!configurations.current.voters.includes(member) || io.isUnfit?.(member) === true) return false
     // A transfer blocks appends, so refuse one that would time out. A follower that has lagged this long (its disk may
     // be full) would not catch up in time. A follower that may have lost log entries cannot start an election.
     if (standing.behindTicks >= timing.electionTicks || !whole) return false
@@ -107,8 +107,8 @@ export class Transfer {
 
   /** Only an entry of this term, or an earlier seal, rules out that a longer log of an older term is elected. */
   get #maySeal (): boolean {
-    const { log, port } = this.#raft
-    return port.maySeal?.() === true && (this.#leader.hasInherited || log.endOffset > this.#leader.termStart)
+    const { log, io } = this.#raft
+    return io.maySeal?.() === true && (this.#leader.hasInherited || log.endOffset > this.#leader.termStart)
   }
 
   /**
@@ -116,8 +116,8 @@ export class Transfer {
    * target is evidently slow or gone, and then inherits its own log.
    */
   #endTerm (sealedEnd: Offset): void {
-    const { self, term, log, port, configurations } = this.#raft
-    const mayStay = log.writable && port.isUnfit?.(self) !== true && isVoter(configurations.current, self)
+    const { self, term, log, io, configurations } = this.#raft
+    const mayStay = log.writable && io.isUnfit?.(self) !== true && isVoter(configurations.current, self)
     if (!mayStay) return this.stepAside()
     this.#raft.becomeFollower(term, noMember)
     this.#raft.campaign(sealedEnd)

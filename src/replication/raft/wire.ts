@@ -26,7 +26,7 @@
 import { assert } from '../../base/assert.ts'
 import { copyBytes } from '../../base/copy-bytes.ts'
 import type { RaftGroupKey, MemberId, Offset, Term } from '../../base/ids.ts'
-import type { AppendEntries, Edition, RaftMessage } from './messages.ts'
+import type { AppendEntries, CompactionGeneration, RaftMessage } from './messages.ts'
 
 const Code = {
   'pre-vote': 1,
@@ -44,12 +44,12 @@ const Code = {
  * The code for an `append-entries` message that has an `edition` field (the version of a compacted log). Compaction
  * needs feature level 9, so older brokers never see this code.
  */
-const editionCode = 11
+const compactedCode = 11
 /** The code for a `timeout-now` that has a `sealedEnd`. Like the flag of an append, it needs feature level 16. */
 const sealedCode = 12
 
 function codeOf (message: RaftMessage): number {
-  if (message.kind === 'append-entries' && message.edition !== undefined) return editionCode
+  if (message.kind === 'append-entries' && message.edition !== undefined) return compactedCode
   return message.kind === 'timeout-now' && message.sealedEnd !== undefined ? sealedCode : Code[message.kind]
 }
 
@@ -185,7 +185,7 @@ export function readRaftMessage (
   if (end - start < headerBytes) return undefined
   const code = bytes[start]!
   const fixed = code === 0 ? undefined : fixedBytes[code]
-  const holdsBytes = code === Code['append-entries'] || code === editionCode || code === Code['reset-log']
+  const holdsBytes = code === Code['append-entries'] || code === compactedCode || code === Code['reset-log']
   if (fixed === undefined || (holdsBytes ? end - start < fixed : end - start !== fixed)) return undefined
   const flag = bytes[start + 1]!
   const round = view.getUint16(start + 2, true)
@@ -227,7 +227,7 @@ function readKind (
   }
   const second = view.getFloat64(start + 24, true) as Offset
   if (!isOffset(second)) return undefined
-  const holdsEntries = code === Code['append-entries'] || code === editionCode
+  const holdsEntries = code === Code['append-entries'] || code === compactedCode
   if (code === Code.heartbeat || code === Code['heartbeat-response'] || holdsEntries) {
     const third = view.getFloat64(start + 32, true) as Offset
     if (!isOffset(third)) return undefined
@@ -262,8 +262,8 @@ function readKind (
       highWatermark: second,
       batches
     }
-    if (code !== editionCode) return message
-    const edition = readEdition(view, start + 48)
+    if (code !== compactedCode) return message
+    const edition = readGeneration(view, start + 48)
     return edition === undefined ? undefined : { ...message, edition }
   }
   const otherTerm = view.getInt32(start + 32, true) as Term
@@ -293,7 +293,7 @@ function readKind (
   }
 }
 
-function readEdition (view: DataView, at: number): Edition | undefined {
+function readGeneration (view: DataView, at: number): CompactionGeneration | undefined {
   const purgeTo = view.getFloat64(at, true) as Offset
   const id = view.getFloat64(at + 8, true)
   return isOffset(purgeTo) && Number.isSafeInteger(id) && id <= purgeTo ? { purgeTo, id } : undefined

@@ -107,7 +107,7 @@ export interface MemberStatus extends Message {
 }
 
 /** Tells the controller that a peer has found another process at this broker's registered address. */
-export interface TwinRejected extends Message {
+export interface DuplicateRejected extends Message {
   readonly kind: 'twin-rejected'
   readonly reason: string
 }

@@ -10,8 +10,8 @@ import type { ReplicaOptions } from './options.ts'
 import { onlyMember } from './replica-state.ts'
 
 /** @returns whether the replica has made itself the only voter, which its log does not record yet */
-export function continueAlone (raft: Raft, { amnesia, acceptsLoss }: ReplicaOptions): boolean {
-  const isWaiting = !raft.isOnlyVoter || (raft.amnesia && amnesia === 'surely')
+export function continueAlone (raft: Raft, { logLoss, acceptsLoss }: ReplicaOptions): boolean {
+  const isWaiting = !raft.isOnlyVoter || (raft.hasLogLoss && logLoss === 'surely')
   if (!isWaiting || raft.role === 'leader' || acceptsLoss?.() !== true) return false
   const { configurations, log, self } = raft
   configurations.replace([{ offset: configurations.offset, configuration: onlyMember(self) }])

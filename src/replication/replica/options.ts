@@ -4,12 +4,12 @@ import type { ActorId, RaftGroupKey, MemberId } from '../../base/ids.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { Log } from '../../storage/log/log.ts'
 import type { RaftHandover, RaftLimits, RaftTiming } from '../raft/options.ts'
-import type { ThreadGathering } from './pacing/thread-gathering.ts'
+import type { ThreadLinger } from './pacing/thread-linger.ts'
 import type { ReplicaLinks } from './pacing/thread-links.ts'
 import type { ReplicaState } from './replica-state.ts'
 import type { OnDamage } from './damage.ts'
 import type { ReadEntries } from './entries.ts'
-import type { AmnesiaEffects } from './amnesia.ts'
+import type { LogLossEffects } from './log-loss.ts'
 import type { QuotaOf } from './catch-up/throttle.ts'
 
 export interface ReplicaTiming extends RaftTiming {
@@ -25,14 +25,14 @@ export interface ReplicaOptions {
   readonly self: MemberId
   /** Whether a member's broker is unfit to lead. */
   readonly isUnfit?: (member: MemberId) => boolean
-  /** See {@link RaftPort.maySeal}. */
+  /** See {@link RaftIo.maySeal}. */
   readonly maySeal?: (() => boolean) | undefined
   readonly votes: ActorId
   /** The actor that manages this thread's connections to other brokers. */
   readonly peers: ActorId
   readonly links?: ReplicaLinks | undefined
   /** Undefined sends every batch to all followers at once. */
-  readonly gathering?: ThreadGathering | undefined
+  readonly linger?: ThreadLinger | undefined
   readonly random: RandomSource
   readonly timing: ReplicaTiming
   readonly limits: RaftLimits
@@ -50,8 +50,8 @@ export interface ReplicaOptions {
   /** Called when the replica becomes a candidate. */
   readonly onElection: () => void
   readonly onDamage: OnDamage
-  /** Whether the log has lost, or may have lost, acknowledged entries; see {@link RaftOptions.amnesia}. */
-  readonly amnesia?: 'maybe' | 'surely' | undefined
+  /** Whether the log has lost, or may have lost, acknowledged entries; see {@link RaftOptions.logLoss}. */
+  readonly logLoss?: 'maybe' | 'surely' | undefined
   /** Whether all members sync every write to disk, whatever their settings, so that committed data is never lost. */
   readonly alwaysSynced: boolean
   /**
@@ -61,7 +61,7 @@ export interface ReplicaOptions {
   readonly intendedMembers?: readonly MemberId[]
   /** Called if this replica has lost log entries and no other replica has a copy. Return true to let it lead anyway. */
   readonly acceptsLoss?: (() => boolean) | undefined
-  readonly notes?: AmnesiaEffects
+  readonly markers?: LogLossEffects
   /** Whether a marker file on disk says that the replica has lost, or may have lost, part of its log. */
-  readonly noted?: boolean
+  readonly isMarked?: boolean
 }

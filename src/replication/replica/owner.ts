@@ -2,10 +2,10 @@
 import type { MemberId, Offset } from '../../base/ids.ts'
 import type { LogMessage } from '../../storage/log/log.ts'
 import type { TurnEnd, Undeliverable } from '../../runtime/actor.ts'
-import type { AmnesiaMessage } from './amnesia.ts'
+import type { LogLossMessage } from './log-loss.ts'
 import type { CreditGranted } from './catch-up/catch-up.ts'
 import type { EntriesLoaded } from './catch-up/follower-reads.ts'
-import type { GatheringDue } from './gathering.ts'
+import type { LingerDue } from './linger.ts'
 import type { PeerStatus, RaftIn } from './link-messages.ts'
 import type { RaftTick } from './pacing/ticker.ts'
 import type { VoteRead, VoteSaved } from './vote-messages.ts'
@@ -24,11 +24,11 @@ export type ReplicaMessage =
   RaftIn |
   PeerStatus |
   RaftTick |
-  GatheringDue |
+  LingerDue |
   VotesAgain |
   EntriesLoaded |
   CreditGranted |
-  AmnesiaMessage
+  LogLossMessage
 
 /**
  * The listener for a replica's replicated batches and truncations. A leader's own appends are not reported, since the

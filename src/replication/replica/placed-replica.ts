@@ -181,7 +181,7 @@ export class PlacedReplica {
         return true
       case 'cancel-transfer':
         this.#cancelTransfer(placement.to)
-        this.#replica.gathering.avoid(placement.to)
+        this.#replica.linger.avoid(placement.to)
         return true
       case 'peer-status':
         if (!placement.up) this.#cancelTransfer(placement.member)

@@ -1,7 +1,7 @@
 /** A partition's log as Raft sees it. */
 import type { Offset, Term } from '../../base/ids.ts'
 import type { Log } from '../../storage/log/log.ts'
-import type { Entries, RaftLog } from '../raft/ports.ts'
+import type { Entries, RaftLog } from '../raft/io.ts'
 
 export class ReplicaLog implements RaftLog {
   readonly #log: Log

@@ -18,9 +18,9 @@ import { type Configuration, isJoint, isOnlyVoter, noMember } from '../raft/conf
 import { handoverOf, hasWritesInFlight, isSteady } from '../raft/handover.ts'
 import { InSyncSet, isDependable } from '../raft/in-sync.ts'
 import { isReached, type Target } from '../raft/membership.ts'
-import type { Edition } from '../raft/messages.ts'
+import type { CompactionGeneration } from '../raft/messages.ts'
 import type { RaftHandover } from '../raft/options.ts'
-import type { RaftPort } from '../raft/ports.ts'
+import type { RaftIo } from '../raft/io.ts'
 import { Raft } from '../raft/raft.ts'
 import type { Role } from '../raft/member.ts'
 import {
@@ -39,10 +39,10 @@ import type { Outbox, Undeliverable } from '../../runtime/actor.ts'
 import { type ReplicaState, visibleStartIn } from './replica-state.ts'
 import type { RaftIn, RaftOut } from './link-messages.ts'
 import { ReplicaDamage } from './damage.ts'
-import { Editions } from './editions.ts'
-import { Gathering } from './gathering.ts'
+import { CompactionGenerations } from './compaction-generations.ts'
+import { Linger } from './linger.ts'
 import { isSound, joined } from './entries.ts'
-import { ReplicaAmnesia, type AmnesiaMessage } from './amnesia.ts'
+import { ReplicaLogLoss, type LogLossMessage } from './log-loss.ts'
 import { continueAlone } from './only-copy.ts'
 import { ReplicaLog } from './replica-log.ts'
 import type { ReplicaOptions } from './options.ts'
@@ -63,8 +63,8 @@ export class Replica {
   readonly self: MemberId
   readonly state: ReplicaState
   readonly inSyncSet: InSyncSet
-  readonly gathering: Gathering
-  /** See {@link RaftPort.mayLeave} and {@link RaftPort.isReluctant}. */
+  readonly linger: Linger
+  /** See {@link RaftIo.mayLeave} and {@link RaftIo.isReluctant}. */
   mayLeave = (): boolean => true
   isReluctant = (): boolean => false
   readonly #options: ReplicaOptions
@@ -74,7 +74,7 @@ export class Replica {
   #earlyStatuses: Map<MemberId, boolean> | undefined = new Map()
   #out!: Outbox
   readonly #ticker = new Ticker()
-  readonly #amnesia: ReplicaAmnesia
+  readonly #logLoss: ReplicaLogLoss
   readonly #votes: ReplicaVotes
   #target: Target | undefined
   /** The other voter's id if the group is known to have exactly two voters, else 0; see {@link Raft.otherOfTwo}. */
@@ -89,13 +89,13 @@ export class Replica {
   #durableEnd = 0 as Offset
   #isLeaving = false
   readonly #damage: ReplicaDamage
-  readonly #editions: Editions
+  readonly #compactionGenerations: CompactionGenerations
   readonly #reads: FollowerReads
   readonly #catchUp: CatchUp
   readonly #ownProgress: OwnProgress
   /** While the log is being replaced by the leader's snapshot, that snapshot. It is loaded when the reset ends. */
   #resetTo: { readonly offset: Offset, readonly states: Uint8Array } | undefined
-  readonly #port: RaftPort
+  readonly #io: RaftIo
 
   constructor (options: ReplicaOptions) {
     this.#options = options
@@ -104,15 +104,15 @@ export class Replica {
     this.self = options.self
     this.state = options.state
     this.inSyncSet = new InSyncSet(options.timing.lagMsMax / options.timing.tickMs)
-    this.#amnesia = new ReplicaAmnesia(options.notes, options.amnesia !== undefined, options.noted === true)
+    this.#logLoss = new ReplicaLogLoss(options.markers, options.logLoss !== undefined, options.isMarked === true)
     this.#damage = new ReplicaDamage(options.onDamage)
-    this.#editions = new Editions(options.log, options.state)
-    this.#reads = new FollowerReads(options, this.#editions, this.#damage)
-    this.gathering = new Gathering(options)
-    this.#catchUp = new CatchUp(options, this.gathering)
+    this.#compactionGenerations = new CompactionGenerations(options.log, options.state)
+    this.#reads = new FollowerReads(options, this.#compactionGenerations, this.#damage)
+    this.linger = new Linger(options)
+    this.#catchUp = new CatchUp(options, this.linger)
     this.#ownProgress = new OwnProgress(options)
     this.#votes = new ReplicaVotes(options.votes, options.group)
-    this.#port = this.#makePort()
+    this.#io = this.#makeIo()
   }
 
   /** Sets the owner that derives state from the log. Call it before {@link start}. */
@@ -132,8 +132,8 @@ export class Replica {
     return this.#raft?.leader ?? noMember
   }
   /** Whether the replica may have lost log entries that it had acknowledged, and has not recovered yet. */
-  get amnesia (): boolean {
-    return this.#amnesia.lasts
+  get hasLogLoss (): boolean {
+    return this.#logLoss.lasts
   }
   get quiescent (): boolean {
     return this.#raft?.quiescent ?? false
@@ -183,10 +183,10 @@ export class Replica {
    * the controller has assigned other members to the group.
    */
   get electsItself (): boolean {
-    const { amnesia, intendedMembers = [] } = this.#options
+    const { logLoss, intendedMembers = [] } = this.#options
     const meansOthers = intendedMembers.some(member => member !== this.self)
     return isOnlyVoter(this.configuration, this.self) &&
-      (amnesia === undefined || (amnesia === 'maybe' && !meansOthers))
+      (logLoss === undefined || (logLoss === 'maybe' && !meansOthers))
   }
 
   /** Serializes the state that was built from the log, as far as the log has been applied. */
@@ -215,7 +215,7 @@ export class Replica {
    */
   get readable (): boolean {
     return this.role === 'leader' ||
-      (this.#raft !== undefined && this.term > 0 && this.#raft.isOnlyVoter && !this.#raft.amnesia)
+      (this.#raft !== undefined && this.term > 0 && this.#raft.isOnlyVoter && !this.#raft.hasLogLoss)
   }
 
   /** Whether this replica follows and may serve consumers. Otherwise they would take its lag for a lack of messages. */
@@ -260,7 +260,7 @@ export class Replica {
 
   /** Whether the replica could move to another thread without an election. */
   get isSteady (): boolean {
-    return this.#raft !== undefined && isSteady(this.#raft) && !this.amnesia && this.#isBetweenSteps()
+    return this.#raft !== undefined && isSteady(this.#raft) && !this.hasLogLoss && this.#isBetweenSteps()
   }
 
   get hasWritesInFlight (): boolean {
@@ -277,7 +277,7 @@ export class Replica {
     const { log } = this
     log.checkInvariants()
     this.#raft?.checkInvariants()
-    this.gathering.checkInvariants(this.#raft?.leading)
+    this.linger.checkInvariants(this.#raft?.leading)
     // A reset drops the conflicting entries beyond its offset some time before it reports its end.
     const keptEnd = Math.min(this.#durableEnd, this.#resetTo?.offset ?? Infinity)
     assert(keptEnd <= log.durableEndOffset, 'the log holds what Raft was told is durable')
@@ -382,7 +382,7 @@ export class Replica {
   readIndex (out: Outbox): number {
     this.#out = out
     // The heartbeats wake all followers anyway, and a backup may read its cut from any of them.
-    this.gathering.flush(this.#raft!)
+    this.linger.flush(this.#raft!)
     const { round } = this.#raft!.leading!.readIndex()!
     this.#settle()
     return round
@@ -448,7 +448,7 @@ export class Replica {
         this.#ticker.fire(this.#raft!, this.#out)
         return 'none'
       case 'gathering-due':
-        this.gathering.flush(this.#raft!)
+        this.linger.flush(this.#raft!)
         return 'none'
       case 'raft-in':
         this.#step(message as RaftIn)
@@ -456,7 +456,7 @@ export class Replica {
       case 'peer-status':
         this.#earlyStatuses?.set(message.member, message.up)
         this.#raft?.peerStatus(message.member, message.up, message.wasFalseAlarm)
-        if (!message.up) this.gathering.avoid(message.member)
+        if (!message.up) this.linger.avoid(message.member)
         return 'none'
       case 'entries-loaded':
         this.#reads.loaded(this.#raft!, message as EntriesLoaded)
@@ -478,7 +478,7 @@ export class Replica {
       case 'amnesia-over':
       case 'note-again':
       case 'log-diverged':
-        this.#amnesia.handle(message as AmnesiaMessage, this.#out)
+        this.#logLoss.handle(message as LogLossMessage, this.#out)
         return 'none'
       case 'undeliverable':
         this.#votes.failed((message as Undeliverable).correlation, this.#out)
@@ -495,11 +495,11 @@ export class Replica {
     this.#durableEnd = log.durableEndOffset
     const alone = this.electsItself
     // If its saved vote may be lost, the replica waits before it votes again, unless the group is new (term 0).
-    const amnesia = this.#options.amnesia ?? (isUnsure && known > 0 ? 'maybe' : undefined)
+    const logLoss = this.#options.logLoss ?? (isUnsure && known > 0 ? 'maybe' : undefined)
     const raft = this.#raft = new Raft({
       self: this.self,
       log: new ReplicaLog(log, state.appliedEnd === undefined),
-      port: this.#port,
+      io: this.#io,
       configurations: state.configurations,
       term: known,
       vote: known === term ? vote : noMember,
@@ -508,7 +508,7 @@ export class Replica {
       timing: this.#options.timing,
       limits: this.#options.limits,
       inSync: this.inSyncSet,
-      amnesia: alone ? undefined : amnesia,
+      logLoss: alone ? undefined : logLoss,
       ...this.#options.intendedMembers === undefined ? {} : { intendedMembers: this.#options.intendedMembers }
     })
     raft.otherOfTwo = this.#otherOfTwo
@@ -585,10 +585,10 @@ export class Replica {
     if (raft === undefined) return
     if (this.#isOnlyCopy && continueAlone(raft, this.#options)) this.#mustLogTarget = true
     this.#isOnlyCopy = false
-    this.gathering.settle(raft)
+    this.linger.settle(raft)
     this.#catchUp.settle(raft)
     this.#ownProgress.settle(raft)
-    if (this.amnesia && !raft.amnesia) this.#amnesia.end(this.#out)
+    if (this.hasLogLoss && !raft.hasLogLoss) this.#logLoss.end(this.#out)
     if (raft.highWatermark > this.log.highWatermark) this.log.advanceHighWatermark(raft.highWatermark)
     // When this replica stops leading, forget a requested membership change that has no version number (`generation`),
     // because the next leader may be asked for a different one.
@@ -597,29 +597,29 @@ export class Replica {
       this.#announcedTerm = raft.term
       raft.leading.setTarget(this.#mustLogTarget ? { ...this.#target, settled: false } : this.#target)
     }
-    this.#ticker.schedule(raft, this.#options, this.gathering, this.#out)
+    this.#ticker.schedule(raft, this.#options, this.linger, this.#out)
   }
 
   // ---- the I/O that the Raft state machine asks for
 
-  #makePort (): RaftPort {
+  #makeIo (): RaftIo {
     return {
       links: this.#options.links,
       send: message => {
         this.#out.tell<RaftOut>(this.#options.peers, { kind: 'raft-out', group: this.group, message })
         if (message.kind !== 'append-entries' || message.batches.length === 0) return
         const receiptRequest = this.#catchUp.sent(this.#raft!, message)
-        if (receiptRequest !== undefined) this.#port.send(receiptRequest)
+        if (receiptRequest !== undefined) this.#io.send(receiptRequest)
       },
       isThrottled: to => this.#catchUp.waits(to) === true,
-      holds: to => this.#catchUp.waits(to) === undefined && this.gathering.holds(to, this.#raft!, this.#out),
+      holds: to => this.#catchUp.waits(to) === undefined && this.linger.holds(to, this.#raft!, this.#out),
       admit: (to, memoryBytes) => this.#catchUp.admit(this.#raft!, to, memoryBytes, this.#out),
       persist: (term, vote) => {
         if (vote === this.self) this.#options.onElection()
         this.#votes.save({ term, vote }, this.#out)
       },
-      edition: offset => this.#editions.at(offset, this.term),
-      accepts: edition => this.#accepts(edition),
+      compactionGeneration: offset => this.#compactionGenerations.at(offset, this.term),
+      accepts: generation => this.#accepts(generation),
       append: (batches, from) => this.#appendEntries(batches[0]!, from),
       appendLeaderChange: () => this.#appendControl(leaderChangeBatch(this.self, this.configuration.voters)),
       appendConfiguration: configuration => {
@@ -630,7 +630,7 @@ export class Replica {
       truncate: end => this.log.truncate(end, this.#out),
       stray: offset => {
         assert(!this.#options.alwaysSynced, 'committed entries are never truncated')
-        this.#amnesia.diverge(offset, this.#out)
+        this.#logLoss.diverge(offset, this.#out)
       },
       load: (to, offset, endOffset, bytesMax) =>
         this.#out.effect(this.#reads.load(this.#raft!, to, offset, endOffset, bytesMax)),
@@ -649,7 +649,7 @@ export class Replica {
       isClosing: () => this.#isLeaving,
       mayLeave: () => this.mayLeave(),
       isReluctant: () => this.isReluctant(),
-      isAmnesiaNoted: () => this.#amnesia.noted,
+      isLogLossMarked: () => this.#logLoss.isMarked,
       random: () => this.#options.random.next()
     }
   }
@@ -658,10 +658,10 @@ export class Replica {
     return this.append(batch, this.#out) - 1 as Offset
   }
 
-  #accepts (edition: Edition | undefined): boolean {
-    const verdict = this.#editions.judge(edition, this.#out)
+  #accepts (generation: CompactionGeneration | undefined): boolean {
+    const verdict = this.#compactionGenerations.judge(generation, this.#out)
     if (verdict === 'discard-log') {
-      this.#amnesia.discard(
+      this.#logLoss.discard(
         `the log ends at offset ${this.log.logEndOffset}, and the leader's copy of the rest was compacted differently`,
         this.#out
       )

@@ -2,12 +2,12 @@
  * Declares every metric of the broker. The values are 64-bit words in one SharedArrayBuffer:
  *
  * ```
- *   row 0 (main)      | requests 0 … 159 | bytesIn | bytesOut | connections | …
- *   row 1 (reactor 0) | requests 0 … 159 | bytesIn | …
+ *   thread 0 (main)      | requests 0 … 159 | bytesIn | bytesOut | connections | …
+ *   thread 1 (reactor 0) | requests 0 … 159 | bytesIn | …
  * ```
  *
- * Each row is written only by its own thread, so an increment is a plain load and store. The metrics page sums the
- * rows. A reader may see a slightly stale value but never a torn one, because an aligned 64-bit word is written
+ * Each thread writes only its own counters, so an increment is a plain load and store. The metrics page sums
+ * them. A reader may see a slightly stale value but never a torn one, because an aligned 64-bit word is written
  * atomically on every platform that Node runs on.
  */
 import { ownApiKey } from '../../protocol/domain/versions.ts'
@@ -534,19 +534,19 @@ export const metricList: readonly Metric[] = declared
  * Each thread's values start on their own cache line, to avoid false sharing. The alignment is 128 bytes, because
  * prefetchers load cache lines in pairs.
  */
-const wordsPerRow = Math.ceil(nextSlot / 16) * 16
+const wordsPerThread = Math.ceil(nextSlot / 16) * 16
 
-/** Allocates zeroed metrics for `rows` threads. The main thread's values come first, then each reactor thread's. */
-export function createMetrics (rows: number): SharedArrayBuffer {
-  return new SharedArrayBuffer(rows * wordsPerRow * Float64Array.BYTES_PER_ELEMENT)
+/** Allocates zeroed metrics for `threads` threads. The main thread's values come first, then each reactor thread's. */
+export function createMetrics (threads: number): SharedArrayBuffer {
+  return new SharedArrayBuffer(threads * wordsPerThread * Float64Array.BYTES_PER_ELEMENT)
 }
 
 /** The metrics of one thread. Other threads may call only `at`. */
-export class MetricRow {
+export class ThreadCounters {
   readonly #words: Float64Array
 
-  constructor (shared: SharedArrayBuffer, row: number) {
-    this.#words = new Float64Array(shared, row * wordsPerRow * Float64Array.BYTES_PER_ELEMENT, wordsPerRow)
+  constructor (shared: SharedArrayBuffer, thread: number) {
+    this.#words = new Float64Array(shared, thread * wordsPerThread * Float64Array.BYTES_PER_ELEMENT, wordsPerThread)
   }
 
   /** @param index  the index of the label value; see {@link apiIndex} and {@link errorIndex} */
@@ -587,7 +587,7 @@ export class MetricRow {
 }
 
 /** Returns the metrics of each thread, for the metrics page and for tests. */
-export function metricRows (shared: SharedArrayBuffer): readonly MetricRow[] {
-  const count = shared.byteLength / (wordsPerRow * Float64Array.BYTES_PER_ELEMENT)
-  return Array.from({ length: count }, (_, row) => new MetricRow(shared, row))
+export function countersByThread (shared: SharedArrayBuffer): readonly ThreadCounters[] {
+  const count = shared.byteLength / (wordsPerThread * Float64Array.BYTES_PER_ELEMENT)
+  return Array.from({ length: count }, (_, thread) => new ThreadCounters(shared, thread))
 }

@@ -41,4 +41,4 @@ export const nearLimitRatio = 0.8
 
 /** Lists the names of what uses a limit, each with its amount. It is called only for a line in the log. */
 export type Holders = () => Iterable<readonly [name: string, amount: number]>
-export type NoteLimit = (limit: SharedLimit, used: number, max: number, holders?: Holders) => void
+export type ReportLimit = (limit: SharedLimit, used: number, max: number, holders?: Holders) => void

@@ -31,7 +31,7 @@ export class Doorbell {
    * notification is ever lost. The timeout of waitAsync is not used, because each such timeout wakes the thread when it
    * expires, even if a notification has already ended the wait.
    */
-  readonly #watch: NodeJS.Timeout
+  readonly #pollTimer: NodeJS.Timeout
   /**
    * Whether an `Atomics.waitAsync` is pending. There is at most one, because a notification ends only the oldest wait.
    */
@@ -47,7 +47,7 @@ export class Doorbell {
   constructor (words: Int32Array, onRing: () => void, waitMs: number) {
     this.#words = words
     this.#onRing = onRing
-    this.#watch = realTimers.setInterval(onRing, waitMs)
+    this.#pollTimer = realTimers.setInterval(onRing, waitMs)
   }
 
   /** Signals that this thread is polling its rings, so that other threads need not wake it. */
@@ -81,7 +81,7 @@ export class Doorbell {
 
   close (): void {
     this.#closed = true
-    realTimers.clearInterval(this.#watch)
+    realTimers.clearInterval(this.#pollTimer)
     this.awake()
     // End the pending `Atomics.waitAsync`, so that it does not outlive this object.
     Atomics.notify(this.#words, bellWord)

@@ -19,7 +19,7 @@ import { actorsMax } from '../actors/placement.ts'
 /** Threads report their load every second. A report older than this means that the thread is blocked or dead. */
 const loadAgeMsMax = 2500
 /** A thread is locked while actors move to or from it. The lock expires after this many samples without a renewal. */
-const claimSamples = 30
+const lockSamples = 30
 /** How many load measurements to await after moving an actor. The first one still includes time before the move. */
 const settleSamples = 2
 /** A long turn during a move is reported for this long. A thread that stays busy renews the report sooner. */
@@ -127,12 +127,12 @@ export class LoadBoard {
   }
 
   /** Locks a thread for moving actors to or from it. It fails until the last move shows in the measured load. */
-  claim (thread: number): boolean {
-    return Atomics.compareExchange(this.#countdowns, thread, 0, claimSamples) === 0
+  tryLock (thread: number): boolean {
+    return Atomics.compareExchange(this.#countdowns, thread, 0, lockSamples) === 0
   }
 
   renew (thread: number): void {
-    Atomics.store(this.#countdowns, thread, claimSamples)
+    Atomics.store(this.#countdowns, thread, lockSamples)
   }
 
   release (thread: number, hasChanged: boolean): void {

@@ -29,7 +29,7 @@ import {
   type ThreadStats,
   transferred
 } from './thread-control.ts'
-import { beatMsOf, ThreadWatch } from './thread-watch.ts'
+import { beatMsOf, ThreadWatchdog } from './thread-watchdog.ts'
 
 export const supervisorDefaults = {
   ringFirstSequence: 0,
@@ -130,7 +130,7 @@ export class Supervisor implements SupervisorControl {
   /** The last operation queued for each actor. It serializes the starts, moves and stops of that actor. */
   readonly #last = new Map<ActorId, Promise<unknown>>()
   #init: unknown
-  #watch: ThreadWatch | undefined
+  #watchdog: ThreadWatchdog | undefined
   #started = false
   #startFailure: ThreadGone | undefined
   #closing = false
@@ -259,7 +259,7 @@ export class Supervisor implements SupervisorControl {
   async close (extraMs = 0): Promise<boolean> {
     if (this.#closing) return false
     this.#closing = true
-    this.#watch?.close()
+    this.#watchdog?.close()
     await Promise.allSettled(this.#slots.map(async ({ index, running }) => {
       if (running) await this.#call(index, this.#options.closeMs + extraMs, control => control.drain())
     }))
@@ -334,7 +334,7 @@ export class Supervisor implements SupervisorControl {
     for (const slot of this.#slots) this.#becomeRunning(slot)
     const { silentMs, spawn } = this.#options
     if (spawn !== undefined) return
-    this.#watch = new ThreadWatch({
+    this.#watchdog = new ThreadWatchdog({
       silentMs,
       onEvent: this.#onEvent,
       threads: () => this.#slots.flatMap(({ running, thread }) => running && thread !== undefined ? [thread] : []),

@@ -46,7 +46,7 @@ const clusterFormatVersion = 2
  */
 const journalFormatVersion = 3
 
-export const archiveNoteOf = (dataDir: string): string => join(dataDir, 'meta', 'archive')
+export const storePointerOf = (dataDir: string): string => join(dataDir, 'meta', 'archive')
 export const coldFolderOf = (dataDir: string): string => join(dataDir, 'meta', 'cold')
 
 export interface DirectoryIdentity {

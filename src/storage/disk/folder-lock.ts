@@ -1,14 +1,14 @@
 /**
  * The lock of a data folder, which ends with its process even after a kill -9. No single mechanism works everywhere, so
- * a broker makes each of these claims that it can, in this order, and gives up if one is taken:
+ * a broker takes each of these locks that it can, in this order, and gives up if one is held:
  *
  * 1. A name outside the folder: an abstract socket on Linux, or a named pipe on Windows. It works on any file system,
  *    but other containers do not see it.
  * 2. A lock on the file `meta/lock`. All containers see it, whatever path they use.
  * 3. The socket file `lock`, which is held if it accepts a connection. Replacing a dead one takes several steps, which
- *    the second claim protects.
+ *    the second lock protects.
  *
- * Versions before 0.4.0 make only the first and third claims. docs/internals/storage.md says what follows from that.
+ * Versions before 0.4.0 take only the first and third locks. docs/internals/storage.md says what follows from that.
  */
 import { mkdtemp, realpath, rm, symlink } from 'node:fs/promises'
 import net from 'node:net'
@@ -31,7 +31,7 @@ export class FolderLockedError extends Error {
 }
 
 type Release = () => void | Promise<void>
-type Claim = Release | 'taken'
+type Lock = Release | 'taken'
 
 /**
  * Acquires the lock.
@@ -45,21 +45,21 @@ export async function lockFolder (disk: Disk, folder: string, identity: string):
   const release = async (): Promise<void> => {
     while (releases.length > 0) await releases.pop()!()
   }
-  /** Returns the reason if the claim is impossible here. */
-  const hold = (claim: Claim | Error): Error | undefined => {
-    if (claim === 'taken') {
+  /** Returns the reason if the lock is impossible here. */
+  const hold = (lock: Lock | Error): Error | undefined => {
+    if (lock === 'taken') {
       throw new FolderLockedError(`${folder} is in use by another broker: stop it, or choose another data_dir`)
     }
-    if (typeof claim !== 'function') return claim
-    releases.push(claim)
+    if (typeof lock !== 'function') return lock
+    releases.push(lock)
     return undefined
   }
   try {
     if (isLinux) hold(await listen(`\0${nameFor(identity)}`))
     // Not all file systems of Windows have unique inodes. The real path has no links, and each name in its true case.
     if (isWindows) hold(await listen(`\\\\.\\pipe\\${nameFor(await realpath(folder))}`))
-    const noFileLock = hold(await claimFile(disk, resolve(folder, 'meta', 'lock')))
-    const noSocket = isWindows ? undefined : hold(await claimSocket(disk, folder).catch((error: Error) => error))
+    const noFileLock = hold(await takeFileLock(disk, resolve(folder, 'meta', 'lock')))
+    const noSocket = isWindows ? undefined : hold(await takeSocketLock(disk, folder).catch((error: Error) => error))
     if (noFileLock === undefined || noSocket === undefined) return { release }
     if (/^E(ACCES|ROFS|NOSPC|DQUOT)$/.test(errorCode(noSocket) ?? '')) throw noSocket
     throw new Error(
@@ -78,35 +78,35 @@ function nameFor (identity: string): string {
   return `ringmq-${createHash('sha256').update(identity).digest('hex').slice(0, 32)}`
 }
 
-async function claimFile (disk: Disk, path: string): Promise<Claim | Error> {
+async function takeFileLock (disk: Disk, path: string): Promise<Lock | Error> {
   // Open the file only to create it with the right mode. On Unix, closing it releases all of this process's locks.
   if (await disk.stat(path) === undefined) await disk.open(path, 'write').then(file => file.close(), ignoreDiskFull)
   return lockFile(path)
 }
 
-async function claimSocket (disk: Disk, folder: string): Promise<Claim> {
+async function takeSocketLock (disk: Disk, folder: string): Promise<Lock> {
   const path = resolve(folder, 'lock')
-  const claimAt = async (address: string): Promise<Claim> => {
-    const claim = await listen(address)
-    if (claim !== 'taken' || await isAlive(address)) return claim
+  const lockAt = async (address: string): Promise<Lock> => {
+    const lock = await listen(address)
+    if (lock !== 'taken' || await isAlive(address)) return lock
     await disk.remove(path)
     return await listen(address)
   }
   const short = [path, relative('.', path)].find(address => Buffer.byteLength(address) <= socketPathMax)
-  if (short !== undefined) return await claimAt(short)
+  if (short !== undefined) return await lockAt(short)
   // Reach the folder through a link. It is not made in os.tmpdir(), whose own path may be too long.
   const links = await mkdtemp('/tmp/ringmq-')
   try {
     await symlink(resolve(folder), join(links, 'data'))
-    const claim = await claimAt(join(links, 'data', 'lock'))
+    const lock = await lockAt(join(links, 'data', 'lock'))
     // A closing socket removes its file by the address, which will no longer lead there.
-    return claim === 'taken' ? claim : async () => await disk.remove(path).then(claim, claim)
+    return lock === 'taken' ? lock : async () => await disk.remove(path).then(lock, lock)
   } finally {
     await rm(links, { recursive: true })
   }
 }
 
-function listen (path: string): Promise<Claim> {
+function listen (path: string): Promise<Lock> {
   return new Promise((resolve, reject) => {
     const server = net.createServer(socket => socket.destroy())
     server.on('error', error => errorCode(error) === 'EADDRINUSE' ? resolve('taken') : reject(error))

@@ -11,12 +11,12 @@ import type { Checkpointer } from './recovery/checkpointer.ts'
 import { neverCleaned } from './compaction/cleaned-file.ts'
 import { briefly, isDiskFull, type Disk, type DiskFile } from '../disk/disk.ts'
 import { copyFile } from './recovery/file-copy.ts'
-import { removeTicket, ticketPath } from './journal/journal-format.ts'
-import type { Journal, Ticket } from './journal/journal.ts'
+import { removeDirtyMarker, dirtyMarkerPath } from './journal/journal-format.ts'
+import type { Journal, DirtyMarker } from './journal/journal.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
 import type { FlushMode } from './log-config.ts'
 import { type LogRestart, noteRestart, removeAllSegments, restartDone } from './recovery/log-restart.ts'
-import type { ProducerStates, RowsPart, SavedRows, StateSnapshots } from './recovery/state-snapshots.ts'
+import type { ProducerStates, StorePart, SavedStore, StateSnapshots } from './recovery/state-snapshots.ts'
 import { saveOnFullDisk } from './recovery/snapshot-room.ts'
 import type { RecoveredLog } from './recovery/recovery.ts'
 import {
@@ -43,7 +43,7 @@ export class LogFiles {
   readonly #checkpoints: Checkpointer
   readonly #syncs: SegmentSyncs
   readonly #snapshots: StateSnapshots
-  readonly #rows: StateSnapshots
+  readonly #storeSnapshots: StateSnapshots
   readonly closed: ClosedSegments
   readonly epochs: LeaderEpochs
   readonly visibility: Visibility
@@ -59,10 +59,10 @@ export class LogFiles {
   synced: LogPoint
   /**
    * Set while the log makes its writes durable by copying them to a journal that many logs share. The journal then has
-   * all data between `synced` and `written`. Call `returnTicket` before any change to the segment other than an append,
+   * all data between `synced` and `written`. Call `clearDirty` before any change to the segment other than an append,
    * or replaying the journal after a crash would undo the change.
    */
-  ticket: Ticket | undefined
+  dirtyMarker: DirtyMarker | undefined
   /** The high watermark to record in checkpoints. */
   highWatermark: Offset
   /**
@@ -96,7 +96,7 @@ export class LogFiles {
     checkpoints: Checkpointer,
     syncs: SegmentSyncs,
     snapshots: StateSnapshots,
-    rows: StateSnapshots,
+    storeSnapshots: StateSnapshots,
     visibility: Visibility,
     keptFrom = () => Infinity
   ) {
@@ -107,7 +107,7 @@ export class LogFiles {
     this.#checkpoints = checkpoints
     this.#syncs = syncs
     this.#snapshots = snapshots
-    this.#rows = rows
+    this.#storeSnapshots = storeSnapshots
     this.visibility = visibility
     this.epochs = recovered.epochs
     this.segments = recovered.segments
@@ -137,13 +137,13 @@ export class LogFiles {
     return this.isSynced && !this.#syncs.areInFlight
   }
 
-  get canTakeTicket (): boolean {
-    return this.ticket === undefined && this.flush === 'always' && !this.leavingAlways && this.canWriteSynced &&
+  get canMarkDirty (): boolean {
+    return this.dirtyMarker === undefined && this.flush === 'always' && !this.leavingAlways && this.canWriteSynced &&
       !this.isSuspect
   }
 
-  get mustReturnTicket (): boolean {
-    return this.ticket !== undefined && (this.ticket.journal.hasEnded || this.leavingAlways)
+  get mustClearDirty (): boolean {
+    return this.dirtyMarker !== undefined && (this.dirtyMarker.journal.hasEnded || this.leavingAlways)
   }
 
   /** Whether a sync has failed. All later syncs then fail until the files are replaced; see {@link SegmentSyncs}. */
@@ -174,7 +174,7 @@ export class LogFiles {
       visible: { start: visibleStart, end: this.visibility.runs.visibleEnd(this.highWatermark) },
       longestRun: this.visibility.runs.longest(logStartOffset),
       spans: this.visibility.spansToSave(logStartOffset, this.synced),
-      ordered: this.flush === 'always' && !this.leavingAlways && (this.isSynced || this.ticket !== undefined),
+      ordered: this.flush === 'always' && !this.leavingAlways && (this.isSynced || this.dirtyMarker !== undefined),
       maxTimestamp: segment.maxTimestamp!,
       maxTimestampOffset: segment.maxTimestampOffset,
       indexEntries,
@@ -233,13 +233,13 @@ export class LogFiles {
   }
 
   /** Saves a snapshot of the table of pending messages, so that the next startup need not rebuild it from the log. */
-  async saveRows (rows: RowsPart): Promise<void> {
-    await this.#rows.saveInParts(rows)
+  async saveStore (part: StorePart): Promise<void> {
+    await this.#storeSnapshots.saveInParts(part)
   }
 
   /** Returns the newest valid snapshot of the table of pending messages; undefined if there is none. */
-  async newestRows (): Promise<SavedRows | undefined> {
-    return await this.#rows.newestInParts()
+  async newestStore (): Promise<SavedStore | undefined> {
+    return await this.#storeSnapshots.newestInParts()
   }
 
   /** Writes and syncs a checkpoint of the current state. */
@@ -254,7 +254,7 @@ export class LogFiles {
   }
 
   leftAlways (flush: FlushMode): void {
-    if (!this.leavingAlways || this.ticket !== undefined) return
+    if (!this.leavingAlways || this.dirtyMarker !== undefined) return
     this.leavingAlways = false
     this.flush = flush
   }
@@ -307,7 +307,7 @@ export class LogFiles {
     } catch (error) {
       this.failure = error
       // Stop the shared journal from reusing its files, because they may now hold the only copy of acknowledged writes.
-      this.ticket?.journal.fail(error)
+      this.dirtyMarker?.journal.fail(error)
       throw error
     }
   }
@@ -317,12 +317,12 @@ export class LogFiles {
     await this.#syncFile(file)
   }
 
-  /** Joins the shared journal, and creates a `.ticket` file to tell recovery. Call `returnTicket` even on failure. */
-  async takeTicket (journal: Journal, journalEnded: () => void): Promise<void> {
+  /** Joins the shared journal, and creates a `.ticket` file to tell recovery. Call `clearDirty` even on failure. */
+  async markDirty (journal: Journal, journalEnded: () => void): Promise<void> {
     const holder = { syncedEnd: () => this.synced.offset, sync: () => this.sync(), journalEnded }
-    const ticket = this.ticket = journal.issue(holder, this.writing.base)
+    const dirtyMarker = this.dirtyMarker = journal.issue(holder, this.writing.base)
     try {
-      await (await this.#disk.open(ticketPath(this.directory, ticket), 'write', briefly)).close()
+      await (await this.#disk.open(dirtyMarkerPath(this.directory, dirtyMarker), 'write', briefly)).close()
       await this.#disk.syncFolder(this.directory)
     } catch (error) {
       journal.fail(error)
@@ -330,20 +330,20 @@ export class LogFiles {
     }
   }
 
-  /** Stops using the shared journal: syncs the log and removes its ticket file. On failure, `ticket` stays set. */
-  async returnTicket (): Promise<void> {
-    const { ticket } = this
-    if (ticket === undefined) return
+  /** Stops using the shared journal: syncs the log and removes its marker. On failure, `dirtyMarker` stays set. */
+  async clearDirty (): Promise<void> {
+    const { dirtyMarker } = this
+    if (dirtyMarker === undefined) return
     if (!this.isSynced) await this.sync()
     await this.#syncs.settled()
-    await removeTicket(this.#disk, this.directory, ticket)
-    this.ticket = undefined
-    ticket.journal.returned(ticket)
+    await removeDirtyMarker(this.#disk, this.directory, dirtyMarker)
+    this.dirtyMarker = undefined
+    dirtyMarker.journal.returned(dirtyMarker)
   }
 
   /** Closes the segment that is being written, and opens the next one. */
   async roll (): Promise<void> {
-    await this.returnTicket()
+    await this.clearDirty()
     const from = this.writing
     const to = this.segments[this.segments.indexOf(from) + 1]!
     const waits = this.flush !== 'os'
@@ -407,7 +407,7 @@ export class LogFiles {
 
   /** Truncates the newest file to match the in-memory state, after a partial write. */
   async clear (): Promise<void> {
-    await this.returnTicket()
+    await this.clearDirty()
     await this.#removeBegun()
     await this.#cutFile(this.writing.file!, this.writing.size)
   }
@@ -447,7 +447,7 @@ export class LogFiles {
    * @returns undefined if the disk was too full for the checkpoint, in which case nothing was removed
    */
   async truncate (offset: Offset): Promise<LogPoint | undefined> {
-    await this.returnTicket()
+    await this.clearDirty()
     await this.closed.settled
     const created = this.segments.slice(0, this.segments.indexOf(this.writing) + 1)
     const segment = created.findLast(one => one.base <= offset)!
@@ -471,7 +471,7 @@ export class LogFiles {
     }
     await removeSegments(this.#disk, this.directory, created.filter(one => one.base > segment.base).toReversed())
     await this.#snapshots.truncate(offset)
-    await this.#rows.truncate(offset)
+    await this.#storeSnapshots.truncate(offset)
     if (segment.file === undefined) await openSegment(this.#disk, this.directory, segment)
     // A closed segment still has its indexes in memory if they could not be saved.
     if (segment.index === undefined) await loadIndexes(this.#disk, this.directory, segment)
@@ -494,7 +494,7 @@ export class LogFiles {
    */
   async restart (restart: LogRestart, borrowing = this.#disk): Promise<boolean> {
     const { offset, previousTerm, states } = restart
-    await this.returnTicket()
+    await this.clearDirty()
     await this.closed.settled
     this.#isCutting = true
     try {
@@ -522,7 +522,7 @@ export class LogFiles {
     this.startOffset = this.#startSaved = this.highWatermark = offset
     this.visibility.reset(offset, restart.visibleStart ?? offset)
     await this.#snapshots.truncate(-1 as Offset)
-    await this.#rows.truncate(-1 as Offset)
+    await this.#storeSnapshots.truncate(-1 as Offset)
     // The reserve or another log may have taken the freed space already.
     await this.#snapshots.save(offset, states, borrowing)
     if (borrowing !== this.#disk) {
@@ -583,7 +583,7 @@ export class LogFiles {
     // log again, and its terms are then needed.
     this.epochs.advanceStart(end)
     // Delete the snapshots of pending messages that predate the log. Recovery could not replay the log from there.
-    await this.#rows.removeBelow(this.segments[0]!.base)
+    await this.#storeSnapshots.removeBelow(this.segments[0]!.base)
   }
 
   checkInvariants (logEndOffset: Offset): void {
@@ -620,9 +620,11 @@ export class LogFiles {
    */
   async close (sound: boolean, states: Uint8Array | undefined): Promise<void> {
     await this.closed.settled
-    await this.returnTicket().catch(async (error: unknown) => await this.ticket!.journal.orphan(this.ticket!, error))
+    await this.clearDirty().catch(async (error: unknown) =>
+      await this.dirtyMarker!.journal.orphan(this.dirtyMarker!, error)
+    )
     try {
-      if (sound && !this.isSuspect && this.ticket === undefined) await this.#seal(states)
+      if (sound && !this.isSuspect && this.dirtyMarker === undefined) await this.#seal(states)
     } finally {
       if (this.isSuspect) await this.#syncs.mark(this.#isCutting ? 0 : this.written.offset)
       // Close the files of all segments, because a failed truncation may have reopened an older one.

@@ -38,7 +38,7 @@ import { ReadableLog } from './readable-log.ts'
 import { type Expired, isDue, type LocalRetention, Retention, type RetentionMoment } from './segments/retention.ts'
 import type { Segment } from './segments/segment.ts'
 import { copyBytesMax, LogWriter, type OnAppend } from './writing/log-writer.ts'
-import type { ProducerStates, RowsPart, SavedRows } from './recovery/state-snapshots.ts'
+import type { ProducerStates, StorePart, SavedStore } from './recovery/state-snapshots.ts'
 import { saveUnlogged, type UnloggedDeletions } from './recovery/unlogged-deletions.ts'
 
 export { defaultLogConfig, type FlushMode, type LogConfig } from './log-config.ts'
@@ -252,7 +252,7 @@ export class Log extends ReadableLog {
   handle (message: LogMessage, out: EffectSink): LogEvent {
     if (message.kind === 'log-written') return this.#writer.handleWritten(out)
     if (message.kind === journalEnded.kind) {
-      this.#writer.maybeReturnTicket(out)
+      this.#writer.maybeClearDirty(out)
       return 'none'
     }
     const { job, error, value } = message as LogJobDone
@@ -349,8 +349,8 @@ export class Log extends ReadableLog {
     const files = this.#files
     this.#hasUnloggedFailed = false
     this.#start.retry(this.#writer.canSave, out)
-    this.#writer.maybeReturnTicket(out)
-    if (files.leavingAlways && files.ticket === undefined && this.#writer.canSave && !this.#jobs.has('relax')) {
+    this.#writer.maybeClearDirty(out)
+    if (files.leavingAlways && files.dirtyMarker === undefined && this.#writer.canSave && !this.#jobs.has('relax')) {
       this.#jobs.start('relax', out, () => files.relax())
     }
     this.#writer.maintain(nowMs, out, mustSync)
@@ -358,7 +358,7 @@ export class Log extends ReadableLog {
 
   /** Whether the log's small writes become durable through its thread's journal. */
   get isJournaled (): boolean {
-    return this.#files.ticket !== undefined
+    return this.#files.dirtyMarker !== undefined
   }
 
   get needsCheckpoint (): boolean {
@@ -392,13 +392,15 @@ export class Log extends ReadableLog {
     return await this.#files.freeBytes()
   }
 
-  get isSavingRows (): boolean {
+  get isSavingStore (): boolean {
     return this.#jobs.has('rows')
   }
 
   /** Saves a snapshot of the pending messages. Its offset must be committed and durable. Failing only slows startup. */
-  saveRows (rows: RowsPart, out: EffectSink): void {
-    if (this.#writer.canSave && !this.#jobs.has('rows')) this.#jobs.start('rows', out, () => this.#files.saveRows(rows))
+  saveStore (part: StorePart, out: EffectSink): void {
+    if (this.#writer.canSave && !this.#jobs.has('rows')) {
+      this.#jobs.start('rows', out, () => this.#files.saveStore(part))
+    }
   }
 
   /**
@@ -419,15 +421,15 @@ export class Log extends ReadableLog {
   }
 
   /** Waits for the background jobs, and saves a snapshot of the pending messages. Call it before {@link close}. */
-  async saveLastRows (rows: RowsPart): Promise<void> {
+  async saveLastStore (part: StorePart): Promise<void> {
     this.compaction.stop()
     await this.#jobs.settled('all')
-    if (this.#writer.canSave) await this.#files.saveRows(rows).catch(ignoreDiskFull)
+    if (this.#writer.canSave) await this.#files.saveStore(part).catch(ignoreDiskFull)
   }
 
   /** Returns the newest valid snapshot of the table of pending messages; undefined if there is none. */
-  async newestRows (): Promise<SavedRows | undefined> {
-    return await this.#files.newestRows()
+  async newestStore (): Promise<SavedStore | undefined> {
+    return await this.#files.newestStore()
   }
 
   /**

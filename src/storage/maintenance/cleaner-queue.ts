@@ -6,7 +6,7 @@
 import type { LogOutput } from '../../base/logging/logger.ts'
 import { entryUrl } from '../../base/package-files.ts'
 import type { RandomSource } from '../../base/prng.ts'
-import { Cleaning, type CleaningLimits, type CleaningPorts } from '../log/compaction/cleaning.ts'
+import { Cleaning, type CleaningLimits, type CleaningIo } from '../log/compaction/cleaning.ts'
 import type { Cleaner, CleanerTurn, StopFlag } from '../log/compaction/round.ts'
 import { MemoryBudget } from '../../runtime/memory-budget.ts'
 import type { Offload } from '../../runtime/threads/offload.ts'
@@ -21,7 +21,7 @@ const typicalKeyBytes = 64
 const offloadLimits = { threadsMax: 1, queueMax: 1, idleMs: 120_000 }
 
 export interface CleanerQueueOptions extends Pick<CleaningLimits, 'memoryBytes' | 'bytesPerSecond'> {
-  readonly ports: CleaningPorts & {
+  readonly io: CleaningIo & {
     /** Whether other threads see the same disk, so that compaction can be offloaded to them. */
     readonly diskIsShared: boolean
     readonly random: RandomSource
@@ -50,7 +50,7 @@ export class CleanerQueue {
 
   constructor (options: CleanerQueueOptions) {
     this.#options = options
-    this.#memory = options.ports.memory ?? new MemoryBudget()
+    this.#memory = options.io.memory ?? new MemoryBudget()
     this.#memory.report('compaction', () => this.#mapBytes)
   }
 
@@ -68,7 +68,7 @@ export class CleanerQueue {
   /** Starts queued compactions. It must poll: no event signals a cancellation, or that another thread has finished. */
   async #poll (): Promise<void> {
     this.#isPolling = true
-    for (this.#admit(); this.#waiting.length > 0; this.#admit()) await this.#options.ports.sleep(pollMs)
+    for (this.#admit(); this.#waiting.length > 0; this.#admit()) await this.#options.io.sleep(pollMs)
     this.#isPolling = false
   }
 
@@ -79,11 +79,11 @@ export class CleanerQueue {
     if (this.#isBusy || this.#waiting.length === 0 || !this.#options.slots.take()) return
     this.#isBusy = true
     const { stop, resolve } = this.#waiting.shift()!
-    const { bytesPerSecond, ports } = this.#options
-    // A claim would block clients for the whole round, so the round adapts to the room, and is then measured.
+    const { bytesPerSecond, io } = this.#options
+    // An allocation would block clients for the whole round, so the round adapts to the room, and is then measured.
     const memoryBytes = Math.min(this.#options.memoryBytes, Math.max(mapBytesMin, this.#memory.roomBytes / 2))
-    const limits = { memoryBytes, bytesPerSecond, seed: ports.random.uint32(), stop }
-    const steps = ports.diskIsShared ? this.#offloaded(limits) : new Cleaning(limits, ports)
+    const limits = { memoryBytes, bytesPerSecond, seed: io.random.uint32(), stop }
+    const steps = io.diskIsShared ? this.#offloaded(limits) : new Cleaning(limits, io)
     resolve({
       map: request => {
         this.#mapBytes = Math.min(memoryBytes, (request.to - request.from) * typicalKeyBytes)
@@ -99,12 +99,12 @@ export class CleanerQueue {
   }
 
   async #release (): Promise<void> {
-    const { slots, ports } = this.#options
+    const { slots, io } = this.#options
     const isContended = slots.areAllTaken
     slots.release()
     this.#mapBytes = 0
     // Other threads may be polling for the slot, and must get their chance before this one takes it again.
-    if (isContended) await ports.sleep(2 * pollMs)
+    if (isContended) await io.sleep(2 * pollMs)
     this.#isBusy = false
     this.#admit()
   }
@@ -120,7 +120,7 @@ export class CleanerQueue {
       map: request => run('map', { limits, request, isPrivate: this.#options.isPrivate === true }),
       copy: inputs => run('copy', inputs),
       end: async () => {
-        for (const line of await run<ErrorLine[]>('end')) this.#options.ports.log.logger.error(...line)
+        for (const line of await run<ErrorLine[]>('end')) this.#options.io.log.logger.error(...line)
       }
     }
   }

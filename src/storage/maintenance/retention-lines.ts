@@ -1,6 +1,6 @@
 /** Counts and logs what retention deletes. Each check logs one line per topic, summed over the topic's partitions. */
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import type { Expired, OnExpired } from '../log/segments/retention.ts'
 
 /** Partitions check retention at about the same time. Their deletions within this time go into one line. */
@@ -18,13 +18,13 @@ interface Report {
 export interface RetentionReportOptions {
   /** Calls back every `periodMs`, until the returned function is called. */
   readonly every: (periodMs: number, callback: () => void) => () => void
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   readonly logger: Logger
 }
 
 export class RetentionReport {
   readonly #every: RetentionReportOptions['every']
-  readonly #metrics: MetricRow
+  readonly #metrics: ThreadCounters
   readonly #logger: Logger
   /** The deletions that are not logged yet, by topic. */
   readonly #reports = new Map<string, Report>()

@@ -53,7 +53,7 @@ export class Scans {
 
   /**
    * @param offload  runs a scan on another thread; undefined if there is none
-   * @param share returns the fraction of the broker's log bytes on this thread, which paces its checks for damage
+   * @param share returns the fraction of the broker's log bytes on this thread, which throttles its damage checks
    * @param every    calls back every `periodMs`, until the returned function is called
    */
   constructor (

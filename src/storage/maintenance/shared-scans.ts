@@ -8,14 +8,14 @@ import { entryUrl } from '../../base/package-files.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { NodeFlags } from '../../base/node-flags.ts'
 import { RealDisk } from '../disk/real-disk.ts'
-import type { TicketName } from '../log/journal/journal-format.ts'
-import { JournalIndexes, type TicketGroups } from '../log/journal/journal-indexes.ts'
+import type { DirtyMarkerName } from '../log/journal/journal-format.ts'
+import { JournalIndexes, type MarkerGroups } from '../log/journal/journal-indexes.ts'
 import type { ScanRequest, ScanResult } from '../log/recovery/scan.ts'
 import type { Offload } from '../../runtime/threads/offload.ts'
 
 /** A file scan that the main thread runs on behalf of the worker threads. */
 export type SharedScan =
-  { readonly kind: 'find-groups', readonly ticket: TicketName } |
+  { readonly kind: 'find-groups', readonly dirtyMarker: DirtyMarkerName } |
   { readonly kind: 'scan-segment', readonly request: ScanRequest }
 
 const scanThreadsMax = 4
@@ -35,8 +35,8 @@ export class SharedScans {
     this.#journals = new JournalIndexes(new RealDisk(), join(dataDir, 'meta'))
   }
 
-  async run (scan: SharedScan): Promise<TicketGroups | ScanResult> {
-    if (scan.kind === 'find-groups') return await this.#journals.find(scan.ticket)
+  async run (scan: SharedScan): Promise<MarkerGroups | ScanResult> {
+    if (scan.kind === 'find-groups') return await this.#journals.find(scan.dirtyMarker)
     // The import's promise is not cached, so that an import that failed for lack of file descriptors is retried.
     const { Offload } = await import('../../runtime/threads/offload.ts')
     return await (this.#pool ??= new Offload({ threadsMax: this.#threadsMax, queueMax, flags: this.#flags })).run(

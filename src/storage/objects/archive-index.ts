@@ -1,4 +1,4 @@
-/** Reads the index of one row of an archive. */
+/** Reads the index of one extent of an archive. */
 import type { ArchiveIndex } from '../../protocol/domain/archive.ts'
 import { BackupError } from './backup-error.ts'
 import { getDocument } from './objects.ts'

@@ -1,13 +1,13 @@
 /**
  * Marks that tell whether a copy of the cluster, or a history that was undone, has uploaded to a partition's folder.
- * They lie among its notes as `KIND-OFFSET.mark`, and their names say it all.
+ * They lie among its manifests as `KIND-OFFSET.mark`, and their names say it all.
  *
  * - `last`: the log ended here when the topic was deleted, or its tiering turned off.
  * - `foreign`: objects reached up to here, beyond the log's end. This suspends removal, even if the log grows past it.
  * - `accepted`: the operator has let removal go on, although objects reach up to here.
  */
 import { endInName } from '../../protocol/domain/archive.ts'
-import { notesFolder } from './archive-notes.ts'
+import { manifestsFolder } from './archive-manifests.ts'
 import type { Store } from './store.ts'
 
 type Kind = 'last' | 'foreign' | 'accepted'
@@ -33,7 +33,7 @@ export class EndMarks {
   }
 
   static async read (store: Store, cluster: string, only = ''): Promise<EndMarks> {
-    const names = await Array.fromAsync(store.list(cluster + notesFolder + only), ({ name }) => name)
+    const names = await Array.fromAsync(store.list(cluster + manifestsFolder + only), ({ name }) => name)
     return new EndMarks(store, cluster, names)
   }
 
@@ -47,7 +47,7 @@ export class EndMarks {
   }
 
   async add (partition: string, kind: Kind, end: number): Promise<void> {
-    await this.#store.put(`${this.#cluster}${notesFolder}${partition}${kind}-${end}.mark`, [content])
+    await this.#store.put(`${this.#cluster}${manifestsFolder}${partition}${kind}-${end}.mark`, [content])
     this.#raise(partition, kind, end)
   }
 

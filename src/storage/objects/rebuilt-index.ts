@@ -1,6 +1,6 @@
-/** Works out a row's index from the chunks in the store, among which interrupted uploads may have left others. */
+/** Works out an extent's index from the chunks in the store, among which interrupted uploads may have left others. */
 import { crc32c } from '../../base/encoding/crc32c.ts'
-import { type ArchiveChunk, type ArchiveRow, partsOfName } from '../../protocol/domain/archive.ts'
+import { type ArchiveChunk, type ArchiveExtent, partsOfName } from '../../protocol/domain/archive.ts'
 import { isControl, isTransactional, maxTimestampOf, producerIdOf } from '../../protocol/record/record-batch.ts'
 import { isMarker, markerOf } from '../../protocol/record/transaction-marker.ts'
 import { batchesOf, checkChunk, type Range } from './batches.ts'
@@ -9,19 +9,19 @@ import { sha256Of } from './objects.ts'
 export type Candidate = Pick<ArchiveChunk, 'name' | 'start' | 'end'> & { readonly random: string }
 
 /**
- * Chooses chunks from the row's end back to `start`, and returns them in order, with the offsets that none has. The
- * upload that made the row wrote its last chunks. Earlier ones come from the uploads that it extended.
+ * Chooses chunks from the extent's end back to `start`, and returns them in order, with the offsets that none has. The
+ * upload that made the extent wrote its last chunks. Earlier ones come from the uploads that it extended.
  */
-export function chainOf (row: ArchiveRow, start: number, candidates: readonly Candidate[]) {
-  const { random } = partsOfName(row.index)!
+export function chainOf (extent: ArchiveExtent, start: number, candidates: readonly Candidate[]) {
+  const { random } = partsOfName(extent.index)!
   const reached = new Set<number>()
   const isReached = (chunk: Candidate): boolean => chunk.start <= start || reached.has(chunk.start)
   for (const chunk of candidates.toSorted((a, b) => a.start - b.start)) if (isReached(chunk)) reached.add(chunk.end)
   const rank = (chunk: Candidate): number => 2 * Number(isReached(chunk)) + Number(chunk.random === random)
   const [chain, holes]: [Candidate[], Range[]] = [[], []]
-  let end: number = row.end
+  let end: number = extent.end
   for (const chunk of candidates.toSorted((a, b) => b.end - a.end || rank(b) - rank(a))) {
-    if (chunk.end > end || chunk.end <= start || (chunk.end === row.end && chunk.random !== random)) continue
+    if (chunk.end > end || chunk.end <= start || (chunk.end === extent.end && chunk.random !== random)) continue
     if (chunk.end < end) holes.unshift({ start: chunk.end, end })
     chain.unshift(chunk)
     end = chunk.start

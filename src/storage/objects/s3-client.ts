@@ -11,7 +11,7 @@ import { BackupError } from './backup-error.ts'
 import type { S3Place } from './s3-place.ts'
 
 /** Refusals within this time share one search for credentials, which may start a process or ask a service. */
-export const renewalPace = { pauseMs: 1000 }
+export const renewalBackoff = { pauseMs: 1000 }
 
 export class S3Client {
   current: S3.S3
@@ -31,7 +31,7 @@ export class S3Client {
   /** Returns whether {@link current} now has other credentials than the client that was refused. */
   async renew (refused: S3.S3): Promise<boolean> {
     const nowMs = systemClock.monotonicMs()
-    const isDue = refused === this.current && nowMs - this.#search.beganMs >= renewalPace.pauseMs
+    const isDue = refused === this.current && nowMs - this.#search.beganMs >= renewalBackoff.pauseMs
     if (isDue && this.#place.credentials === undefined) this.#search = { beganMs: nowMs, ended: this.#replace(refused) }
     await this.#search.ended
     return refused !== this.current

@@ -5,7 +5,7 @@ import { ControlType } from '../../protocol/record/control-types.ts'
 import { type HiddenFrame, hiddenValueAt } from '../../protocol/record/hidden-batch.ts'
 import { type Columns, EntryCursor, EntryWriter } from './entries.ts'
 import { lengthBytes, packBodiesMax, packColumn, packContentBytesMax } from './packs.ts'
-import { RowState } from './rows.ts'
+import { SlotState } from './slots.ts'
 import type { Deadline } from './deadlines.ts'
 
 /** The smallest group of bodies worth compressing. Below this size, the codec's overhead outweighs the gain. */
@@ -23,7 +23,7 @@ interface Entry extends Columns {
 
 /** Whether a body may be compressed. Schedules and messages that await a commit are read too often for that. */
 const isPackable = (state: number): boolean =>
-  state === RowState.waiting || state === RowState.held || state === RowState.signal
+  state === SlotState.waiting || state === SlotState.held || state === SlotState.signal
 
 /** Returns the batch with its bodies compressed. `frame` must hold the header fields that it was built with. */
 export function packBodies (batch: Uint8Array, codec: Codec, frame: HiddenFrame): Uint8Array {

@@ -20,7 +20,7 @@ import {
 import { bodyHeadBytes, finishBody } from './body.ts'
 import type { Columns, EntryWriter } from './entries.ts'
 import type { Header } from './header.ts'
-import { type Rows, RowState } from './rows.ts'
+import { type PendingSlots, SlotState } from './slots.ts'
 import type { Deadline, Due } from './deadlines.ts'
 
 /** A request to cancel, release or replace the pending message whose idempotency key is `target`. */
@@ -109,7 +109,7 @@ export class Conditions {
     const { due, optional } = isHeld ? dueAfter(this.#holdMs) : { due: dueMs, optional: headers.optional }
     return {
       due,
-      state: this.#replaces !== '' ? RowState.signal : isHeld ? RowState.held : RowState.waiting,
+      state: this.#replaces !== '' ? SlotState.signal : isHeld ? SlotState.held : SlotState.waiting,
       priority: this.#priority + 1,
       attempts: 0,
       token: 0,
@@ -134,7 +134,7 @@ export function putSignal (entries: EntryWriter, index: number, { action, target
   entries.end += bodyHeadBytes
   entries.put(index, {
     due: 0,
-    state: RowState.signal,
+    state: SlotState.signal,
     priority: 0,
     attempts: 0,
     token: 0,
@@ -144,40 +144,43 @@ export function putSignal (entries: EntryWriter, index: number, { action, target
 }
 
 /** A pending message can ask to cancel or release another one. Returns that request, if this message has one. */
-export function carriedSignalOf ({ optional }: Rows, row: number): Signal | undefined {
-  const action = optional.number(row, 'action') as SignalAction
-  return action === SignalAction.none ? undefined : { action, target: optional.text(row, 'target') }
+export function carriedSignalOf ({ optional }: PendingSlots, slot: number): Signal | undefined {
+  const action = optional.number(slot, 'action') as SignalAction
+  return action === SignalAction.none ? undefined : { action, target: optional.text(slot, 'target') }
 }
 
-const delayedStates: readonly number[] = [RowState.waiting, RowState.held, RowState.signal, RowState.open]
+const delayedStates: readonly number[] = [SlotState.waiting, SlotState.held, SlotState.signal, SlotState.open]
 
-/** Whether any delayed message has an idempotency key, or will cancel or release one. It may scan all rows. */
-export function dependsOnKeys (rows: Rows): boolean {
-  for (let row = 0; row < rows.end; row++) {
-    if (!delayedStates.includes(rows.state(row))) continue
-    if (rows.rare(row).idempotencyKey !== '' || carriedSignalOf(rows, row) !== undefined) return true
+/** Whether any delayed message has an idempotency key, or will cancel or release one. It may scan all slots. */
+export function dependsOnKeys (slots: PendingSlots): boolean {
+  for (let slot = 0; slot < slots.end; slot++) {
+    if (!delayedStates.includes(slots.state(slot))) continue
+    if (slots.rare(slot).idempotencyKey !== '' || carriedSignalOf(slots, slot) !== undefined) return true
   }
   return false
 }
 
 /** Reads a stored request to cancel, release or replace a message: the action, and its target's idempotency key. */
-export function signalOf (rows: Rows, row: number): Signal {
-  const { idempotencyKey } = rows.rare(row)
-  return idempotencyKey === '' ? carriedSignalOf(rows, row)! : { action: SignalAction.replace, target: idempotencyKey }
+export function signalOf (slots: PendingSlots, slot: number): Signal {
+  const { idempotencyKey } = slots.rare(slot)
+  return idempotencyKey === ''
+    ? carriedSignalOf(slots, slot)!
+    : { action: SignalAction.replace, target: idempotencyKey }
 }
 
 /** Returns the state that a message enters after it has replaced an older message with the same key. */
-export const replacingStateOf = ({ optional }: Rows, row: number): RowState =>
-  optional.number(row, 'afterReleaseMs') === 0 ? RowState.waiting : RowState.held
+export const replacingStateOf = ({ optional }: PendingSlots, slot: number): SlotState =>
+  optional.number(slot, 'afterReleaseMs') === 0 ? SlotState.waiting : SlotState.held
 
 /** Returns how long a held message still waits for delivery after a client releases it. */
-export const afterReleaseMsOf = ({ optional }: Rows, row: number): number => optional.number(row, 'afterReleaseMs') - 1
+export const afterReleaseMsOf = ({ optional }: PendingSlots, slot: number): number =>
+  optional.number(slot, 'afterReleaseMs') - 1
 
-export function priorityOf (rows: Rows, row: number): number {
-  const priority = rows.priority(row)
+export function priorityOf (slots: PendingSlots, slot: number): number {
+  const priority = slots.priority(slot)
   return priority === 0 ? defaultMessagePriority : priority - 1
 }
 
 /** A held message that is due expires. Its own priority is ignored then, because that applies only to delivery. */
-export const dueRankOf = (rows: Rows, row: number): number =>
-  rows.state(row) === RowState.held ? defaultMessagePriority : priorityOf(rows, row)
+export const dueRankOf = (slots: PendingSlots, slot: number): number =>
+  slots.state(slot) === SlotState.held ? defaultMessagePriority : priorityOf(slots, slot)

@@ -1,4 +1,4 @@
-/** Computes the due times that a leader stores. See "Delays that begin in doubt" in docs/internals/controller.md. */
+/** Computes the due times that a leader stores. See "Delays during a clock jump" in docs/internals/controller.md. */
 import type { Brand } from '../../base/brand.ts'
 import { clockToleranceMs, type UnconfirmedJump, type WallMs } from '../../base/timing/dates.ts'
 import type { OptionalColumns } from './optional-columns.ts'
@@ -9,38 +9,43 @@ export type Deadline = Brand<number, 'Deadline'> | 0
 /** Returns a deadline that stays whatever the clock does, such as a date that a client has named. */
 export const fixedDeadline = (atMs: number): Deadline => atMs as Deadline
 
-/** The columns that say when a row is due. They must be stored together. */
+/** The columns that say when a slot is due. They must be stored together. */
 export interface Due {
   readonly due: Deadline
   readonly optional?: OptionalColumns | undefined
 }
 
-export interface Doubt extends UnconfirmedJump {
-  /** Whether the cluster's feature level allows {@link doubtColumns}. */
+export interface ClockJump extends UnconfirmedJump {
+  /** Whether the cluster's feature level allows {@link jumpColumns}. */
   readonly canStore: boolean
 }
 
-export const noDoubt: OptionalColumns = { beganMs: 0, otherBeganMs: 0 }
+export const noJump: OptionalColumns = { beganMs: 0, otherBeganMs: 0 }
 
-/** Returns the columns by which a due time that counts from `beganMs` is corrected when the doubt ends. */
-export function doubtColumns (beganMs: number, doubt: Doubt | undefined): OptionalColumns | undefined {
-  if (doubt?.canStore !== true) return undefined
+/** Returns the columns by which a due time that counts from `beganMs` is corrected when the clock jump ends. */
+export function jumpColumns (beganMs: number, jump: ClockJump | undefined): OptionalColumns | undefined {
+  if (jump?.canStore !== true) return undefined
   const isOther = (dateMs: number): boolean => Math.abs(dateMs - beganMs) > clockToleranceMs
-  return { beganMs, otherBeganMs: Math.floor([doubt.dateMs, doubt.latestMs].find(isOther) ?? 0) }
+  return { beganMs, otherBeganMs: Math.floor([jump.dateMs, jump.latestMs].find(isOther) ?? 0) }
 }
 
-/** Returns the columns of a row that goes by the machine's clock, or undefined if no estimate is ahead of that. */
-export function machineColumns (doubt: Doubt | undefined): OptionalColumns | undefined {
-  if (doubt?.canStore !== true || !doubt.leadMs) return undefined
-  return { beganMs: 0, otherBeganMs: doubt.dateMs - doubt.leadMs }
+/** Returns the columns of a slot that goes by the machine's clock, or undefined if no estimate is ahead of that. */
+export function machineColumns (jump: ClockJump | undefined): OptionalColumns | undefined {
+  if (jump?.canStore !== true || !jump.leadMs) return undefined
+  return { beganMs: 0, otherBeganMs: jump.dateMs - jump.leadMs }
 }
 
 /**
- * Returns when a delay that begins now ends. In doubt, it counts from the date that is expected to be in use then.
- * @param optional  the row's other optional columns
+ * Returns when a delay that begins now ends. During a clock jump, it counts from the date that is expected then.
+ * @param optional  the slot's other optional columns
  */
-export function dueAfter (delayMs: number, wallMs: WallMs, doubt: Doubt | undefined, optional?: OptionalColumns): Due {
-  const beganMs = doubt !== undefined && delayMs < doubt.leftMs ? doubt.dateMs : wallMs
-  const columns = doubtColumns(beganMs, doubt)
+export function dueAfter (
+  delayMs: number,
+  wallMs: WallMs,
+  jump: ClockJump | undefined,
+  optional?: OptionalColumns
+): Due {
+  const beganMs = jump !== undefined && delayMs < jump.leftMs ? jump.dateMs : wallMs
+  const columns = jumpColumns(beganMs, jump)
   return { due: beganMs + delayMs as Deadline, optional: columns ? { ...optional, ...columns } : optional }
 }

@@ -20,7 +20,7 @@ import { bodyHeadBytes, createdName, finishBody } from './body.ts'
 import { type Conditions, putSignal, type Signal } from './conditions.ts'
 import type { Columns, EntryWriter } from './entries.ts'
 import { Header } from './header.ts'
-import { RowState } from './rows.ts'
+import { SlotState } from './slots.ts'
 import { Schedule, scheduleMark, type Terms } from './schedule.ts'
 import { type Due, dueAfter } from './deadlines.ts'
 
@@ -161,7 +161,7 @@ export class DelayedBatch {
   }
 
   #columnsOf (conditions: Conditions, nowMs: number): Columns & Due {
-    return conditions.columns(this.schedule, delayMs => dueAfter(delayMs, nowMs, this.schedule.doubt))
+    return conditions.columns(this.schedule, delayMs => dueAfter(delayMs, nowMs, this.schedule.jump))
   }
 
   #put (index: number, columns: Columns & Due, bodyBytes: number): void {
@@ -169,7 +169,7 @@ export class DelayedBatch {
     this.#entries.put(index, columns, bodyBytes)
     this.delayed++
     this.firstDueMs = Math.min(this.firstDueMs, columns.due)
-    if (state === RowState.signal) this.signals.push({ action: SignalAction.replace, target: idempotencyKey, index })
+    if (state === SlotState.signal) this.signals.push({ action: SignalAction.replace, target: idempotencyKey, index })
     else if (idempotencyKey !== '') {
       this.idempotencyKeys.push(idempotencyKey)
       this.idempotencyKeyRecords.push(index)

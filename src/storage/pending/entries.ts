@@ -6,19 +6,19 @@
  *  version u8 | flags u8 | count u32 | entries start u32 | bodies … | entries …                version 1: messages
  *                                                        | highest job id i64 | bodies … | …   version 2: jobs
  *
- *  put        index u32, columns               the row's id is the batch's base offset + index
+ *  put        index u32, columns               the slot's id is the batch's base offset + index
  *             id i64, columns                  for a job
- *  deliver    id i64                           the row's message is in the next data batch
+ *  deliver    id i64                           the slot's message is in the next data batch
  *  change     id i64, which u8, their values   absolute values, so replaying them twice is harmless
  *  end        id i64, outcome u8, token i64
- *  relocated  id i64, columns                  the row's body is now in this batch
+ *  relocated  id i64, columns                  the slot's body is now in this batch
  *
  *  columns    due i64 | state u8 | priority u32 | attempts u16 | token i64 |
  *             idempotency key: length u8, UTF-8 | body length u32
  *             jobs add: crashes u8 | TTR in milliseconds u56 | tube: length u8, UTF-8
  *  body       see body.ts
  * ```
- * Versions 3 and 4 are versions 1 and 2 with extra fields (notes) before the entries, see entry-notes.ts. Only `step`
+ * Versions 3 and 4 are versions 1 and 2 with extension fields before the entries, see extension-fields.ts. Only `step`
  * batches and batches with optional columns use them, which needs feature level 13.
  *
  * Below feature level 8, `crashes` is 0 and no `change` sets it, because earlier versions read that byte as part of the
@@ -28,7 +28,7 @@
  */
 import { ControlType } from '../../protocol/record/control-types.ts'
 import { frameHidden, hiddenValueStart, type HiddenFrame } from '../../protocol/record/hidden-batch.ts'
-import { NoteReader, NoteWriter } from './entry-notes.ts'
+import { ExtensionReader, ExtensionWriter } from './extension-fields.ts'
 import type { OptionalColumns } from './optional-columns.ts'
 import type { Deadline, Due } from './deadlines.ts'
 
@@ -65,10 +65,10 @@ export const crashesMax = 0xff
 
 const messagesVersion = 1
 const jobsVersion = 2
-/** Added to the format version if the batch has a section for optional fields and mixed types; see entry-notes.ts. */
-const withNotes = 2
+/** Added to the format version if the batch has optional fields or mixed types; see extension-fields.ts. */
+const withExtensions = 2
 const isOfJobs = (version: number | undefined): boolean =>
-  version === jobsVersion || version === jobsVersion + withNotes
+  version === jobsVersion || version === jobsVersion + withExtensions
 const headBytes = 10
 const jobsHeadBytes = headBytes + 8
 const bytesMin = 4096
@@ -96,7 +96,7 @@ export class EntryWriter {
   #entriesView = nowhere
   #entriesEnd = 0
   #count = 0
-  readonly #notes = new NoteWriter()
+  readonly #extensions = new ExtensionWriter()
   #firstType: number = ControlType.put
   #lastType: number = ControlType.put
   #isStep = false
@@ -123,7 +123,7 @@ export class EntryWriter {
   }
   /** The approximate size of the batch so far. */
   get size (): number {
-    return this.end + this.#notes.size + this.#entriesEnd
+    return this.end + this.#extensions.size + this.#entriesEnd
   }
 
   /** Ensures capacity for `count` more bytes of a body, which the caller writes at {@link end}. */
@@ -165,7 +165,7 @@ export class EntryWriter {
   change (id: number, which: number, columns: Partial<JobColumns & Due>): void {
     const { due = 0, state = 0, priority = 0, attempts = 0, token = 0, crashes = 0 } = columns
     this.#id(ControlType.change, id, columnBytesMax)
-    if (columns.optional !== undefined) this.#notes.columns(this.#count - 1, columns.optional, true)
+    if (columns.optional !== undefined) this.#extensions.columns(this.#count - 1, columns.optional, true)
     const view = this.#entriesView
     let at = this.#entriesEnd
     view.setUint8(at++, which)
@@ -196,17 +196,20 @@ export class EntryWriter {
    */
   frame (flags: number, frame: HiddenFrame, highestJob = 0): Uint8Array {
     const entriesStart = this.end
-    const noteBytes = this.#notes.size
-    this.reserve(noteBytes + this.#entriesEnd + 1)
-    if (noteBytes > 0) this.#notes.copyTo(this.bytes, entriesStart, this.#firstType)
-    this.bytes.set(this.#entries.subarray(0, this.#entriesEnd), entriesStart + noteBytes)
+    const extensionBytes = this.#extensions.size
+    this.reserve(extensionBytes + this.#entriesEnd + 1)
+    if (extensionBytes > 0) this.#extensions.copyTo(this.bytes, entriesStart, this.#firstType)
+    this.bytes.set(this.#entries.subarray(0, this.#entriesEnd), entriesStart + extensionBytes)
     const view = this.#view
-    view.setUint8(hiddenValueStart, (this.#holdsJobs ? jobsVersion : messagesVersion) + (noteBytes > 0 ? withNotes : 0))
+    view.setUint8(
+      hiddenValueStart,
+      (this.#holdsJobs ? jobsVersion : messagesVersion) + (extensionBytes > 0 ? withExtensions : 0)
+    )
     view.setUint8(hiddenValueStart + 1, flags)
     view.setUint32(hiddenValueStart + 2, this.#count)
     view.setUint32(hiddenValueStart + 6, entriesStart - hiddenValueStart)
     if (this.#holdsJobs) setInt64(view, hiddenValueStart + headBytes, highestJob)
-    const batch = frameHidden(this.bytes, entriesStart + noteBytes + this.#entriesEnd, frame)
+    const batch = frameHidden(this.bytes, entriesStart + extensionBytes + this.#entriesEnd, frame)
     this.clear()
     return batch
   }
@@ -218,7 +221,7 @@ export class EntryWriter {
     }
     this.end = this.#bodiesStart
     this.#entriesEnd = this.#count = 0
-    this.#notes.clear()
+    this.#extensions.clear()
     this.#isStep = false
   }
 
@@ -227,13 +230,13 @@ export class EntryWriter {
     if (this.#count > 0) return
     this.bytes = this.#entries = nothing
     this.#view = this.#entriesView = nowhere
-    this.#notes.shrink()
+    this.#extensions.shrink()
   }
 
   #begin (type: number, bytes: number): void {
     if (this.#count === 0) this.#firstType = type
     else if (type !== this.#lastType) {
-      this.#notes.type(this.#count, type)
+      this.#extensions.type(this.#count, type)
       this.#isStep = true
     }
     this.#lastType = type
@@ -263,7 +266,7 @@ export class EntryWriter {
     view.setUint32(at + 1 + written, bodyBytes)
     this.#entriesEnd = at + 5 + written
     if (this.#holdsJobs) this.#jobColumns(columns as JobColumns)
-    if (columns.optional !== undefined) this.#notes.columns(this.#count - 1, columns.optional, false)
+    if (columns.optional !== undefined) this.#extensions.columns(this.#count - 1, columns.optional, false)
   }
 
   #jobColumns ({ ttrMs, tube, crashes = 0 }: JobColumns): void {
@@ -333,7 +336,7 @@ export class EntryCursor implements JobColumns {
   ttrMs = 0
   crashes = 0
   tube = ''
-  /** Where the row's body begins in the bytes given to {@link open}. */
+  /** Where the slot's body begins in the bytes given to {@link open}. */
   bodyAt = 0
   bodyBytes = 0
   /** The fields that a `change` log entry updates, given as a mask of {@link Changed} bits. */
@@ -344,7 +347,7 @@ export class EntryCursor implements JobColumns {
   #at = 0
   #index = 0
   #count = 0
-  #notes: NoteReader | undefined
+  #extensions: ExtensionReader | undefined
   #baseOffset = 0
   #nextBody = 0
   #holdsJobs = false
@@ -366,11 +369,11 @@ export class EntryCursor implements JobColumns {
     this.#baseOffset = baseOffset
     this.#nextBody = valueAt + headBytesOf(bytes, valueAt)
     const version = view.getUint8(valueAt)
-    if (version < messagesVersion || version > jobsVersion + withNotes) return false
+    if (version < messagesVersion || version > jobsVersion + withExtensions) return false
     this.#holdsJobs = isOfJobs(version)
-    this.#notes = version > jobsVersion ? new NoteReader(view, this.#at) : undefined
-    this.#at = this.#notes?.end ?? this.#at
-    this.type = this.#notes?.firstType ?? type
+    this.#extensions = version > jobsVersion ? new ExtensionReader(view, this.#at) : undefined
+    this.#at = this.#extensions?.end ?? this.#at
+    this.type = this.#extensions?.firstType ?? type
     this.optional = undefined
     return true
   }
@@ -380,10 +383,10 @@ export class EntryCursor implements JobColumns {
     if (this.#index === this.#count) {
       // Each partition has a cursor, which would keep its last batch in memory.
       this.#view = nowhere
-      this.#notes = undefined
+      this.#extensions = undefined
       return false
     }
-    this.#notes?.read(this.#index, this)
+    this.#extensions?.read(this.#index, this)
     this.#index++
     const view = this.#view
     if (this.type === ControlType.put && !this.#holdsJobs) {

@@ -11,9 +11,9 @@
  */
 import { AppendProblem } from '../../protocol/domain/append-problem.ts'
 import type { Header } from './header.ts'
-import { RowState } from './rows.ts'
+import { SlotState } from './slots.ts'
 import { isSchedule, type Terms } from './schedule.ts'
-import { type Deadline, type Doubt, type Due, dueAfter } from './deadlines.ts'
+import { type Deadline, type ClockJump, type Due, dueAfter } from './deadlines.ts'
 
 const checkAfterMsMax = 86_400_000
 const names = { transaction: Buffer.from('ringmq-transaction'), checkAfter: Buffer.from('ringmq-check-after-ms') }
@@ -23,19 +23,19 @@ const pattern = /^[A-Za-z0-9._-]+\/./s
 export const producerGroupOf = (idempotencyKey: string): string => idempotencyKey.slice(0, idempotencyKey.indexOf('/'))
 
 export class HalfTerms implements Terms {
-  readonly state = RowState.prepared
+  readonly state = SlotState.prepared
   idempotencyKey = ''
   /** When the broker first asks the producer group whether to commit or roll back the message. */
   dueMs: Deadline = 0
   optional: Due['optional']
-  readonly #doubt: Doubt | undefined
+  readonly #jump: ClockJump | undefined
   readonly #defaultMs: number
   #isMalformed = false
   #isDelayed = false
 
   /** @param defaultMs  how long until producers are asked about an undecided message, unless its header sets that */
-  constructor (defaultMs: number, doubt?: Doubt) {
-    this.#doubt = doubt
+  constructor (defaultMs: number, jump?: ClockJump) {
+    this.#jump = jump
     this.#defaultMs = defaultMs
   }
 
@@ -66,7 +66,7 @@ export class HalfTerms implements Terms {
   }
 
   #checkAfter (delayMs: number, nowMs: number): void {
-    const { due, optional } = dueAfter(delayMs, nowMs, this.#doubt)
+    const { due, optional } = dueAfter(delayMs, nowMs, this.#jump)
     this.dueMs = due
     this.optional = optional
   }

@@ -1,9 +1,9 @@
 /**
- * Stores the idempotency keys of jobs or messages, and finds a row by its key within a *scope*, such as a tube.
+ * Stores the idempotency keys of jobs or messages, and finds a slot by its key within a *scope*, such as a tube.
  * The data lives outside the JavaScript heap, because ten million strings would exhaust the heap.
  *
  * ```
- *  record   row u32 | next row of the chain + 1, u32 | hash u32 | length u8 | UTF-8, padded to 8 bytes
+ *  record   slot u32 | next slot of the chain + 1, u32 | hash u32 | length u8 | UTF-8, padded to 8 bytes
  *  slab     the records of one size, without gaps: the last record takes the place of a removed one
  *  index    many tables of chains, so that resizing one of them does not stall the thread
  * ```
@@ -11,7 +11,7 @@
  */
 import { grownLength, resized } from '../../base/collections/columns.ts'
 
-const [rowAt, nextAt, hashAt, lengthAt, textAt] = [0, 4, 8, 12, 13]
+const [slotAt, nextAt, hashAt, lengthAt, textAt] = [0, 4, 8, 12, 13]
 const unitBytes = 8
 /**
  * The location of a job's key is packed into one number: `record index * sizesMax + record size`, with the size in
@@ -30,7 +30,7 @@ interface Slab {
   /** The highest count since the last resize. The pages of that many records have been written, and take memory. */
   peak: number
 }
-/** A hash table with chaining. `chains` holds the row number plus 1 of each bucket's first job, or 0 if empty. */
+/** A hash table with chaining. `chains` holds the slot number plus 1 of each bucket's first job, or 0 if empty. */
 interface Table {
   chains: Uint32Array
   count: number
@@ -63,29 +63,29 @@ export class IdempotencyKeys {
     return this.#bytes
   }
 
-  /** Returns the row's key, or '' if it has none. */
-  of (row: number): string {
-    if (this.#count === 0 || !this.#places[row]) return ''
-    const { memory } = this.#slabOf(row)
-    const start = this.#startOf(row)
+  /** Returns the slot's key, or '' if it has none. */
+  of (slot: number): string {
+    if (this.#count === 0 || !this.#places[slot]) return ''
+    const { memory } = this.#slabOf(slot)
+    const start = this.#startOf(slot)
     return memory.toString('utf8', start + textAt, start + textAt + memory[start + lengthAt]!)
   }
 
-  /** Returns the row that has this key in this scope, or -1. */
+  /** Returns the slot that has this key in this scope, or -1. */
   find (scope: number, id: string): number {
     const hash = hashOf(scope, id)
     const { chains } = this.#tableOf(hash)
-    for (let row = chains[hash & chains.length - 1]! - 1; row !== -1; row = this.#read(row, nextAt) - 1) {
-      if (this.#read(row, hashAt) === hash && this.of(row) === id) return row
+    for (let slot = chains[hash & chains.length - 1]! - 1; slot !== -1; slot = this.#read(slot, nextAt) - 1) {
+      if (this.#read(slot, hashAt) === hash && this.of(slot) === id) return slot
     }
     return -1
   }
 
   /**
-   * Sets the key of a row that has none.
+   * Sets the key of a slot that has none.
    * @param id  the key, 1 to 255 bytes
    */
-  add (row: number, scope: number, id: string): void {
+  add (slot: number, scope: number, id: string): void {
     const length = Buffer.byteLength(id)
     const units = Math.ceil((textAt + length) / unitBytes)
     const slab = this.#slabs[units] ??= { memory: Buffer.alloc(0), words: new Uint32Array(0), count: 0, peak: 0 }
@@ -94,59 +94,59 @@ export class IdempotencyKeys {
     if (end > slab.memory.length) resizeSlab(slab, grownLength(end), start)
     if (this.#places.length === 0) this.#places = resized(this.#places, this.#capacity)
     this.#count++
-    this.#places[row] = slab.count++ * sizesMax + units
+    this.#places[slot] = slab.count++ * sizesMax + units
     slab.peak = Math.max(slab.peak, slab.count)
     const hash = hashOf(scope, id)
-    this.#write(row, rowAt, row)
-    this.#write(row, hashAt, hash)
+    this.#write(slot, slotAt, slot)
+    this.#write(slot, hashAt, hash)
     slab.memory[start + lengthAt] = length
     slab.memory.write(id, start + textAt)
     this.#bytes += length
     const table = this.#tableOf(hash)
-    this.#link(table, row)
+    this.#link(table, slot)
     if (++table.count > table.chains.length) this.#rehash(table, 2 * table.chains.length)
   }
 
-  remove (row: number): void {
-    const place = this.#count === 0 ? 0 : this.#places[row]!
+  remove (slot: number): void {
+    const place = this.#count === 0 ? 0 : this.#places[slot]!
     if (place === 0) return
     this.#count--
-    this.#unlink(row)
-    const slab = this.#slabOf(row)
+    this.#unlink(slot)
+    const slab = this.#slabOf(slot)
     const { memory } = slab
     const recordBytes = place % sizesMax * unitBytes
-    const start = this.#startOf(row)
+    const start = this.#startOf(slot)
     const last = --slab.count * recordBytes
     this.#bytes -= memory[start + lengthAt]!
     memory.copyWithin(start, last, last + recordBytes)
-    this.#places[slab.words[(start + rowAt) / 4]!] = place
-    this.#places[row] = 0
+    this.#places[slab.words[(start + slotAt) / 4]!] = place
+    this.#places[slot] = 0
     // A large slab returns its pages early, because a full broker accepts nothing until they are free.
     const isSparse = last < largeBytes ? last <= memory.length / 4 : slab.count <= slab.peak * 7 / 8
     if (slab.count >= recordsMin / 2 && isSparse) resizeSlab(slab, 2 * last, last)
   }
 
-  /** Sets the capacity in rows. No row at or above it may have a key. */
+  /** Sets the capacity in slots. No slot at or above it may have a key. */
   resize (size: number): void {
     this.#capacity = size
     this.#places = resized(this.#places, this.#count === 0 ? 0 : size)
   }
 
-  #link ({ chains }: Table, row: number): void {
-    const chain = this.#read(row, hashAt) & chains.length - 1
-    this.#write(row, nextAt, chains[chain]!)
-    chains[chain] = row + 1
+  #link ({ chains }: Table, slot: number): void {
+    const chain = this.#read(slot, hashAt) & chains.length - 1
+    this.#write(slot, nextAt, chains[chain]!)
+    chains[chain] = slot + 1
   }
 
-  #unlink (row: number): void {
-    const hash = this.#read(row, hashAt)
+  #unlink (slot: number): void {
+    const hash = this.#read(slot, hashAt)
     const table = this.#tableOf(hash)
     const { chains } = table
     const chain = hash & chains.length - 1
     let before = -1
-    for (let at = chains[chain]! - 1; at !== row; at = this.#read(at, nextAt) - 1) before = at
-    if (before === -1) chains[chain] = this.#read(row, nextAt)
-    else this.#write(before, nextAt, this.#read(row, nextAt))
+    for (let at = chains[chain]! - 1; at !== slot; at = this.#read(at, nextAt) - 1) before = at
+    if (before === -1) chains[chain] = this.#read(slot, nextAt)
+    else this.#write(before, nextAt, this.#read(slot, nextAt))
     if (--table.count < chains.length / 4 && chains.length > chainsMin) this.#rehash(table, chains.length / 2)
   }
 
@@ -155,9 +155,9 @@ export class IdempotencyKeys {
     table.chains = new Uint32Array(size)
     for (const first of chains) {
       for (let next = first; next !== 0;) {
-        const row = next - 1
-        next = this.#read(row, nextAt)
-        this.#link(table, row)
+        const slot = next - 1
+        next = this.#read(slot, nextAt)
+        this.#link(table, slot)
       }
     }
   }
@@ -166,21 +166,21 @@ export class IdempotencyKeys {
     return (this.#tables[hash >>> 32 - this.#tableBits] ??= { chains: new Uint32Array(chainsMin), count: 0 })
   }
 
-  #slabOf (row: number): Slab {
-    return this.#slabs[this.#places[row]! % sizesMax]!
+  #slabOf (slot: number): Slab {
+    return this.#slabs[this.#places[slot]! % sizesMax]!
   }
 
-  #startOf (row: number): number {
-    const place = this.#places[row]!
+  #startOf (slot: number): number {
+    const place = this.#places[slot]!
     return (place / sizesMax | 0) * (place % sizesMax) * unitBytes
   }
 
-  #read (row: number, field: number): number {
-    return this.#slabOf(row).words[(this.#startOf(row) + field) >>> 2]!
+  #read (slot: number, field: number): number {
+    return this.#slabOf(slot).words[(this.#startOf(slot) + field) >>> 2]!
   }
 
-  #write (row: number, field: number, value: number): void {
-    this.#slabOf(row).words[(this.#startOf(row) + field) >>> 2] = value
+  #write (slot: number, field: number, value: number): void {
+    this.#slabOf(slot).words[(this.#startOf(slot) + field) >>> 2] = value
   }
 }
 

@@ -8,7 +8,10 @@ import { Numbered } from '../../base/collections/numbered.ts'
 import type { JobColumns } from './entries.ts'
 import { IdempotencyKeys } from './idempotency-keys.ts'
 
-/** One typed array for each job field, used in memory and in snapshots. A job has the same index as in {@link Rows}. */
+/**
+ * One typed array for each job field, used in memory and in snapshots. A job has the same index as in {@link
+ * PendingSlots}.
+ */
 export interface JobArrays {
   readonly tokens: Float64Array
   readonly ttrs: Float64Array
@@ -16,13 +19,13 @@ export interface JobArrays {
   readonly tubes: Uint32Array
   readonly attempts: Uint16Array
 }
-/** The number of bytes that one row takes in all {@link JobArrays} together. */
+/** The number of bytes that one slot takes in all {@link JobArrays} together. */
 export const jobArrayBytes = 26
 
 const arrayNames = ['tokens', 'priorities', 'ttrs', 'tubes', 'attempts'] as const
 const attemptsMax = 0xffff
 
-interface TubeRows {
+interface TubeSlots {
   readonly number: number
   readonly name: string
   count: number
@@ -38,11 +41,11 @@ export class JobTable {
     attempts: new Uint16Array(0)
   }
   #crashes = new Uint8Array(0)
-  readonly #tubes = new Numbered<TubeRows>()
-  readonly #tubesByName = new Map<string, TubeRows>()
+  readonly #tubes = new Numbered<TubeSlots>()
+  readonly #tubesByName = new Map<string, TubeSlots>()
   readonly #idempotencyKeys = new IdempotencyKeys()
 
-  /** The number of tubes that have rows. */
+  /** The number of tubes that have slots. */
   get tubeCount (): number {
     return this.#tubesByName.size
   }
@@ -56,73 +59,73 @@ export class JobTable {
   hasTube (name: string): boolean {
     return this.#tubesByName.has(name)
   }
-  priority (row: number): number {
-    return this.#arrays.priorities[row]!
+  priority (slot: number): number {
+    return this.#arrays.priorities[slot]!
   }
-  token (row: number): number {
-    return this.#arrays.tokens[row]!
+  token (slot: number): number {
+    return this.#arrays.tokens[slot]!
   }
-  tube (row: number): string {
-    return this.#tubes.get(this.#arrays.tubes[row]!)!.name
+  tube (slot: number): string {
+    return this.#tubes.get(this.#arrays.tubes[slot]!)!.name
   }
-  ttrMs (row: number): number {
-    return this.#arrays.ttrs[row]!
+  ttrMs (slot: number): number {
+    return this.#arrays.ttrs[slot]!
   }
-  attempts (row: number): number {
-    return this.#arrays.attempts[row]!
+  attempts (slot: number): number {
+    return this.#arrays.attempts[slot]!
   }
-  crashes (row: number): number {
-    return this.#crashes[row]!
+  crashes (slot: number): number {
+    return this.#crashes[slot]!
   }
   /** Returns '' if the job has no idempotency key. */
-  idempotencyKey (row: number): string {
-    return this.#idempotencyKeys.of(row)
+  idempotencyKey (slot: number): string {
+    return this.#idempotencyKeys.of(slot)
   }
 
-  /** Returns the row, or -1 if no job of the tube has this key. */
+  /** Returns the slot, or -1 if no job of the tube has this key. */
   findByKey (tube: string, idempotencyKey: string): number {
     const number = this.#tubesByName.get(tube)?.number
     return number === undefined ? -1 : this.#idempotencyKeys.find(number, idempotencyKey)
   }
 
-  get (row: number): Required<Omit<JobColumns, 'due' | 'state' | 'optional'>> {
+  get (slot: number): Required<Omit<JobColumns, 'due' | 'state' | 'optional'>> {
     return {
-      idempotencyKey: this.idempotencyKey(row),
-      priority: this.priority(row),
-      attempts: this.attempts(row),
-      crashes: this.crashes(row),
-      token: this.token(row),
-      ttrMs: this.ttrMs(row),
-      tube: this.tube(row)
+      idempotencyKey: this.idempotencyKey(slot),
+      priority: this.priority(slot),
+      attempts: this.attempts(slot),
+      crashes: this.crashes(slot),
+      token: this.token(slot),
+      ttrMs: this.ttrMs(slot),
+      tube: this.tube(slot)
     }
   }
 
-  /** @param end  all rows in use are below it */
-  add (row: number, columns: JobColumns, end = Infinity): void {
+  /** @param end  all slots in use are below it */
+  add (slot: number, columns: JobColumns, end = Infinity): void {
     const tube = this.#tubesByName.get(columns.tube) ?? this.#addTube(columns.tube)
     tube.count++
     const { tubes, ttrs } = this.#arrays
-    tubes[row] = tube.number
-    ttrs[row] = columns.ttrMs
-    if (tubes[row] !== tube.number) this.#arrays.tubes = withValues(tubes, row, Uint32Array.of(tube.number), end)
-    if (ttrs[row] !== columns.ttrMs) this.#arrays.ttrs = withValues(ttrs, row, Float64Array.of(columns.ttrMs), end)
-    this.change(row, columns)
+    tubes[slot] = tube.number
+    ttrs[slot] = columns.ttrMs
+    if (tubes[slot] !== tube.number) this.#arrays.tubes = withValues(tubes, slot, Uint32Array.of(tube.number), end)
+    if (ttrs[slot] !== columns.ttrMs) this.#arrays.ttrs = withValues(ttrs, slot, Float64Array.of(columns.ttrMs), end)
+    this.change(slot, columns)
   }
 
-  change (row: number, { priority, attempts, crashes, token, idempotencyKey = '' }: Partial<JobColumns>): void {
-    if (priority !== undefined) this.#arrays.priorities[row] = priority
-    if (attempts !== undefined) this.#arrays.attempts[row] = Math.min(attempts, attemptsMax)
-    if (crashes !== undefined) this.#crashes[row] = crashes
-    if (token !== undefined) this.#arrays.tokens[row] = token
+  change (slot: number, { priority, attempts, crashes, token, idempotencyKey = '' }: Partial<JobColumns>): void {
+    if (priority !== undefined) this.#arrays.priorities[slot] = priority
+    if (attempts !== undefined) this.#arrays.attempts[slot] = Math.min(attempts, attemptsMax)
+    if (crashes !== undefined) this.#crashes[slot] = crashes
+    if (token !== undefined) this.#arrays.tokens[slot] = token
     if (idempotencyKey === '') return
-    this.#idempotencyKeys.remove(row)
-    this.#idempotencyKeys.add(row, this.#arrays.tubes[row]!, idempotencyKey)
+    this.#idempotencyKeys.remove(slot)
+    this.#idempotencyKeys.add(slot, this.#arrays.tubes[slot]!, idempotencyKey)
   }
 
-  remove (row: number): void {
-    this.#idempotencyKeys.remove(row)
-    this.#crashes[row] = 0
-    const tube = this.#tubes.get(this.#arrays.tubes[row]!)!
+  remove (slot: number): void {
+    this.#idempotencyKeys.remove(slot)
+    this.#crashes[slot] = 0
+    const tube = this.#tubes.get(this.#arrays.tubes[slot]!)!
     if (--tube.count > 0) return
     this.#tubes.delete(tube.number)
     this.#tubesByName.delete(tube.name)
@@ -133,12 +136,12 @@ export class JobTable {
     for (const name of names) this.#addTube(name)
   }
 
-  /** Copies the jobs at indexes `start` to `end` (exclusive) of a snapshot's part, whose first job gets row `base`. */
+  /** Copies the jobs at indexes `start` to `end` (exclusive) of a snapshot's part, whose first job gets slot `base`. */
   load (from: JobArrays, start: number, end: number, base: number): void {
     for (const name of arrayNames) {
       this.#arrays[name] = withValues(this.#arrays[name], base + start, from[name].subarray(start, end), base + start)
     }
-    for (let row = start; row < end; row++) this.#tubes.get(from.tubes[row]!)!.count++
+    for (let slot = start; slot < end; slot++) this.#tubes.get(from.tubes[slot]!)!.count++
   }
 
   /** Resizes the arrays to hold `size` jobs. When shrinking, no job may be left at index `size` or above. */
@@ -148,17 +151,17 @@ export class JobTable {
     this.#idempotencyKeys.resize(size)
   }
 
-  /** @param rows  the rows in use */
-  checkInvariants (rows: readonly number[]): void {
+  /** @param slots  the slots in use */
+  checkInvariants (slots: readonly number[]): void {
     const counts = new Map<number, number>()
-    for (const row of rows) counts.set(this.#arrays.tubes[row]!, (counts.get(this.#arrays.tubes[row]!) ?? 0) + 1)
+    for (const slot of slots) counts.set(this.#arrays.tubes[slot]!, (counts.get(this.#arrays.tubes[slot]!) ?? 0) + 1)
     assert(this.tubeCount === counts.size, 'only the tubes that have rows are kept')
     for (const tube of this.#tubesByName.values()) {
       assert(this.#tubes.get(tube.number) === tube && tube.count === counts.get(tube.number), 'a tube counts its rows')
     }
   }
 
-  #addTube (name: string): TubeRows {
+  #addTube (name: string): TubeSlots {
     const tube = this.#tubes.add(number => ({ number, name, count: 0 }))
     this.#tubesByName.set(name, tube)
     return tube

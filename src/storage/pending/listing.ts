@@ -1,11 +1,11 @@
 /** Lists pending messages in orders that have no index. Each listing scans them all, at about 60 ms per million. */
-import { RowState, type Rows } from './rows.ts'
+import { SlotState, type PendingSlots } from './slots.ts'
 
 /** Whether a message in this state is waiting for its due time or for a client to release it. */
-export const isDelayed = (state: number): boolean => state === RowState.waiting || state === RowState.held
+export const isDelayed = (state: number): boolean => state === SlotState.waiting || state === SlotState.held
 
 export interface DueRange {
-  /** The inclusive start. Rows that are due exactly at this time match only if their id is above `afterOffset`. */
+  /** The inclusive start. Slots that are due exactly at this time match only if their id is above `afterOffset`. */
   readonly fromMs: number
   readonly afterOffset: number
   /** The exclusive end, or -1 for no limit. */
@@ -14,46 +14,46 @@ export interface DueRange {
 
 /** Returns the first `limit` delayed messages, ordered by due time and then id. Held messages sort by expiry time. */
 export function firstDue (
-  rows: Rows,
+  slots: PendingSlots,
   { fromMs, afterOffset, untilMs }: DueRange,
   limit: number,
-  dueOf: (row: number) => number
+  dueOf: (slot: number) => number
 ): number[] {
   const until = untilMs === -1 ? Infinity : untilMs
-  const first = new First(limit, (a, b) => (dueOf(a) - dueOf(b) || rows.id(a) - rows.id(b)) < 0)
-  for (let row = 0; row < rows.end; row++) {
-    const due = dueOf(row)
+  const first = new First(limit, (a, b) => (dueOf(a) - dueOf(b) || slots.id(a) - slots.id(b)) < 0)
+  for (let slot = 0; slot < slots.end; slot++) {
+    const due = dueOf(slot)
     if (
-      !isDelayed(rows.state(row)) || due < fromMs || due >= until ||
-      (due === fromMs && rows.id(row) <= afterOffset)
+      !isDelayed(slots.state(slot)) || due < fromMs || due >= until ||
+      (due === fromMs && slots.id(slot) <= afterOffset)
     ) continue
-    first.add(row)
+    first.add(slot)
   }
-  return first.rows
+  return first.slots
 }
 
 /** Returns the earliest due time of any delayed message, or -1 if there is none. */
-export function nextDue (rows: Rows, dueOf: (row: number) => number): number {
+export function nextDue (slots: PendingSlots, dueOf: (slot: number) => number): number {
   let next = Infinity
-  for (let row = 0; row < rows.end; row++) {
-    if (rows.state(row) === RowState.waiting) next = Math.min(next, dueOf(row))
+  for (let slot = 0; slot < slots.end; slot++) {
+    if (slots.state(slot) === SlotState.waiting) next = Math.min(next, dueOf(slot))
   }
   return next === Infinity ? -1 : next
 }
 
 /** Lists messages that await their producer's commit: the first `limit` with an id above `afterOffset`, in id order. */
 export function firstHalves (
-  rows: Rows,
+  slots: PendingSlots,
   { afterOffset, inDoubtOnly }: { readonly afterOffset: number, readonly inDoubtOnly: boolean },
   limit: number
 ): number[] {
-  const first = new First(limit, (a, b) => rows.id(a) < rows.id(b))
-  for (let row = 0; row < rows.end; row++) {
-    const state = rows.state(row)
-    const isWanted = state === RowState.inDoubt || (state === RowState.prepared && !inDoubtOnly)
-    if (isWanted && rows.id(row) > afterOffset) first.add(row)
+  const first = new First(limit, (a, b) => slots.id(a) < slots.id(b))
+  for (let slot = 0; slot < slots.end; slot++) {
+    const state = slots.state(slot)
+    const isWanted = state === SlotState.inDoubt || (state === SlotState.prepared && !inDoubtOnly)
+    if (isWanted && slots.id(slot) > afterOffset) first.add(slot)
   }
-  return first.rows
+  return first.slots
 }
 
 /**
@@ -63,7 +63,7 @@ export function firstHalves (
 class First {
   readonly #limit: number
   readonly #isBefore: (a: number, b: number) => boolean
-  #rows: number[] = []
+  #slots: number[] = []
   #last = -1
 
   constructor (limit: number, isBefore: (a: number, b: number) => boolean) {
@@ -71,19 +71,19 @@ class First {
     this.#isBefore = isBefore
   }
 
-  get rows (): number[] {
+  get slots (): number[] {
     this.#cut()
-    return this.#rows
+    return this.#slots
   }
 
-  add (row: number): void {
-    if (this.#limit === 0 || (this.#last !== -1 && !this.#isBefore(row, this.#last))) return
-    if (this.#rows.push(row) < 2 * this.#limit) return
+  add (slot: number): void {
+    if (this.#limit === 0 || (this.#last !== -1 && !this.#isBefore(slot, this.#last))) return
+    if (this.#slots.push(slot) < 2 * this.#limit) return
     this.#cut()
-    this.#last = this.#rows.at(-1)!
+    this.#last = this.#slots.at(-1)!
   }
 
   #cut (): void {
-    this.#rows = this.#rows.sort((a, b) => this.#isBefore(a, b) ? -1 : 1).slice(0, this.#limit)
+    this.#slots = this.#slots.sort((a, b) => this.#isBefore(a, b) ? -1 : 1).slice(0, this.#limit)
   }
 }

@@ -15,7 +15,7 @@ export const KeyIndex = { delayed: 0, half: 1 } as const
 export type KeyIndex = typeof KeyIndex[keyof typeof KeyIndex]
 
 /** A key that is in neither index gets a scope of its own, so that many equal ones form no long chain. */
-const unlisted = (row: number): number => 2 + row
+const unlisted = (slot: number): number => 2 + slot
 /** Every partition may have keys, so its index begins smaller than that of the job queue. */
 const tableBits = 4
 
@@ -25,12 +25,12 @@ export class MessageColumns {
   readonly #attempts = new PagedNumbers()
   readonly #tokens = new PagedNumbers()
 
-  get (row: number): Rare {
+  get (slot: number): Rare {
     return {
-      idempotencyKey: this.keys.of(row),
-      priority: this.priorities.get(row),
-      attempts: this.#attempts.get(row),
-      token: this.#tokens.get(row)
+      idempotencyKey: this.keys.of(slot),
+      priority: this.priorities.get(slot),
+      attempts: this.#attempts.get(slot),
+      token: this.#tokens.get(slot)
     }
   }
 
@@ -39,27 +39,31 @@ export class MessageColumns {
    * snapshot can bring them in any order.
    * @param index  where the given key is to be found, if anywhere
    */
-  change (row: number, { idempotencyKey: key = '', priority, attempts, token }: Partial<Rare>, index?: KeyIndex): void {
-    if (priority !== undefined) this.priorities.set(row, priority)
-    if (attempts !== undefined) this.#attempts.set(row, attempts)
-    if (token !== undefined) this.#tokens.set(row, token)
+  change (
+    slot: number,
+    { idempotencyKey: key = '', priority, attempts, token }: Partial<Rare>,
+    index?: KeyIndex
+  ): void {
+    if (priority !== undefined) this.priorities.set(slot, priority)
+    if (attempts !== undefined) this.#attempts.set(slot, attempts)
+    if (token !== undefined) this.#tokens.set(slot, token)
     if (key === '') return
     const owner = index === undefined ? -1 : this.keys.find(index, key)
-    if (owner === row) return
+    if (owner === slot) return
     if (owner !== -1) this.change(owner, { idempotencyKey: key })
-    this.keys.remove(row)
-    this.keys.add(row, index ?? unlisted(row), key)
+    this.keys.remove(slot)
+    this.keys.add(slot, index ?? unlisted(slot), key)
   }
 
-  remove (row: number): void {
-    this.keys.remove(row)
-    this.priorities.set(row, 0)
-    this.#attempts.set(row, 0)
-    this.#tokens.set(row, 0)
+  remove (slot: number): void {
+    this.keys.remove(slot)
+    this.priorities.set(slot, 0)
+    this.#attempts.set(slot, 0)
+    this.#tokens.set(slot, 0)
   }
 
-  /** @param rows  the rows in use */
-  checkInvariants (rows: readonly number[]): void {
-    assert(rows.filter(row => this.keys.of(row) !== '').length === this.keys.count, 'a free row has no key')
+  /** @param slots  the slots in use */
+  checkInvariants (slots: readonly number[]): void {
+    assert(slots.filter(slot => this.keys.of(slot) !== '').length === this.keys.count, 'a free row has no key')
   }
 }

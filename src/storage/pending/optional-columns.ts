@@ -58,17 +58,17 @@ const numberTags = {
   isStrict: 33,
   /** How much of its time to run a reserved job has used; see partition/jobs/queue/inherited-reservations.ts. */
   usedTtrMs: 39,
-  /** The doubted date from which the due time counts. A new due time clears it. It needs feature level 17. */
+  /** The unconfirmed date from which the due time counts. A new due time clears it. It needs feature level 17. */
   beganMs: 46,
   /**
-   * The other date that may have been right at `beganMs`, if a clock showed one. Without `beganMs`, it marks a row that
-   * goes by the machine's clock instead of an estimate. Version 0.6.0 ignores it then.
+   * The other date that may have been right at `beganMs`, if a clock showed one. Without `beganMs`, it marks a slot
+   * that goes by the machine's clock instead of an estimate. Version 0.6.0 ignores it then.
    */
   otherBeganMs: 47
 } as const
 
 const textTags = {
-  /** The idempotency key of the message that this row cancels or releases. */
+  /** The idempotency key of the message that this slot cancels or releases. */
   target: 27,
   /** The name of a schedule. */
   name: 28,

@@ -33,19 +33,19 @@ export class OptionalTable {
   /** The storage for each field, indexed by the field's number in `columnTags` and created on first use. */
   readonly #columns: Array<Column | undefined> = []
 
-  has (row: number): boolean {
-    return this.#tags.get(row) !== 0
+  has (slot: number): boolean {
+    return this.#tags.get(slot) !== 0
   }
-  /** Whether any row has this field. */
+  /** Whether any slot has this field. */
   isUsed (name: OptionalColumn): boolean {
     return this.#columns[columnTags[name]]?.values.isEmpty === false
   }
-  number (row: number, name: NumberColumn): number {
-    return this.#columns[columnTags[name]]?.values.get(row) ?? 0
+  number (slot: number, name: NumberColumn): number {
+    return this.#columns[columnTags[name]]?.values.get(slot) ?? 0
   }
-  text (row: number, name: TextColumn): string {
+  text (slot: number, name: TextColumn): string {
     const column = this.#columns[columnTags[name]]
-    return column?.texts!.text(column.values.get(row)) ?? ''
+    return column?.texts!.text(column.values.get(slot)) ?? ''
   }
   /** Returns the number of distinct strings in a column. */
   textCount (name: TextColumn): number {
@@ -62,46 +62,46 @@ export class OptionalTable {
   }
 
   /** Returns the optional fields of a message or job, or undefined if none is set. */
-  of (row: number): OptionalColumns | undefined {
-    if (!this.has(row)) return undefined
+  of (slot: number): OptionalColumns | undefined {
+    if (!this.has(slot)) return undefined
     const columns = {}
-    this.forEach(row, (tag, value) => assignColumn(columns, tag, value))
+    this.forEach(slot, (tag, value) => assignColumn(columns, tag, value))
     return columns
   }
 
-  forEach (row: number, visit: (tag: number, value: number | string) => void): void {
-    for (let tags = this.#tags.get(row); tags !== 0; tags -= bits[lowestTag(tags)]!) {
+  forEach (slot: number, visit: (tag: number, value: number | string) => void): void {
+    for (let tags = this.#tags.get(slot); tags !== 0; tags -= bits[lowestTag(tags)]!) {
       const { values, texts } = this.#columns[lowestTag(tags)]!
-      visit(lowestTag(tags), texts?.text(values.get(row)) ?? values.get(row))
+      visit(lowestTag(tags), texts?.text(values.get(slot)) ?? values.get(slot))
     }
   }
 
   /** Sets the given columns, and leaves the others. */
-  change (row: number, columns: OptionalColumns): void {
+  change (slot: number, columns: OptionalColumns): void {
     for (const name in columns) {
       const value = columns[name as OptionalColumn]
-      if (value !== undefined) this.set(row, columnTags[name as OptionalColumn], value)
+      if (value !== undefined) this.set(slot, columnTags[name as OptionalColumn], value)
     }
   }
 
-  set (row: number, tag: number, value: number | string): void {
+  set (slot: number, tag: number, value: number | string): void {
     const { values, texts } = this.#columns[tag] ??= {
       values: new PagedNumbers(),
       texts: isTextTag(tag) ? new InternedTexts() : undefined
     }
     const number = texts?.add(value as string) ?? value as number
-    const before = values.get(row)
+    const before = values.get(slot)
     texts?.remove(before)
-    values.set(row, number)
+    values.set(slot, number)
     if ((before === 0) === (number === 0)) return
     this.count += number === 0 ? -1 : 1
-    this.#tags.set(row, this.#tags.get(row) + (number === 0 ? -bits[tag]! : bits[tag]!))
+    this.#tags.set(slot, this.#tags.get(slot) + (number === 0 ? -bits[tag]! : bits[tag]!))
   }
 
-  remove (row: number): void {
-    for (let tags = this.#tags.get(row); tags !== 0; tags -= bits[lowestTag(tags)]!) {
+  remove (slot: number): void {
+    for (let tags = this.#tags.get(slot); tags !== 0; tags -= bits[lowestTag(tags)]!) {
       const tag = lowestTag(tags)
-      this.set(row, tag, isTextTag(tag) ? '' : 0)
+      this.set(slot, tag, isTextTag(tag) ? '' : 0)
     }
   }
 }

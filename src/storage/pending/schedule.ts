@@ -17,8 +17,8 @@ import { AppendProblem } from '../../protocol/domain/append-problem.ts'
 import { parseDuration, timeMsMin } from '../../base/text/units.ts'
 import { Conditions } from './conditions.ts'
 import type { Header } from './header.ts'
-import { RowState } from './rows.ts'
-import { type Deadline, type Doubt, type Due, dueAfter, fixedDeadline, machineColumns } from './deadlines.ts'
+import { SlotState } from './slots.ts'
+import { type Deadline, type ClockJump, type Due, dueAfter, fixedDeadline, machineColumns } from './deadlines.ts'
 
 const levelsMs = delayLevels.map(level => parseDuration(level)!)
 
@@ -40,7 +40,7 @@ export const isSchedule = (header: Header): boolean => header.startsWith(delaySt
 
 /** Parses a message's headers to decide whether the message must wait, and if so, in what state and until when. */
 export interface Terms {
-  /** The `RowState` with which the message enters the pending store. */
+  /** The `SlotState` with which the message enters the pending store. */
   readonly state: number
   /** The due time in milliseconds since 1970, or -1 for an ordinary message, which is delivered at once. */
   readonly dueMs: Deadline
@@ -58,7 +58,7 @@ export interface Terms {
 
 /** Parses the headers that delay a message into its due time and idempotency key. */
 export class Schedule implements Terms {
-  readonly state = RowState.waiting
+  readonly state = SlotState.waiting
   /** The due time in milliseconds since 1970, or -1 if the message is not delayed. */
   dueMs = fixedDeadline(none)
   optional: Due['optional']
@@ -68,7 +68,7 @@ export class Schedule implements Terms {
   /** The message's cancel, release, replace, hold and priority headers, or undefined if it has none. */
   conditions: Conditions | undefined
   problem: AppendProblem = AppendProblem.none
-  doubt: Doubt | undefined
+  jump: ClockJump | undefined
 
   begin (): void {
     this.dueMs = this.delayMs = fixedDeadline(none)
@@ -88,20 +88,20 @@ export class Schedule implements Terms {
   }
 
   #takeId (idempotencyKey: string): void {
-    if (idempotencyKey === '' || this.idempotencyKey !== '') return this.#fail(AppendProblem.ownIdMalformed)
+    if (idempotencyKey === '' || this.idempotencyKey !== '') return this.#fail(AppendProblem.idempotencyKeyMalformed)
     this.idempotencyKey = idempotencyKey
   }
 
   #takeDelay (nowMs: number, delayMs: number): void {
     this.delayMs = delayMs
-    const { due, optional } = dueAfter(delayMs, nowMs, this.doubt)
+    const { due, optional } = dueAfter(delayMs, nowMs, this.jump)
     this.optional = optional
     this.#takeTime(due, delayMs)
   }
 
   /** @param atMs  milliseconds since 1970, or -1 if the header's value is not a number */
   #takeMoment (atMs: number): void {
-    this.optional = machineColumns(this.doubt)
+    this.optional = machineColumns(this.jump)
     if (atMs > 0 && atMs < timeMsMin) this.#fail(AppendProblem.seconds)
     else this.#takeTime(fixedDeadline(atMs), atMs)
   }

@@ -1,16 +1,16 @@
 /**
- * The state machine that derives a partition's pending messages from its log, as a table with a row for each. Every
+ * The state machine that derives a partition's pending messages from its log, as a table with a slot for each. Every
  * replica applies the same batches in the same order, wherever its log begins. The leader validates entries before it
- * writes them, so applying them makes no decisions: an entry for an unknown row is skipped.
+ * writes them, so applying them makes no decisions: an entry for an unknown slot is skipped.
  *
  * ```
- *  put, relocated          create or overwrite the row
+ *  put, relocated          create or overwrite the slot
  *  change                  set columns
- *  deliver, end            remove the row
+ *  deliver, end            remove the slot
  *  joined entries          wait for the next batch: applied if it has the same term, and otherwise dropped
- *  joined put, then a gap  dropped: compaction has removed the batch that gave it its ids, after its rows had ended
- *  joined step, then a gap applied: it may end rows that compaction has not removed
- *  put in a transaction    creates `open` rows; a commit marker gives them their states, an abort marker removes them
+ *  joined put, then a gap  dropped: compaction has removed the batch that gave it its ids, after its slots had ended
+ *  joined step, then a gap applied: it may end slots that compaction has not removed
+ *  put in a transaction    creates `open` slots; a commit marker gives them their states, an abort marker removes them
  * ```
  */
 import { assert } from '../../base/assert.ts'
@@ -29,16 +29,16 @@ import {
 } from '../../protocol/record/record-batch.ts'
 import { Changed, type Columns, EntryCursor, isEntry, isJoined, transactionFlag } from './entries.ts'
 import { Outcomes } from './outcomes.ts'
-import { type BodyPlace, Rows, RowState } from './rows.ts'
+import { type BodyPlace, PendingSlots, SlotState } from './slots.ts'
 
 /** Listens for changes to pending messages, so that the leader can schedule them and resume waiting requests. */
-export interface RowsWatcher {
-  /** Called when the row of a pending message was added or changed. */
-  set(row: number): void
-  /** Called after a finished message is removed from the table. Another message may now get its row number. */
-  ended(row: number, id: number, outcome: PendingStatus): void
-  /** Called before the row of an aborted transaction is removed. */
-  aborted?(row: number): void
+export interface SlotsWatcher {
+  /** Called when the slot of a pending message was added or changed. */
+  set(slot: number): void
+  /** Called after a finished message is removed from the table. Another message may now get its slot number. */
+  ended(slot: number, id: number, outcome: PendingStatus): void
+  /** Called before the slot of an aborted transaction is removed. */
+  aborted?(slot: number): void
 }
 
 /** A batch that is not applied yet, because it must be applied atomically with the next batch in the log. */
@@ -55,44 +55,44 @@ interface Joined {
 /** The pending messages that a transaction has written and not yet committed. */
 interface OpenTransaction {
   readonly firstOffset: number
-  readonly rows: number[]
+  readonly slots: number[]
 }
 
 /** The open transactions of a store that moves to another thread: their producers, first offsets and messages' ids. */
 export type MovedTransactions = ReadonlyArray<readonly [producer: number, firstOffset: number, ids: readonly number[]]>
 
 export class PendingStore {
-  readonly rows: Rows
+  readonly slots: PendingSlots
   readonly outcomes = new Outcomes()
-  watcher: RowsWatcher | undefined
+  watcher: SlotsWatcher | undefined
   readonly #cursor = new EntryCursor()
   #joined: Joined | undefined
   /** The open transactions, by producer id. */
   readonly #open = new Map<number, OpenTransaction>()
   /** The state that each message will enter when its transaction commits. Messages not listed enter `waiting`. */
-  readonly #statesAtCommit = new Map<number, RowState>()
+  readonly #statesAtCommit = new Map<number, SlotState>()
   #end: number
-  /** If this is a scout, the store whose rows it removes. */
+  /** If this is a scout, the store whose slots it removes. */
   readonly #scouted: PendingStore | undefined
-  /** The rows that end below this offset may have been removed ahead of the replay; see {@link scout}. */
+  /** The slots that end below this offset may have been removed ahead of the replay; see {@link scout}. */
   scoutedEnd = 0
 
   /** @param from  the offset of the first batch to apply; no earlier batch in the log concerns this store */
   constructor (from: number, holdsJobs = false, scouted?: PendingStore) {
     this.#end = from
     this.#scouted = scouted
-    this.rows = scouted?.rows ?? new Rows(holdsJobs)
+    this.slots = scouted?.slots ?? new PendingSlots(holdsJobs)
   }
 
   /**
-   * Returns a store that reads on from here, but only removes this store's rows where they end. Entries for unknown
-   * rows are skipped, so this store is the same as without a scout once it has reached {@link scoutedEnd}.
+   * Returns a store that reads on from here, but only removes this store's slots where they end. Entries for unknown
+   * slots are skipped, so this store is the same as without a scout once it has reached {@link scoutedEnd}.
    */
   scout (): PendingStore {
     return new PendingStore(this.appliedEnd, false, this)
   }
 
-  /** Whether rows are missing that existed at {@link end}. Nothing may then rely on the store, or save it. */
+  /** Whether slots are missing that existed at {@link end}. Nothing may then rely on the store, or save it. */
   get isPartial (): boolean {
     return this.#end < this.scoutedEnd
   }
@@ -120,25 +120,25 @@ export class PendingStore {
   get transactions (): MovedTransactions {
     return Array.from(
       this.#open,
-      ([producer, { firstOffset, rows }]) => [producer, firstOffset, rows.map(row => this.rows.id(row))]
+      ([producer, { firstOffset, slots }]) => [producer, firstOffset, slots.map(slot => this.slots.id(slot))]
     )
   }
 
-  /** Opens the transactions of a store that has moved here. Their rows were loaded as if they had committed. */
+  /** Opens the transactions of a store that has moved here. Their slots were loaded as if they had committed. */
   reopen (transactions: MovedTransactions): void {
     for (const [producer, firstOffset, ids] of transactions) {
-      for (const id of ids) this.#keepOpen(producer, firstOffset, this.rows.find(id))
+      for (const id of ids) this.#keepOpen(producer, firstOffset, this.slots.find(id))
     }
   }
 
   /** Returns the state that a message written in an open transaction gets if the transaction commits. */
-  stateAtCommit (row: number): RowState {
-    return this.#statesAtCommit.get(row) ?? RowState.waiting
+  stateAtCommit (slot: number): SlotState {
+    return this.#statesAtCommit.get(slot) ?? SlotState.waiting
   }
 
-  /** Returns the row numbers of the messages that a producer has written in its open transaction. */
-  openRowsOf (producerId: number): readonly number[] {
-    return this.#open.get(producerId)?.rows ?? []
+  /** Returns the slot numbers of the messages that a producer has written in its open transaction. */
+  openSlotsOf (producerId: number): readonly number[] {
+    return this.#open.get(producerId)?.slots ?? []
   }
 
   /**
@@ -163,12 +163,12 @@ export class PendingStore {
   }
 
   checkInvariants (): void {
-    const { rows } = this
-    rows.checkInvariants()
-    const open = [...this.#open.values()].flatMap(transaction => transaction.rows)
-    const areOpen = [...open, ...this.#statesAtCommit.keys()].every(row => rows.state(row) === RowState.open)
+    const { slots } = this
+    slots.checkInvariants()
+    const open = [...this.#open.values()].flatMap(transaction => transaction.slots)
+    const areOpen = [...open, ...this.#statesAtCommit.keys()].every(slot => slots.state(slot) === SlotState.open)
     assert(areOpen, 'the rows of a transaction stay open until it ends')
-    assert(open.length === rows.countIn(RowState.open), 'each open row belongs to one transaction')
+    assert(open.length === slots.countIn(SlotState.open), 'each open row belongs to one transaction')
   }
 
   #applyOne (batches: Uint8Array, at: number, segment: number, position: number): void {
@@ -216,7 +216,7 @@ export class PendingStore {
     segment: number,
     position: number
   ): void {
-    const { rows } = this
+    const { slots } = this
     const cursor = this.#cursor
     if (!cursor.open(batchType, bytes, valueAt, baseOffset)) {
       throw new Error('the log has entries of pending messages in a format of a later version of RingMQ')
@@ -230,83 +230,83 @@ export class PendingStore {
       if (type === ControlType.put || type === ControlType.relocated) {
         const place = { segment, position: position + cursor.bodyAt, bytes: cursor.bodyBytes }
         if ((cursor.flags & transactionFlag) === 0) this.#set(cursor.id, cursor, place)
-        else this.#keepOpen(producer, this.#joined?.offset ?? baseOffset, this.rows.set(cursor.id, cursor, place))
+        else this.#keepOpen(producer, this.#joined?.offset ?? baseOffset, this.slots.set(cursor.id, cursor, place))
         continue
       }
-      const row = rows.find(cursor.id)
+      const slot = slots.find(cursor.id)
       if (type === ControlType.change) {
-        if (row !== -1) this.#change(row, cursor)
-      } else if (type === ControlType.deliver) this.#ended(row, cursor.id, PendingStatus.delivered, deliveredAt++)
-      else this.#ended(row, cursor.id, cursor.outcome as PendingStatus, rows.jobs === undefined ? -1 : cursor.token)
+        if (slot !== -1) this.#change(slot, cursor)
+      } else if (type === ControlType.deliver) this.#ended(slot, cursor.id, PendingStatus.delivered, deliveredAt++)
+      else this.#ended(slot, cursor.id, cursor.outcome as PendingStatus, slots.jobs === undefined ? -1 : cursor.token)
     }
   }
 
   #removeEnded (cursor: EntryCursor, offset: number): void {
     while (cursor.next()) {
-      const row = cursor.type === ControlType.end || cursor.type === ControlType.deliver
-        ? this.rows.find(cursor.id)
+      const slot = cursor.type === ControlType.end || cursor.type === ControlType.deliver
+        ? this.slots.find(cursor.id)
         : -1
-      // The row of an open transaction must stay until the replay reaches its marker.
-      if (row === -1 || this.rows.state(row) === RowState.open) continue
-      this.rows.remove(row)
+      // The slot of an open transaction must stay until the replay reaches its marker.
+      if (slot === -1 || this.slots.state(slot) === SlotState.open) continue
+      this.slots.remove(slot)
       this.scoutedEnd = Math.max(this.scoutedEnd, offset + 1)
     }
   }
 
   #set (id: number, columns: Columns, place: BodyPlace): void {
-    const row = this.rows.set(id, columns, place)
-    this.watcher?.set(row)
+    const slot = this.slots.set(id, columns, place)
+    this.watcher?.set(slot)
   }
 
-  #keepOpen (producer: number, firstOffset: number, row: number): void {
-    const transaction = this.#open.get(producer) ?? { firstOffset, rows: [] }
-    const state = this.rows.state(row) as RowState
-    if (state !== RowState.waiting) this.#statesAtCommit.set(row, state)
-    this.rows.setState(row, RowState.open)
-    transaction.rows.push(row)
+  #keepOpen (producer: number, firstOffset: number, slot: number): void {
+    const transaction = this.#open.get(producer) ?? { firstOffset, slots: [] }
+    const state = this.slots.state(slot) as SlotState
+    if (state !== SlotState.waiting) this.#statesAtCommit.set(slot, state)
+    this.slots.setState(slot, SlotState.open)
+    transaction.slots.push(slot)
     this.#open.set(producer, transaction)
   }
 
   #endTransaction (producer: number, isCommitted: boolean): void {
-    const { rows } = this
+    const { slots } = this
     const transaction = this.#open.get(producer)
     this.#open.delete(producer)
-    for (const row of transaction?.rows ?? []) {
-      const state = this.stateAtCommit(row)
-      this.#statesAtCommit.delete(row)
+    for (const slot of transaction?.slots ?? []) {
+      const state = this.stateAtCommit(slot)
+      this.#statesAtCommit.delete(slot)
       if (!isCommitted) {
-        this.watcher?.aborted?.(row)
-        rows.remove(row)
+        this.watcher?.aborted?.(slot)
+        slots.remove(slot)
         continue
       }
-      rows.setState(row, state)
-      this.watcher?.set(row)
+      slots.setState(slot, state)
+      this.watcher?.set(slot)
     }
   }
 
-  #change (row: number, { which, due, state, priority, attempts, token, crashes, optional }: EntryCursor): void {
-    const { rows } = this
-    if ((which & Changed.due) !== 0) rows.setDue(row, due)
-    if ((which & Changed.state) !== 0) rows.setState(row, state)
-    if ((which & Changed.priority) !== 0) rows.setRare(row, { priority })
-    if ((which & Changed.attempts) !== 0) rows.setRare(row, { attempts })
-    if ((which & Changed.token) !== 0) rows.setRare(row, { token })
-    if ((which & Changed.crashes) !== 0) rows.jobs?.change(row, { crashes })
-    if (optional !== undefined) rows.optional.change(row, optional)
-    this.watcher?.set(row)
+  #change (slot: number, { which, due, state, priority, attempts, token, crashes, optional }: EntryCursor): void {
+    const { slots } = this
+    if ((which & Changed.due) !== 0) slots.setDue(slot, due)
+    if ((which & Changed.state) !== 0) slots.setState(slot, state)
+    if ((which & Changed.priority) !== 0) slots.setRare(slot, { priority })
+    if ((which & Changed.attempts) !== 0) slots.setRare(slot, { attempts })
+    if ((which & Changed.token) !== 0) slots.setRare(slot, { token })
+    if ((which & Changed.crashes) !== 0) slots.jobs?.change(slot, { crashes })
+    if (optional !== undefined) slots.optional.change(slot, optional)
+    this.watcher?.set(slot)
   }
 
   /**
-   * @param row -1 if the message was added in a log file that is now deleted. Its outcome is then recorded only if none
+   * @param slot -1 if the message was added in a deleted log file. Its outcome is then recorded only if none
    *   is known yet.
    * @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it
    */
-  #ended (row: number, id: number, outcome: PendingStatus, offset: number): void {
+  #ended (slot: number, id: number, outcome: PendingStatus, offset: number): void {
     // Do not record `unknown`. That outcome marks the end of a cancel or release request, not of a real message.
-    const isRemembered = outcome !== PendingStatus.unknown && (row !== -1 || this.outcomes.of(id) === undefined)
+    const isRemembered = outcome !== PendingStatus.unknown && (slot !== -1 || this.outcomes.of(id) === undefined)
     if (isRemembered) this.outcomes.add(id, outcome, offset)
-    if (row === -1) return
-    this.rows.remove(row)
-    this.watcher?.ended(row, id, outcome)
+    if (slot === -1) return
+    this.slots.remove(slot)
+    this.watcher?.ended(slot, id, outcome)
   }
 }

@@ -1,23 +1,32 @@
-/** Runs all requests of one broker to the archive. It uses only its ports, so the simulator runs it too. */
-import { look } from './comparison.ts'
-import { FolderNote } from './folder-note.ts'
+/** Runs all requests of one broker to the archive. All its I/O is injected, so the simulator runs it too. */
+import { checkExistence } from './comparison.ts'
+import { StorePointer } from './store-pointer.ts'
 import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'
 import { readIndex } from './indexes.ts'
-import { ArchiveError, archiveLimits, failureOf, type JobPorts } from './job-ports.ts'
+import { ArchiveError, archiveLimits, failureOf, type ArchiveIo } from './archive-io.ts'
 import { Markers } from './markers.ts'
-import { note } from './notes.ts'
+import { noteGeneration } from './manifests.ts'
 import { remove } from './removal.ts'
 import { check } from './repair.ts'
 import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, ArchiveResults, Sharers } from './requests.ts'
 import { Slots } from './slots.ts'
-import { thaw } from './thaw.ts'
+import { download } from './download.ts'
 import { UploadWindow } from './upload-window.ts'
 import { upload } from './upload.ts'
 
 /** Tests lower these. */
 export const serviceLimits = {
   /** Each kind of job has its own slots. Together with the {@link UploadWindow}, they bound the memory too. */
-  slots: { upload: 3, thaw: 4, index: 16, remove: 2, note: 4, look: 4, check: 2, announce: 1 } satisfies Record<
+  slots: {
+    upload: 3,
+    download: 4,
+    index: 16,
+    remove: 2,
+    note: 4,
+    existence: 4,
+    check: 2,
+    announce: 1
+  } satisfies Record<
     ArchiveJob,
     number
   >,
@@ -42,18 +51,18 @@ export interface ArchiveHelper {
   close(): Promise<void>
 }
 
-export interface ArchiveServiceOptions extends GuardedStoreOptions, Omit<JobPorts, 'store'> {
-  /** The path of the {@link FolderNote}, if `archive.store` names a folder. */
-  readonly notePath?: string | undefined
+export interface ArchiveServiceOptions extends GuardedStoreOptions, Omit<ArchiveIo, 'store'> {
+  /** The path of the {@link StorePointer}, if `archive.store` names a folder. */
+  readonly pointerPath?: string | undefined
   /** While this holds, each kind of job has only one chunk in memory. */
   readonly isMemoryShort?: () => boolean
 }
 
-type Ports = JobPorts & { readonly markers: Markers, readonly sharers: Sharers | undefined }
+type Io = ArchiveIo & { readonly markers: Markers, readonly sharers: Sharers | undefined }
 
 type Jobs = {
   readonly [Job in ArchiveJob]: {
-    readonly work: (ports: Ports, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]>
+    readonly work: (io: Io, request: ArchiveRequests[Job]) => Promise<ArchiveResults[Job]>
     /** When the markers are checked, if the job would succeed in a wrong store too. */
     readonly checks?: 'around' | 'after'
     readonly holdsChunks?: true
@@ -66,17 +75,17 @@ const jobs: Jobs = {
   upload: { work: upload, holdsChunks: true, checks: 'around' },
   check: { work: check, holdsChunks: true, checks: 'around' },
   remove: { work: remove, checks: 'around' },
-  note: { work: note, checks: 'around' },
-  look: { work: look, checks: 'after' },
-  thaw: {
-    work: thaw,
+  note: { work: noteGeneration, checks: 'around' },
+  existence: { work: checkExistence, checks: 'after' },
+  download: {
+    work: download,
     holdsChunks: true,
     share: ({ chunk }) => Math.min(1, Math.ceil(4 * chunk.bytes / archiveLimits.chunkBytes) / 4)
   },
   index: {
-    work: async (ports, request) => {
-      const chunks = await readIndex(ports, request)
-      ports.markers.witness = request.folder + request.row.index
+    work: async (io, request) => {
+      const chunks = await readIndex(io, request)
+      io.markers.witness = request.folder + request.row.index
       return chunks
     }
   },
@@ -89,19 +98,19 @@ const jobs: Jobs = {
 }
 
 export class ArchiveService implements ArchiveHelper {
-  readonly #ports: ArchiveServiceOptions & { readonly store: GuardedStore }
+  readonly #io: ArchiveServiceOptions & { readonly store: GuardedStore }
   readonly #markers: Markers
   readonly #slots = new Map(Object.entries(serviceLimits.slots).map(([job, count]) => [job, new Slots(count)]))
   readonly #successes = new Map<ArchiveJob, number>()
 
   constructor (options: ArchiveServiceOptions) {
     const store = new GuardedStore(options)
-    this.#ports = { ...options, store, window: new UploadWindow(options.clock, options.isMemoryShort) }
+    this.#io = { ...options, store, window: new UploadWindow(options.clock, options.isMemoryShort) }
     this.#markers = new Markers(
       store,
       options.folderRequestsMax !== undefined,
       delayMs => new Promise(resolve => options.later(delayMs, resolve)),
-      options.notePath === undefined ? undefined : new FolderNote(options.disk, options.notePath)
+      options.pointerPath === undefined ? undefined : new StorePointer(options.disk, options.pointerPath)
     )
   }
 
@@ -111,11 +120,11 @@ export class ArchiveService implements ArchiveHelper {
       const markers = this.#markers
       // A wrong store fails a job at once. A folder may also be unmounted while the job waits or runs.
       if (sharers && checks === 'around') await markers.check(sharers)
-      const slots = holdsChunks && this.#ports.isMemoryShort?.() ? serviceLimits.slots[job] : 1
+      const slots = holdsChunks && this.#io.isMemoryShort?.() ? serviceLimits.slots[job] : 1
       const result = await this.#inSlot(job, slots * (share?.(request) ?? 1), async () => {
         if (sharers && checks === 'around') await markers.checkMount(sharers)
         const checkLatest = sharers && markers.checkLatest.bind(markers, sharers)
-        return await work({ ...this.#ports, markers, sharers, checkLatest }, request)
+        return await work({ ...this.#io, markers, sharers, checkLatest }, request)
       })
       if (sharers && checks !== undefined) await markers.checkMount(sharers)
       return { result }
@@ -129,16 +138,16 @@ export class ArchiveService implements ArchiveHelper {
   }
 
   async close (): Promise<void> {
-    this.#ports.store.close()
+    this.#io.store.close()
   }
 
   checkInvariants (): void {
-    this.#ports.store.checkInvariants()
+    this.#io.store.checkInvariants()
     for (const slots of this.#slots.values()) slots.checkInvariants()
   }
 
   async #inSlot<Result> (job: ArchiveJob, share: number, work: () => Promise<Result>): Promise<Result> {
-    const { store, later } = this.#ports
+    const { store, later } = this.#io
     const { waitMs } = serviceLimits
     const slots = this.#slots.get(job)!
     const wait = new AbortController()

@@ -1,9 +1,9 @@
-/** Compares rows with the objects that the store has. It lists only their offsets, however long the history is. */
+/** Compares extents with the objects that the store has. It lists only their offsets, however long the history is. */
 import { inOrder } from '../../base/overlap.ts'
 import {
   type ArchiveChunk,
   type ArchiveLoss,
-  type ArchiveRow,
+  type ArchiveExtent,
   objectName,
   partsOfName
 } from '../../protocol/domain/archive.ts'
@@ -11,23 +11,26 @@ import { getIndex } from '../objects/archive-index.ts'
 import { BackupError, ifDamaged } from '../objects/backup-error.ts'
 import { getByCrc, sizeOf } from '../objects/objects.ts'
 import type { ListedObject, Store } from '../objects/store.ts'
-import type { JobPorts } from './job-ports.ts'
+import type { ArchiveIo } from './archive-io.ts'
 import type { ArchiveRequests, Comparison } from './requests.ts'
 
 /** Its name lacks the folder. */
 export type Listed = ListedObject & NonNullable<ReturnType<typeof partsOfName>>
 
-export interface ComparedRow {
-  readonly row: ArchiveRow
+export interface ComparedExtent {
+  readonly row: ArchiveExtent
   /** Undefined if the index is lost, or was not needed. */
   readonly chunks?: readonly ArchiveChunk[]
   readonly losses: readonly ArchiveLoss[]
 }
 
-const rowsInFlight = 4
+const extentsInFlight = 4
 
 /** Returns the first loss, if there is one. */
-export async function look ({ store }: JobPorts, request: ArchiveRequests['look']): Promise<ArchiveLoss | null> {
+export async function checkExistence (
+  { store }: ArchiveIo,
+  request: ArchiveRequests['existence']
+): Promise<ArchiveLoss | null> {
   for await (const { losses } of compare(store, request)) if (losses.length > 0) return losses[0]!
   return null
 }
@@ -44,45 +47,48 @@ export async function listOffsets (store: Store, folder: string, start: number, 
   return listed.sort((a, b) => a.start - b.start)
 }
 
-export async function* compare (store: Store, request: Comparison): AsyncGenerator<ComparedRow> {
-  const { folder, rows, depth } = request
-  const [start, end] = [Math.min(...rows.map(row => row.start)), Math.max(...rows.map(row => row.end))]
+export async function* compare (store: Store, request: Comparison): AsyncGenerator<ComparedExtent> {
+  const { folder, rows: extents, depth } = request
+  const [start, end] = [
+    Math.min(...extents.map(extent => extent.start)),
+    Math.max(...extents.map(extent => extent.end))
+  ]
   const all = await listOffsets(store, folder, start, end)
-  yield* inOrder(rows, depth === 'bytes' ? 1 : rowsInFlight, async row => {
-    const listed = all.filter(({ start, end }) => start < row.end && end > row.start)
-    const isPlain = depth === 'names' && row.end <= request.localStart && addsUp(row, listed)
-    return isPlain ? { row, losses: [] } : await compareRow(store, request, row, listed)
+  yield* inOrder(extents, depth === 'bytes' ? 1 : extentsInFlight, async extent => {
+    const listed = all.filter(({ start, end }) => start < extent.end && end > extent.start)
+    const isPlain = depth === 'names' && extent.end <= request.localStart && addsUp(extent, listed)
+    return isPlain ? { row: extent, losses: [] } : await compareExtent(store, request, extent, listed)
   })
 }
 
-/** Whether the listing alone shows a complete row, without leftovers that could pass for a lost chunk. */
-function addsUp (row: ArchiveRow, listed: readonly Listed[]): boolean {
+/** Whether the listing alone shows a complete extent, without leftovers that could pass for a lost chunk. */
+function addsUp (extent: ArchiveExtent, listed: readonly Listed[]): boolean {
   const [indexes, chunks] = [listed.filter(({ isIndex }) => isIndex), listed.filter(({ isIndex }) => !isIndex)]
   const uploads = (objects: Listed[]): Set<string> => new Set(objects.map(({ random }) => random))
-  return indexes.some(({ name }) => name === row.index) && listed.every(({ isArchived }) => isArchived !== true) &&
-    sizeOf(chunks) === row.bytes && uploads(indexes).symmetricDifference(uploads(chunks)).size === 0 &&
-    chunks.every(({ end }, at) => end === (chunks[at + 1]?.start ?? row.end))
+  return indexes.some(({ name }) => name === extent.index) && listed.every(({ isArchived }) => isArchived !== true) &&
+    sizeOf(chunks) === extent.bytes && uploads(indexes).symmetricDifference(uploads(chunks)).size === 0 &&
+    chunks.every(({ end }, at) => end === (chunks[at + 1]?.start ?? extent.end))
 }
 
-async function compareRow (
+async function compareExtent (
   store: Store,
   { folder, start, end, localStart, depth, doubted }: Comparison,
-  row: ArchiveRow,
+  extent: ArchiveExtent,
   listed: readonly Listed[]
-): Promise<ComparedRow> {
+): Promise<ComparedExtent> {
   const byName = new Map(listed.map(object => [object.name, object]))
   const losses: ArchiveLoss[] = []
-  const read = async <Result>(name: string, range: ArchiveRow | ArchiveChunk, get: () => Promise<Result>) => {
+  const read = async <Result>(name: string, range: ArchiveExtent | ArchiveChunk, get: () => Promise<Result>) => {
     const frozen = `${store.url}/${folder}${name} is in a storage class that must be restored before a read`
     const reading = byName.get(name)?.isArchived === true ? Promise.reject(new BackupError('damaged', frozen)) : get()
     return await reading.catch(ifDamaged(({ message }) => {
-      losses.push({ name, index: row.index, start: range.start, end: range.end, message })
+      losses.push({ name, index: extent.index, start: range.start, end: range.end, message })
       return undefined
     }))
   }
-  const index = await read(row.index, row, () => getIndex(store, folder, row.index))
-  if (index === undefined) return { row, losses }
-  const indexedMs = byName.get(row.index)?.modifiedMs ?? Infinity
+  const index = await read(extent.index, extent, () => getIndex(store, folder, extent.index))
+  if (index === undefined) return { row: extent, losses }
+  const indexedMs = byName.get(extent.index)?.modifiedMs ?? Infinity
   for (const chunk of index.chunks.filter(chunk => chunk.end > start && chunk.start < end)) {
     const { name, bytes, crc } = chunk
     const found = byName.get(name)
@@ -91,5 +97,5 @@ async function compareRow (
       !doubted.includes(name) && (found.modifiedMs <= indexedMs || chunk.end <= localStart)
     if (!isTrusted) await read(name, chunk, () => getByCrc(store, folder + name, crc, Buffer.allocUnsafeSlow(bytes)))
   }
-  return { row, chunks: index.chunks, losses }
+  return { row: extent, chunks: index.chunks, losses }
 }

@@ -1,7 +1,7 @@
 /** The cluster's folder in the archive's store. It opens the store on demand, and times and counts each request. */
 import type { ListedObject, NameSpan, Store } from '../objects/store.ts'
-import { type MetricRow, metrics, storeOperations } from '../../runtime/metrics/metrics.ts'
-import { ArchiveError, failureOf } from './job-ports.ts'
+import { type ThreadCounters, metrics, storeOperations } from '../../runtime/metrics/metrics.ts'
+import { ArchiveError, failureOf } from './archive-io.ts'
 import { Slots } from './slots.ts'
 
 /** Tests lower it. */
@@ -17,7 +17,7 @@ export interface GuardedStoreOptions {
   readonly folderRequestsMax?: number | undefined
   /** Calls back once after `delayMs`. Returns a function that cancels the call. */
   readonly later: (delayMs: number, callback: () => void) => () => void
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
 }
 
 export class GuardedStore implements Store {

@@ -4,10 +4,10 @@
  * broker with a wrong setting does not stop the others. A broker with archived history marks only a store that has it.
  */
 import type { Store } from '../objects/store.ts'
-import { archiveNoteLevel } from '../../protocol/domain/versions.ts'
-import { type ArchiveRow, markerFolder as folder, markerText } from '../../protocol/domain/archive.ts'
-import type { FolderNote } from './folder-note.ts'
-import { ArchiveError } from './job-ports.ts'
+import { storePointerLevel } from '../../protocol/domain/versions.ts'
+import { type ArchiveExtent, markerFolder as folder, markerText } from '../../protocol/domain/archive.ts'
+import type { StorePointer } from './store-pointer.ts'
+import { ArchiveError } from './archive-io.ts'
 import type { Sharers } from './requests.ts'
 import { brokersElsewhere, hasEndOf } from './store-copies.ts'
 
@@ -18,23 +18,25 @@ const content = Buffer.from(markerText)
 const ifLost = 'or run "ringmq archive replace-store" if the store is lost'
 
 export class Markers {
-  /** The last index that a committed row named and the store had. It identifies the store if the markers are gone. */
+  /**
+   * The last index that a committed extent named and the store had. It identifies the store if the markers are gone.
+   */
   witness: string | undefined
   /** Whether the store has failed an upload, and has not passed a {@link probe} since. */
   doubtsWrites = false
   readonly #isFolder: boolean
   readonly #store: Store
   readonly #sleep: (delayMs: number) => Promise<void>
-  readonly #note: FolderNote | undefined
+  readonly #pointer: StorePointer | undefined
   #pausesLeft = markerLimits.pauses
   #hasPassed = false
   #passing: Promise<void> | undefined
 
-  constructor (store: Store, isFolder: boolean, sleep: (delayMs: number) => Promise<void>, note?: FolderNote) {
+  constructor (store: Store, isFolder: boolean, sleep: (delayMs: number) => Promise<void>, pointer?: StorePointer) {
     this.#store = store
     this.#isFolder = isFolder
     this.#sleep = sleep
-    this.#note = note
+    this.#pointer = pointer
   }
 
   /** Makes no request if the last check has passed. @throws ArchiveError */
@@ -59,7 +61,7 @@ export class Markers {
   async probe (sharers: Sharers): Promise<void> {
     await this.checkAgain(sharers)
     // A key or a mount may allow only reads, and a broker that has given way has no upload to show that.
-    if (!this.doubtsWrites || sharers.featureLevel < archiveNoteLevel) return
+    if (!this.doubtsWrites || sharers.featureLevel < storePointerLevel) return
     const name = `${folder}${sharers.self}-probe`
     await this.#mark(name)
     // A denied write passes for a success if the object is there already.
@@ -68,13 +70,13 @@ export class Markers {
   }
 
   /** Refuses a store that lacks a partition's last upload, unless the operator has created the marker. */
-  async checkLatest (sharers: Sharers, partitionFolder: string, row: ArchiveRow, end: number): Promise<void> {
+  async checkLatest (sharers: Sharers, partitionFolder: string, extent: ArchiveExtent, end: number): Promise<void> {
     const store = this.#store
-    if (await hasEndOf(store, partitionFolder, row.index, end)) return
+    if (await hasEndOf(store, partitionFolder, extent.index, end)) return
     if (!content.equals(await store.get(folder + sharers.self) ?? content)) return
     throw new ArchiveError(
       'missing',
-      `${store.url}/${partitionFolder} lacks the last upload, which ends at offset ${row.end}, so this may be an old ` +
+      `${store.url}/${partitionFolder} lacks the last upload, which ends at offset ${extent.end}, so this may be an old ` +
         `copy of the store; correct archive.store or bring the copy up to date, ${ifLost}`
     )
   }
@@ -90,7 +92,7 @@ export class Markers {
           'start all brokers with an archive.store that names the same bucket or network folder'
       )
     }
-    if (sharers.featureLevel >= archiveNoteLevel) await this.#note?.write(this.#store.url)
+    if (sharers.featureLevel >= storePointerLevel) await this.#pointer?.write(this.#store.url)
   }
 
   /** Returns the brokers whose markers are missing, or none if the store has enough of them. */
@@ -103,7 +105,7 @@ export class Markers {
       if ((lacksKeeper || 2 * absent.length >= brokers.length) && !await this.#hasWitness()) return absent
       this.#hasPassed = true
     }
-    const elsewhere = featureLevel < archiveNoteLevel ? [] : await brokersElsewhere(this.#store, sharers)
+    const elsewhere = featureLevel < storePointerLevel ? [] : await brokersElsewhere(this.#store, sharers)
     return 2 * elsewhere.length > brokers.length ? elsewhere : []
   }
 
@@ -146,7 +148,7 @@ export class Markers {
     if (this.#hasPassed) return !this.#isFolder
     // The others' markers prove nothing here, because a broker without history marks any new store.
     if (sharers.mayHaveHistory) return false
-    if (await this.#note?.names(this.#store.url) !== true) return true
+    if (await this.#pointer?.names(this.#store.url) !== true) return true
     return (await this.#absent(sharers)).length < sharers.brokers.length - 1
   }
 

@@ -1,61 +1,61 @@
 /**
- * The one step that removes archived messages. It notes the committed deletions in the store, and then removes what has
+ * The one step that removes archived messages. It records the committed deletions in the store, then removes what has
  * had its grace. It goes by the objects' names alone, so that it also finds those of interrupted uploads.
  */
 import { forEach } from '../../base/overlap.ts'
 import { endInName } from '../../protocol/domain/archive.ts'
-import { type DeletionsNote, notesFolder } from '../objects/archive-notes.ts'
+import { type DeletionsManifest, manifestsFolder } from '../objects/archive-manifests.ts'
 import { StoreFull } from '../objects/backup-error.ts'
 import { EndMarks } from '../objects/end-marks.ts'
 import { planRemoval } from './grace.ts'
-import { ArchiveError, archiveLimits, type JobPorts } from './job-ports.ts'
-import { NoteFolder } from './notes.ts'
+import { ArchiveError, archiveLimits, type ArchiveIo } from './archive-io.ts'
+import { ManifestFolder } from './manifests.ts'
 import type { ArchiveRequests, ArchiveResults, RemovalFacts } from './requests.ts'
 
-type Ports = Pick<JobPorts, 'store' | 'clock' | 'random'>
+type Io = Pick<ArchiveIo, 'store' | 'clock' | 'random'>
 type Result = ArchiveResults['remove']
 
 const everything = Number.MAX_SAFE_INTEGER
 
 export async function remove (
-  ports: Ports,
+  io: Io,
   { folder, end = everything, facts }: ArchiveRequests['remove']
 ): Promise<Result> {
-  if (facts === undefined) return await removeAll(ports, (await survey(ports, folder, at => at <= end)).names)
-  const notes = await NoteFolder.open<DeletionsNote>(ports, facts.generation ? `${folder}all/` : folder)
+  if (facts === undefined) return await removeAll(io, (await survey(io, folder, at => at <= end)).names)
+  const manifests = await ManifestFolder.open<DeletionsManifest>(io, facts.generation ? `${folder}all/` : folder)
   const marks = facts.generation
-    ? await EndMarks.read(ports.store, '', folder)
-    : new EndMarks(ports.store, '', notes.names)
-  checkSuspension(ports, marks)
-  const plan = planRemoval(notes.held, end, facts)
-  const { names, ends, returned } = await survey(ports, folder, plan.isDue, plan.isReturned)
+    ? await EndMarks.read(io.store, '', folder)
+    : new EndMarks(io.store, '', manifests.names)
+  checkSuspension(io, marks)
+  const plan = planRemoval(manifests.held, end, facts)
+  const { names, ends, returned } = await survey(io, folder, plan.isDue, plan.isReturned)
   // A folder without any trace of this topic may be a mount point, which must stay empty.
   if (ends.size + marks.names.length === 0) return { isComplete: true }
   const isDoubted = await compareEnds(folder, ends, marks, facts) ||
     (plan.isAhead && facts.log?.foreignEnd === undefined)
   if (isDoubted) return { isComplete: false, doubtedEnd: ends.get(folder) ?? 0 }
-  checkSuspension(ports, marks)
+  checkSuspension(io, marks)
 
   const { before, after, waitMs, hasCounted, mayRemoveReturned } = plan.withReturned(returned.count)
   const due = mayRemoveReturned ? names.concat(returned.names) : names
   try {
-    const topic = facts.generation?.unnoted
-    if (topic !== undefined) await (await NoteFolder.open(ports, `${folder}topic/`)).write(topic)
-    await notes.write(due.length > 0 ? before : after)
+    const topic = facts.generation?.unwritten
+    if (topic !== undefined) await (await ManifestFolder.open(io, `${folder}topic/`)).write(topic)
+    await manifests.write(due.length > 0 ? before : after)
   } catch (error) {
-    // A full store takes the note only after the removal.
+    // A full store takes the manifest only after the removal.
     if (!(error instanceof StoreFull)) throw error
     const advice = waitMs === undefined ? '' : '; to remove its deleted messages now, set archive.grace to 0'
     if (due.length === 0) throw new ArchiveError('unavailable', error.message + advice, 'full')
   }
-  if (!(await removeAll(ports, due)).isComplete) return { isComplete: false, note: notes.name }
-  await notes.write(after)
-  if (waitMs === undefined && facts.generation?.isLast) return await remove(ports, { folder: notesFolder + folder })
-  return { isComplete: true, note: notes.name, hasCounted, waitMs }
+  if (!(await removeAll(io, due)).isComplete) return { isComplete: false, manifest: manifests.name }
+  await manifests.write(after)
+  if (waitMs === undefined && facts.generation?.isLast) return await remove(io, { folder: manifestsFolder + folder })
+  return { isComplete: true, manifest: manifests.name, hasCounted, waitMs }
 }
 
 /** Lists a limited number of the objects that each test picks by their ends, and where each partition's objects end. */
-async function survey ({ store }: Ports, folder: string, isDue: (end: number) => boolean, isReturned?: typeof isDue) {
+async function survey ({ store }: Io, folder: string, isDue: (end: number) => boolean, isReturned?: typeof isDue) {
   const [names, ends] = [[] as string[], new Map<string, number>()]
   const returned = { names: [] as string[], count: 0 }
   for await (const { name } of store.list(folder)) {
@@ -90,7 +90,7 @@ async function compareEnds (
   return false
 }
 
-function checkSuspension ({ store }: Ports, { suspended: [partition] }: EndMarks): void {
+function checkSuspension ({ store }: Io, { suspended: [partition] }: EndMarks): void {
   if (partition === undefined) return
   throw new ArchiveError(
     'copied',
@@ -99,7 +99,7 @@ function checkSuspension ({ store }: Ports, { suspended: [partition] }: EndMarks
   )
 }
 
-async function removeAll ({ store, clock }: Ports, names: readonly string[]): Promise<Result> {
+async function removeAll ({ store, clock }: Io, names: readonly string[]): Promise<Result> {
   const endMs = clock.monotonicMs() + archiveLimits.jobMs
   let isComplete = names.length < archiveLimits.removedObjects
   await forEach(names, archiveLimits.removalsAtOnce, async name => {

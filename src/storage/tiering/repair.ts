@@ -1,12 +1,12 @@
 /**
- * Checks rows, and stores their lost objects again. A row names only its index, so no repair needs an entry in the log,
- * and any replica may make one, even while another does.
+ * Checks extents, and stores their lost objects again. An extent names only its index, so no repair needs an entry in
+ * the log, and any replica may make one, even while another does.
  */
 import type { Offset } from '../../base/ids.ts'
 import {
   type ArchiveChunk,
   type ArchiveLoss,
-  type ArchiveRow,
+  type ArchiveExtent,
   objectName,
   partsOfName
 } from '../../protocol/domain/archive.ts'
@@ -14,68 +14,68 @@ import { segmentPath } from '../log/segments/segment.ts'
 import { baseOffsetOf } from '../../protocol/record/record-batch.ts'
 import { type CutChunk, cutChunk } from '../objects/archive-chunks.ts'
 import { getIndex } from '../objects/archive-index.ts'
-import { readArchiveNotes } from '../objects/archive-notes.ts'
+import { readArchiveManifests } from '../objects/archive-manifests.ts'
 import { BackupError, ifDamaged } from '../objects/backup-error.ts'
 import { batchesOf, intactStart, type Range } from '../objects/batches.ts'
 import { documentBytes, getObject, getPresent, replaceObject, sha256Of, sizeOf } from '../objects/objects.ts'
-import { compare, type ComparedRow, listOffsets } from './comparison.ts'
-import { ArchiveError, archiveLimits, failureOf, type JobPorts } from './job-ports.ts'
+import { compare, type ComparedExtent, listOffsets } from './comparison.ts'
+import { ArchiveError, archiveLimits, failureOf, type ArchiveIo } from './archive-io.ts'
 import { type Candidate, chainOf, describeChunk, Outcomes } from '../objects/rebuilt-index.ts'
 import type { ArchiveRequests, ArchiveResults } from './requests.ts'
 import { findStart, readBatches } from './upload.ts'
 
 type Request = ArchiveRequests['check']
 
-export async function check (ports: JobPorts, request: Request): Promise<ArchiveResults['check']> {
-  const endMs = ports.clock.monotonicMs() + archiveLimits.jobMs
+export async function check (io: ArchiveIo, request: Request): Promise<ArchiveResults['check']> {
+  const endMs = io.clock.monotonicMs() + archiveLimits.jobMs
   const losses: Array<readonly ArchiveLoss[]> = []
   const repaired: string[] = []
   let deletedEnd: number | undefined
   try {
-    for await (const compared of compare(ports.store, request)) {
+    for await (const compared of compare(io.store, request)) {
       const left = compared.losses.length === 0
         ? []
-        : await new RowRepair(ports, request, compared.row).run(compared, deletedEnd ??= await notedEnd(ports, request))
+        : await new ExtentRepair(io, request, compared.row).run(compared, deletedEnd ??= await recordedEnd(io, request))
       losses.push(left)
       for (const { name } of compared.losses) if (!left.some(loss => loss.name === name)) repaired.push(name)
-      if (ports.clock.monotonicMs() > endMs) break
+      if (io.clock.monotonicMs() > endMs) break
     }
   } catch (error) {
-    // An object that the store refuses to return must not hold up the newer rows. It fails the next job.
+    // An object that the store refuses to return must not hold up the newer extents. It fails the next job.
     if (losses.length === 0) throw error
   }
   return { losses, repaired }
 }
 
 /** Returns how far the store has noted the partition's messages as deleted. A follower may not know that yet. */
-async function notedEnd ({ store }: JobPorts, { folder }: Request): Promise<number> {
-  const read = (only: string) => readArchiveNotes(store, '', only).catch(ifDamaged(() => []))
+async function recordedEnd ({ store }: ArchiveIo, { folder }: Request): Promise<number> {
+  const read = (only: string) => readArchiveManifests(store, '', only).catch(ifDamaged(() => []))
   const [[own], [all]] = await Promise.all([read(folder), read(folder.replace(/\d+\/$/, 'all/'))])
   return all?.ended?.end ?? own?.deletions.values().next().value?.at(-1)?.end ?? 0
 }
 
-/** A restore names its objects by words. It estimates the sizes of rows, and stores gaps for what it cannot find. */
+/** A restore names its objects by words. It estimates the sizes of extents, and stores gaps for what it cannot find. */
 const isUploaded = (random: string): boolean => /^[\da-f]+$/.test(random)
 const refusal = (reason: string): BackupError => new BackupError('damaged', reason)
 
-class RowRepair {
-  readonly #ports: JobPorts
+class ExtentRepair {
+  readonly #io: ArchiveIo
   readonly #request: Request
-  readonly #row: ArchiveRow
+  readonly #extent: ArchiveExtent
   readonly #random: string
-  /** The row's first offset that is not deleted. */
+  /** The extent's first offset that is not deleted. */
   readonly #start: number
 
-  constructor (ports: JobPorts, request: Request, row: ArchiveRow) {
-    this.#ports = ports
+  constructor (io: ArchiveIo, request: Request, extent: ArchiveExtent) {
+    this.#io = io
     this.#request = request
-    this.#row = row
-    this.#random = partsOfName(row.index)!.random
-    this.#start = Math.max(row.start, request.start)
+    this.#extent = extent
+    this.#random = partsOfName(extent.index)!.random
+    this.#start = Math.max(extent.start, request.start)
   }
 
   /** Returns the losses that remain. */
-  async run ({ chunks, losses }: ComparedRow, deletedEnd: number): Promise<readonly ArchiveLoss[]> {
+  async run ({ chunks, losses }: ComparedExtent, deletedEnd: number): Promise<readonly ArchiveLoss[]> {
     if (deletedEnd > this.#start) {
       return losses.map(loss => ({
         ...loss,
@@ -122,17 +122,17 @@ class RowRepair {
 
   /** Returns the offsets that neither a chunk nor this replica has. Only a complete index is stored. */
   async #rebuildIndex (): Promise<Range[]> {
-    const [{ folder, localStart, allRows }, row] = [this.#request, this.#row]
-    // The first row's first chunk may begin below it.
-    const first = allRows[0]!.start === row.start ? 0 : row.start
-    const listed = await listOffsets(this.#ports.store, folder, first, row.end)
+    const [{ folder, localStart, allExtents }, extent] = [this.#request, this.#extent]
+    // The first extent's first chunk may begin below it.
+    const first = allExtents[0]!.start === extent.start ? 0 : extent.start
+    const listed = await listOffsets(this.#io.store, folder, first, extent.end)
     let candidates: Candidate[] = listed.filter(({ isIndex, isArchived, random, start, end }) =>
-      !isIndex && isArchived !== true && end > row.start &&
+      !isIndex && isArchived !== true && end > extent.start &&
       (random === this.#random || (random !== 'lost' && start < localStart))
     )
     // Each further round follows a damaged chunk, or the uploads that fill the holes.
     for (let rounds = 2 * candidates.length + 2; rounds > 0; rounds--) {
-      const { chain, holes } = chainOf(row, this.#start, candidates)
+      const { chain, holes } = chainOf(extent, this.#start, candidates)
       const lacking = holes.filter(({ start }) => start < localStart)
       if (lacking.length > 0) return lacking.map(({ start, end }) => ({ start, end: Math.min(end, localStart) }))
       for (const hole of holes) {
@@ -150,7 +150,7 @@ class RowRepair {
 
   /** Stores the index of these chunks, or returns the first one that is damaged. */
   async #index (chain: readonly Candidate[], candidates: readonly Candidate[]): Promise<Candidate | undefined> {
-    const [row, outcomes] = [this.#row, new Outcomes()]
+    const [extent, outcomes] = [this.#extent, new Outcomes()]
     const chunks: ArchiveChunk[] = []
     for (const candidate of chain) {
       const read = await this.#read(candidate)
@@ -165,9 +165,9 @@ class RowRepair {
       outcomes.add(batchesOf(read.batches))
       chunks.push({ ...read.chunk, aborting: outcomes.endChunk() })
     }
-    const isSame = sizeOf(chunks) === row.bytes &&
-      Math.max(...chunks.map(chunk => chunk.maxTimestamp)) === row.maxTimestamp
-    if (!isSame && this.#start === row.start && isUploaded(this.#random)) {
+    const isSame = sizeOf(chunks) === extent.bytes &&
+      Math.max(...chunks.map(chunk => chunk.maxTimestamp)) === extent.maxTimestamp
+    if (!isSame && this.#start === extent.start && isUploaded(this.#random)) {
       throw refusal('the chunks do not match their row')
     }
     for await (const batches of outcomes.areKnown ? [] : this.#laterBatches()) {
@@ -180,20 +180,20 @@ class RowRepair {
   }
 
   async #read ({ name }: Candidate) {
-    return await getPresent(this.#ports.store, this.#request.folder + name).then(batches => {
+    return await getPresent(this.#io.store, this.#request.folder + name).then(batches => {
       return { batches, chunk: describeChunk(name, batches), last: batches.subarray(intactStart(batches).lastAt) }
     }).catch(ifDamaged(() => undefined))
   }
 
-  /** Yields the committed batches after the row. It ends at a hole, which may hide a transaction's marker. */
+  /** Yields the committed batches after the extent. It ends at a hole, which may hide a transaction's marker. */
   async *#laterBatches (): AsyncGenerator<Iterable<Uint8Array>> {
-    const [{ store }, { folder, allRows, localStart, segments }] = [this.#ports, this.#request]
-    let end: number = this.#row.end
+    const [{ store }, { folder, allExtents, localStart, segments }] = [this.#io, this.#request]
+    let end: number = this.#extent.end
     const within = (batches: Uint8Array, limit = Infinity) =>
       batchesOf(batches).filter(batch => baseOffsetOf(batch, 0) >= end && baseOffsetOf(batch, 0) < limit)
-    for (const row of allRows) {
-      if (row.end <= end || end >= localStart) continue
-      for (const chunk of (await getIndex(store, folder, row.index)).chunks) {
+    for (const extent of allExtents) {
+      if (extent.end <= end || end >= localStart) continue
+      for (const chunk of (await getIndex(store, folder, extent.index)).chunks) {
         if (end >= localStart) break
         if (chunk.start > end || partsOfName(chunk.name)?.random === 'lost') return
         yield within(await getObject(store, { ...chunk, name: folder + chunk.name }))
@@ -207,8 +207,8 @@ class RowRepair {
   async *#readLog (start: number): AsyncGenerator<Uint8Array> {
     const { directory, segments } = this.#request
     for (const segment of segments.filter(({ end }) => end > start)) {
-      let { position, base: offset } = await findStart(this.#ports, directory, segment, start as Offset)
-      const file = await this.#ports.disk.open(segmentPath(directory, segment.base, 'log'), 'read')
+      let { position, base: offset } = await findStart(this.#io, directory, segment, start as Offset)
+      const file = await this.#io.disk.open(segmentPath(directory, segment.base, 'log'), 'read')
       try {
         while (offset < segment.end) {
           const read = await readBatches(file, position, archiveLimits.chunkBytes >> 3, segment.size - position)
@@ -224,10 +224,10 @@ class RowRepair {
   }
 
   async #cut (range: Range, bytesMax?: number): Promise<CutChunk> {
-    const { folder, allRows, start, localStart } = this.#request
+    const { folder, allExtents, start, localStart } = this.#request
     // With the local messages, an old copy would pass for the store, although it lacks some that have left the disk.
-    if (localStart > Math.max(start, allRows[0]!.start)) {
-      await this.#ports.checkLatest?.(folder, allRows.at(-1)!, localStart)
+    if (localStart > Math.max(start, allExtents[0]!.start)) {
+      await this.#io.checkLatest?.(folder, allExtents.at(-1)!, localStart)
     }
     const cut = await cutChunk(this.#readLog(range.start), range, bytesMax)
     if (cut === undefined) throw refusal(`no local batch ends at offset ${range.end}`)
@@ -241,11 +241,11 @@ class RowRepair {
   }
 
   async #putIndex (chunks: readonly ArchiveChunk[]): Promise<void> {
-    await this.#put(this.#row.index, documentBytes({ row: this.#row, chunks }))
+    await this.#put(this.#extent.index, documentBytes({ row: this.#extent, chunks }))
   }
 
   async #put (name: string, bytes: Uint8Array): Promise<void> {
-    await replaceObject(this.#ports.store, this.#request.folder + name, bytes).catch(ifDamaged(({ message }) => {
+    await replaceObject(this.#io.store, this.#request.folder + name, bytes).catch(ifDamaged(({ message }) => {
       throw new ArchiveError('unverified', message)
     }))
   }

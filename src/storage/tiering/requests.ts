@@ -1,11 +1,11 @@
 /** What partitions and the controller ask of the helper that uses the archive's store. All of it is plain data. */
 import type { OutageCause } from '../../runtime/metrics/metrics.ts'
 import type { Offset } from '../../base/ids.ts'
-import type { ArchiveChunk, ArchiveLoss, ArchiveRow, Grace, TopicNote } from '../../protocol/domain/archive.ts'
+import type { ArchiveChunk, ArchiveLoss, ArchiveExtent, Grace, TopicManifest } from '../../protocol/domain/archive.ts'
 import type { AbortedRange } from '../log/aborted-range.ts'
 import type { ScannedIndex } from '../log/recovery/scan.ts'
 import type { Spans } from '../log/visible-spans.ts'
-import type { DeletionReason } from '../objects/archive-notes.ts'
+import type { DeletionReason } from '../objects/archive-manifests.ts'
 
 /** The cluster's present brokers. Markers of removed or replaced ones do not count. */
 export interface Sharers {
@@ -13,7 +13,7 @@ export interface Sharers {
   readonly brokers: ReadonlyArray<Readonly<{ member: number, name: string, storeTag?: number | undefined }>>
   /** The sets of replicas of the partitions that were tiered before this broker's start, and may thus have history. */
   readonly keepers?: ReadonlyArray<readonly number[]>
-  /** Whether any replica on this broker has rows, or may have some and is not open. */
+  /** Whether any replica on this broker has extents, or may have some and is not open. */
   readonly mayHaveHistory: boolean
   readonly featureLevel: number
 }
@@ -30,16 +30,16 @@ export interface UploadedSegment extends LocalSegment {
 }
 
 /**
- * - `names`: a row without local files passes if its listed objects add up.
+ * - `names`: an extent without local files passes if its listed objects add up.
  * - `sizes`: each index is read, and its chunks must be listed with their sizes.
  * - `bytes`: each chunk is downloaded too.
  */
 export type CheckDepth = 'names' | 'sizes' | 'bytes'
 
-/** Asks whether the store has the objects of these rows for the offsets from `start` to `end`. */
+/** Asks whether the store has the objects of these extents for the offsets from `start` to `end`. */
 export interface Comparison {
   readonly folder: string
-  readonly rows: readonly ArchiveRow[]
+  readonly rows: readonly ArchiveExtent[]
   readonly start: number
   readonly end: number
   /** The replica has all messages from here on. */
@@ -57,8 +57,8 @@ export interface RemovalFacts {
   /** The least grace of objects that appear after their removal. */
   readonly returnedMs: number
   readonly wallMs: number
-  /** The note that the last removal has left, and the monotonic time since then. */
-  readonly seen: { readonly note: string, readonly ms: number } | undefined
+  /** The manifest that the last removal has left, and the monotonic time since then. */
+  readonly seen: { readonly manifest: string, readonly ms: number } | undefined
   readonly log?: {
     readonly end: number
     /** A confirmed leader's response to a `doubtedEnd`: that end, or 0 if its log has reached it. */
@@ -69,9 +69,9 @@ export interface RemovalFacts {
   readonly generation?: {
     /** Whether the partitions' leaders may still mark where their logs ended. */
     readonly awaitsLeaders: boolean
-    /** Whether the notes go too, once no object is left. */
+    /** Whether the manifests go too, once no object is left. */
     readonly isLast: boolean
-    readonly unnoted: TopicNote | undefined
+    readonly unwritten: TopicManifest | undefined
   }
 }
 
@@ -84,42 +84,42 @@ export interface ArchiveRequests {
     /** Consecutive closed segments. Any offsets between `start` and the first one hold only hidden batches. */
     readonly segments: readonly UploadedSegment[]
     readonly start: Offset
-    /** The row that ends at `start`, if the new row is to replace it. */
-    readonly extended: ArchiveRow | undefined
-    /** The last committed row, if the store has yet to show that it is no older copy. */
-    readonly latest?: ArchiveRow | undefined
-    /** The row ends when its batches span more time than this, because they can only expire together. */
+    /** The extent that ends at `start`, if the new extent is to replace it. */
+    readonly extended: ArchiveExtent | undefined
+    /** The last committed extent, if the store has yet to show that it is no older copy. */
+    readonly latest?: ArchiveExtent | undefined
+    /** The extent ends when its batches span more time than this, because they can only expire together. */
     readonly spanMs: number
     readonly wallMs: number
   }
-  readonly index: { readonly folder: string, readonly row: ArchiveRow }
-  readonly look: Comparison
+  readonly index: { readonly folder: string, readonly row: ArchiveExtent }
+  readonly existence: Comparison
   /** Also repairs what it can. The messages below `start` are deleted. */
   readonly check: Comparison & {
     readonly mayRepair: boolean
-    readonly allRows: readonly ArchiveRow[]
+    readonly allExtents: readonly ArchiveExtent[]
     /** The folder of the log, and its committed part. */
     readonly directory: string
     readonly segments: readonly LocalSegment[]
   }
   /** Checks a chunk, and writes it to the new file `path`. */
-  readonly thaw: { readonly folder: string, readonly chunk: ArchiveChunk, readonly path: string }
+  readonly download: { readonly folder: string, readonly chunk: ArchiveChunk, readonly path: string }
   /** Removes a partition's objects that end at or below `end`. Without `end`, it removes all below the folder. */
   readonly remove: { readonly folder: string, readonly end?: number, readonly facts?: RemovalFacts }
-  /** Notes a generation's topic, or where a partition's log ended with its generation. */
-  readonly note: { readonly folder: string } & ({ readonly topic: TopicNote } | { readonly logEnd: number })
+  /** Records a generation's topic, or where a partition's log ended with its generation. */
+  readonly note: { readonly folder: string } & ({ readonly topic: TopicManifest } | { readonly logEnd: number })
   /** Writes this broker's marker, and checks that the other brokers share the store. */
   readonly announce: null
 }
 
 export interface ArchiveResults {
-  /** The row may end early. It is undefined if the segments hold only hidden batches from the start on. */
-  readonly upload: { readonly row: ArchiveRow | undefined, readonly bytes: number }
+  /** The extent may end early. It is undefined if the segments hold only hidden batches from the start on. */
+  readonly upload: { readonly row: ArchiveExtent | undefined, readonly bytes: number }
   readonly index: readonly ArchiveChunk[]
-  readonly look: ArchiveLoss | null
-  /** `losses` has a list for each of the request's rows, as far as there was time. */
+  readonly existence: ArchiveLoss | null
+  /** `losses` has a list for each of the request's extents, as far as there was time. */
   readonly check: { readonly losses: ReadonlyArray<readonly ArchiveLoss[]>, readonly repaired: readonly string[] }
-  readonly thaw: {
+  readonly download: {
     readonly scan: ScannedIndex
     readonly fileId: number
     /** The offsets between the gaps. */
@@ -132,8 +132,8 @@ export interface ArchiveResults {
   readonly remove: {
     /** Whether all that is due has gone. One request removes a limited number of objects. */
     readonly isComplete: boolean
-    readonly note?: string | undefined
-    /** Whether that note counts the time only up to the request's `seen`, so that the job's own time is yet to add. */
+    readonly manifest?: string | undefined
+    /** Whether that manifest counts the time only up to the request's `seen`, so the job's own time is yet to add. */
     readonly hasCounted?: boolean
     /** The time until the next grace ends, if any objects wait for that. */
     readonly waitMs?: number | undefined
@@ -150,7 +150,7 @@ export type ArchiveJob = keyof ArchiveRequests
  * - `unavailable`: the store is down, slow, full or not configured, or it denies the request.
  * - `unverified`: the store has accepted an object, and then returned nothing or other bytes.
  * - `unshared`: the other brokers use another store.
- * - `missing`: an object that a row names is missing or damaged.
+ * - `missing`: an object that an extent names is missing or damaged.
  * - `local`: the broker's own files cannot be read or written.
  * - `copied`: the store has uploads that this cluster's logs lack, so removal is suspended.
  */

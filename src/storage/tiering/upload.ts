@@ -1,4 +1,6 @@
-/** Copies closed segments of a log to the archive, as one row. It checks each batch, so that no damage is archived. */
+/**
+ * Copies closed segments of a log to the archive, as one extent. It checks each batch, so that no damage is archived.
+ */
 import { intactStart } from '../objects/batches.ts'
 import { sizeOf } from '../objects/objects.ts'
 import type { Offset } from '../../base/ids.ts'
@@ -11,39 +13,39 @@ import { findBatch, readTimeIndex } from '../log/segments/segment-files.ts'
 import { Segment, segmentPath } from '../log/segments/segment.ts'
 import { batchBytesOf, batchHeaderBytes } from '../../protocol/record/record-batch.ts'
 import { readIndex } from './indexes.ts'
-import { ArchiveError, archiveLimits, type JobPorts } from './job-ports.ts'
+import { ArchiveError, archiveLimits, type ArchiveIo } from './archive-io.ts'
 import type { ArchiveRequests, ArchiveResults, LocalSegment } from './requests.ts'
-import { RowWriter } from './row-writer.ts'
+import { ExtentWriter } from './extent-writer.ts'
 
 type Request = ArchiveRequests['upload']
 
 /** A batch's header is doubted if its timestamp is this much older than its file. */
 const doubtedAgeMs = 24 * 3_600_000
 
-export async function upload (ports: JobPorts, request: Request): Promise<ArchiveResults['upload']> {
+export async function upload (io: ArchiveIo, request: Request): Promise<ArchiveResults['upload']> {
   const { folder, latest } = request
-  if (latest !== undefined) await ports.checkLatest?.(folder, latest, latest.end)
-  const writer = new RowWriter(ports, folder, request.start, request.wallMs)
+  if (latest !== undefined) await io.checkLatest?.(folder, latest, latest.end)
+  const writer = new ExtentWriter(io, folder, request.start, request.wallMs)
   // The chunks before a failure still count, or a store that fails now and then would never complete a large upload.
-  await putChunks(ports, request, writer).finally(() => writer.settle()).catch((error: unknown) => {
+  await putChunks(io, request, writer).finally(() => writer.settle()).catch((error: unknown) => {
     if (writer.chunks.length === 0) throw error
   })
   if (writer.chunks.length === 0) return { row: undefined, bytes: 0 }
-  return { row: await writer.finish(await extendedIndex(ports, request, writer)), bytes: sizeOf(writer.chunks) }
+  return { row: await writer.finish(await extendedIndex(io, request, writer)), bytes: sizeOf(writer.chunks) }
 }
 
-async function putChunks (ports: JobPorts, request: Request, writer: RowWriter): Promise<void> {
-  const { disk, clock } = ports
+async function putChunks (io: ArchiveIo, request: Request, writer: ExtentWriter): Promise<void> {
+  const { disk, clock } = io
   const { directory, start, spanMs } = request
   const endMs = clock.monotonicMs() + archiveLimits.jobMs
   let aborted: readonly AbortedRange[] = []
   let begunMs = -1
   for (const segment of request.segments) {
     const { base, end, size } = segment
-    if (begunMs >= 0 && Math.max(writer.newestMs, await indexedMs(ports, request, base)) - begunMs > spanMs) break
+    if (begunMs >= 0 && Math.max(writer.newestMs, await indexedMs(io, request, base)) - begunMs > spanMs) break
     const own = segment.aborted ?? (await readAborted(disk, directory, base)).touching(base, end, Infinity).ranges
     aborted = (writer.waitingBytes > 0 ? aborted : noneAborted).concat(own)
-    let { position, base: offset } = await findStart(ports, directory, segment, start)
+    let { position, base: offset } = await findStart(io, directory, segment, start)
     const file = await disk.open(segmentPath(directory, base, 'log'), 'read')
     try {
       const { modifiedMs } = await file.stat()
@@ -68,13 +70,13 @@ async function putChunks (ports: JobPorts, request: Request, writer: RowWriter):
 }
 
 /** Returns the time of a segment's newest message, or -1 if its time index does not tell. */
-async function indexedMs ({ disk }: JobPorts, { directory, wallMs }: Request, base: Offset): Promise<number> {
+async function indexedMs ({ disk }: ArchiveIo, { directory, wallMs }: Request, base: Offset): Promise<number> {
   const index = await readTimeIndex(disk, directory, base).catch(() => undefined)
   return Math.min(index?.lastTimestamp ?? -1, wallMs)
 }
 
 /** An upload begins inside a segment if the last one ended early, or was made by a replica with other segments. */
-export async function findStart ({ disk }: JobPorts, directory: string, { base, size }: LocalSegment, start: Offset) {
+export async function findStart ({ disk }: ArchiveIo, directory: string, { base, size }: LocalSegment, start: Offset) {
   if (start <= base) return { position: 0, base: base as number }
   const segment = new Segment(base, 0)
   segment.close(size)
@@ -97,10 +99,14 @@ export async function readBatches (file: DiskFile, position: number, wanted: num
   return intact.bytes === 0 ? undefined : { ...intact, batches: bytes.subarray(0, intact.bytes) }
 }
 
-/** A row whose index cannot be read is not extended, so that it does not stop the uploads. */
-async function extendedIndex (ports: JobPorts, request: Request, writer: RowWriter): Promise<ArchiveIndex | undefined> {
-  const { folder, extended: row, spanMs } = request
-  if (row === undefined || writer.newestMs - row.begunMs > spanMs) return undefined
-  const chunks = await readIndex(ports, { folder, row }).catch(() => undefined)
-  return chunks !== undefined && chunks.length < archiveLimits.extendedChunks ? { row, chunks } : undefined
+/** An extent whose index cannot be read is not extended, so that it does not stop the uploads. */
+async function extendedIndex (
+  io: ArchiveIo,
+  request: Request,
+  writer: ExtentWriter
+): Promise<ArchiveIndex | undefined> {
+  const { folder, extended: extent, spanMs } = request
+  if (extent === undefined || writer.newestMs - extent.begunMs > spanMs) return undefined
+  const chunks = await readIndex(io, { folder, row: extent }).catch(() => undefined)
+  return chunks !== undefined && chunks.length < archiveLimits.extendedChunks ? { row: extent, chunks } : undefined
 }

@@ -145,7 +145,7 @@ export class BrokerNode {
       knownPeers: cluster.founders,
       isFresh: false,
       incarnation: this.id,
-      onTwin: reason => ({ run: () => this.notes.push(`twin: ${reason}`) }),
+      onDuplicate: reason => ({ run: () => this.notes.push(`twin: ${reason}`) }),
       onRemoved: (reason, isServing) => ({ run: () => this.notes.push(`${isServing ? 'stops' : 'waits'}: ${reason}`) }),
       comeBack: (peers, yields) => ({
         run: post => this.#askToJoin(peers.map(({ host }) => host), yields, reply => post(reply))
@@ -169,7 +169,7 @@ export class BrokerNode {
       clock: singleBrokerClock({ wallMs: () => cluster.now, monotonicMs: () => cluster.now }).keeper,
       warn: () => {},
       usedBytes: () => this.usedBytes,
-      note: (_fields, text) => {
+      info: (_fields, text) => {
         this.notes.push(text)
       }
     }

@@ -29,7 +29,7 @@ function withTopic (replicas = 3, level = healthLevel) {
 }
 
 for (const kind of ['leader-resigned', 'partition-started']) {
-  t.test(`after ${kind} no broker names the former leader, even if its claim arrives again`, async t => {
+  t.test(`after ${kind} no broker names the former leader, even if its report arrives again`, async t => {
     const { cluster, place, leader, named } = withTopic()
     const late: Array<() => void> = []
     cluster.carries = (from, to, body) => {
@@ -48,7 +48,7 @@ for (const kind of ['leader-resigned', 'partition-started']) {
   })
 }
 
-t.test('a withdrawal leaves the claim of a later term alone', async t => {
+t.test('a withdrawal leaves the report of a later term alone', async t => {
   const { cluster, place, leader, term, named } = withTopic()
   cluster.node(leader).feed({ kind: 'leader-resigned', ...place })
   cluster.node(leader).feed({ kind: 'leader-elected', ...place, term: term + 1, voters: [1, 2, 3] })
@@ -56,7 +56,7 @@ t.test('a withdrawal leaves the claim of a later term alone', async t => {
   t.same(named(), [leader, leader, leader])
 })
 
-t.test('an only replica keeps its claim', async t => {
+t.test('an only replica keeps its report', async t => {
   const { cluster, place, leader, named } = withTopic(1)
   cluster.node(leader).feed({ kind: 'leader-resigned', ...place })
   cluster.advance(1000)
@@ -148,7 +148,7 @@ t.test('a broker that is short of space serves lookups', async t => {
   t.same(standingOf(cluster.node(2)), ['space', false])
 })
 
-t.test('a crashed controller leaves no claim behind, except for partitions without another replica', async t => {
+t.test('a crashed controller leaves no report behind, except for partitions without another replica', async t => {
   for (const replicas of [3, 1]) {
     const { cluster, leader } = withTopic(replicas)
     const told: AnyMessage[] = []

@@ -2,7 +2,7 @@
  * Replaced data folders and returning brokers: which folder may take over a node, and how retired folders are reported.
  */
 import t from 'tap'
-import { unheardBeatsMin } from '../../../src/actors/controller/twins.ts'
+import { unheardBeatsMin } from '../../../src/actors/controller/duplicate-brokers.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { MemberId, TopicId } from '../../../src/base/ids.ts'
 import { featureRange } from '../../../src/protocol/domain/versions.ts'
@@ -367,7 +367,7 @@ t.test('a second process asks for the addresses of a member, through a broker th
   t.equal(joinAs(3, second, { raftHost: 'alias' }), ErrorCode.NONE, 'another name of the same process')
 })
 
-t.test('a peer with an outdated address calls a working member a twin', async t => {
+t.test('a peer with an outdated address calls a working member a duplicate', async t => {
   const cluster = Cluster.ready()
   const accuse = (): string[] => {
     cluster.node(3).feed({ kind: 'twin-rejected', reason: 'a copy' })

@@ -3,7 +3,7 @@
  * nothing.
  */
 import t from 'tap'
-import { filingPace } from '../../../src/actors/partition/transactions/aborted-filing.ts'
+import { filingLimits } from '../../../src/actors/partition/transactions/aborted-filing.ts'
 import type { ReadPlan } from '../../../src/storage/log/reading/read-plan.ts'
 import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
 import { buildBatch } from '../../../src/protocol/record/records.ts'
@@ -82,10 +82,10 @@ t.test('a segment ends early where many small transactions are aborted, also if 
   const transactions = cluster.leader!.state.transactions!
   const setCount = (value: number): unknown =>
     Object.defineProperty(transactions, 'abortedCount', { value, configurable: true })
-  setCount(filingPace.rangesMax - 1)
+  setCount(filingLimits.rangesMax - 1)
   await cluster.run(40_000)
   t.equal(cluster.leader!.log.segments.length, 1)
-  setCount(filingPace.rangesMax)
+  setCount(filingLimits.rangesMax)
   await cluster.until(() => cluster.leader!.log.segments.length > 1, 'the segment ends', 100_000)
   Reflect.deleteProperty(transactions, 'abortedCount')
   await cluster.until(() => cluster.counts()[0] === 0, 'they are in a file', 100_000)

@@ -54,7 +54,7 @@ const plan = {
   highWatermark: 7,
   hot: true,
   visibleOnly: true,
-  landmark: undefined,
+  indexHint: undefined,
   spanEnd: undefined,
   aborted: [],
   continues: false,
@@ -95,8 +95,8 @@ t.test('its answer', async t => {
   t.strictSame(through(fetched), fetched)
   t.strictSame(through({ ...fetched, plan }), { ...fetched, plan })
   t.strictSame(through({ ...fetched, plan: { ...plan, spanEnd: 0 } }), { ...fetched, plan: { ...plan, spanEnd: 0 } })
-  for (const landmark of [0, 70_000]) {
-    t.strictSame(through({ ...fetched, plan: { ...plan, landmark } }), { ...fetched, plan: { ...plan, landmark } })
+  for (const indexHint of [0, 70_000]) {
+    t.strictSame(through({ ...fetched, plan: { ...plan, indexHint } }), { ...fetched, plan: { ...plan, indexHint } })
   }
   t.strictSame(through({ ...fetched, plan: { ...plan, continues: true, fillerTerm: 0 } }), {
     ...fetched,

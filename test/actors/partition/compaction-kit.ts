@@ -111,7 +111,7 @@ export class CompactedCluster extends TransactionCluster {
     }, `${node.member} leads`)
   }
 
-  /** The number of times that a replica has discarded its log because of the leader's edition. */
+  /** The number of times that a replica has discarded its log because of the leader's generation. */
   get discards (): number {
     return this.crashes.filter(crash => crash.includes('was compacted differently')).length
   }

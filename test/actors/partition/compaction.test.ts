@@ -1,6 +1,6 @@
 /** When and how far the replicas of a partition compact, and what survives it. */
 import t from 'tap'
-import { retentionPace } from '../../../src/actors/partition/maintenance.ts'
+import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
@@ -270,7 +270,7 @@ t.test('a replica shows that its retention is paused for as long as no controlle
   node.reachesController = false
   await cluster.put('a=1', 'a=2')
   t.notOk(isPaused(), 'nothing is due yet')
-  await cluster.run(4 * retentionPace.checkMs)
+  await cluster.run(4 * retentionTiming.checkMs)
   t.ok(isPaused(), 'a deletion waits')
   node.reachesController = true
   await cluster.hold([])

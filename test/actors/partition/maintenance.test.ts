@@ -1,6 +1,6 @@
 /** When a partition saves checkpoints and snapshots, and how a test's manual clock drives its retention. */
 import t from 'tap'
-import { CheckpointPace } from '../../../src/actors/partition/checkpoint-pace.ts'
+import { CheckpointThrottle } from '../../../src/actors/partition/checkpoint-throttle.ts'
 import { CompactedCluster, recordsOf } from './compaction-kit.ts'
 import type { PartitionClusterOptions } from './replicated-kit.ts'
 import { done, setUp } from './transactions-kit.ts'
@@ -49,14 +49,14 @@ t.test('rounds begin with an append, lie on a grid unless they sync, and end one
 })
 
 t.test('a checkpoint waits for its one place among those of the thread, unless it spares much recovery', async t => {
-  const pace = new CheckpointPace()
-  const { cluster, leader, checkpoints, count } = await start({ partition: { checkpoints: pace } })
-  for (let i = 0; i < 249; i++) pace.reserve(6000)
+  const throttle = new CheckpointThrottle()
+  const { cluster, leader, checkpoints, count } = await start({ partition: { checkpoints: throttle } })
+  for (let i = 0; i < 249; i++) throttle.reserve(6000)
   cluster.produce(leader, ['x'])
   await cluster.run(10_000)
   t.same(checkpoints.splice(0), [9000])
   for (const [bytes, isPrompt] of [[mebibyte - 1, false], [mebibyte, true]] as const) {
-    for (let i = 0; i < 249; i++) pace.reserve(cluster.scheduler.now)
+    for (let i = 0; i < 249; i++) throttle.reserve(cluster.scheduler.now)
     await cluster.fill(1)
     count(bytes - leader.batches().at(-1)!.bytes.length)
     await cluster.run(1500)

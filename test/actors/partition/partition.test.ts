@@ -85,7 +85,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       compaction: compactionConfig(brokerConfig(), {}),
       delaysByHeaders: false,
       delayMsMax: 0,
-      pendingRowsMax: 0,
+      pendingMax: 0,
       halfTimeoutMs: 0,
       halfCheckMs: 0,
       halfChecksMax: 0,

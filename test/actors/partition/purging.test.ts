@@ -11,7 +11,7 @@ t.setTimeout(600_000)
 const history = ['k=v', 'a=1', 'k=', 'b=1']
 const table = ['a=1', 'b=1']
 const purgeTo = (node: Replying): number => node.state.compactions.last.purgeTo
-const editionOf = (node: Replying): number | undefined => node.log.compaction.cleaned.edition
+const generationOf = (node: Replying): number | undefined => node.log.compaction.cleaned.edition
 
 /** Returns a group whose leader has purged the tombstone, while `behind` holds the whole history. */
 async function purged (): Promise<{ cluster: CompactedCluster, clean: Replying, other: Replying, behind: Replying }> {
@@ -151,11 +151,11 @@ t.test('a copy that began at a leader that is behind starts over at one that has
   const { cluster, clean, behind } = await purged()
   await cluster.lead(behind)
   const copy = await beginCopy(cluster)
-  t.same([recordsOf(copy), editionOf(copy)], [['k=v'], -behind.replica.term])
+  t.same([recordsOf(copy), generationOf(copy)], [['k=v'], -behind.replica.term])
   await cluster.lead(clean)
   cluster.stall(4, Infinity)
   await cluster.hold(table, [copy])
-  t.equal(editionOf(copy), purgeTo(clean))
+  t.equal(generationOf(copy), purgeTo(clean))
   await cluster.end(1)
 })
 
@@ -173,21 +173,21 @@ t.test('a copy starts over when its leader catches up', async () => {
 t.test('a copy from clean leaders survives leader changes and restarts, and holds further purges', async t => {
   const { cluster, clean, other } = await purged()
   const copy = await beginCopy(cluster)
-  const edition = purgeTo(clean)
+  const generation = purgeTo(clean)
   await cluster.put('a=', 'c=1')
   await cluster.hold(['b=1', 'a=', 'c=1'], [clean, other])
   await cluster.run(3 * deleteRetentionMs)
-  t.equal(purgeTo(clean), edition)
+  t.equal(purgeTo(clean), generation)
   copy.crash(true)
   copy.start()
   await cluster.lead(other)
   cluster.stall(4, Infinity)
   await cluster.hold(['b=1', 'c=1'], [clean, other, copy])
-  t.equal(editionOf(copy), edition)
+  t.equal(generationOf(copy), generation)
   await cluster.end()
 })
 
-t.test('a leader that is behind purges nothing, so that its edition holds for its term', async t => {
+t.test('a leader that is behind purges nothing, so that its generation holds for its term', async t => {
   const cluster = new CompactedCluster()
   const first = await cluster.elected()
   const [other, behind] = cluster.followers as [Replying, Replying]
@@ -207,7 +207,7 @@ t.test('a leader that is behind purges nothing, so that its edition holds for it
   await cluster.end()
 })
 
-t.test('a read that was planned while the leader was behind is not sent in the shared edition', async t => {
+t.test('a read that was planned while the leader was behind is not sent in the shared generation', async t => {
   const { cluster, behind } = await purged()
   await cluster.lead(behind)
   const held: Array<() => void> = []
@@ -257,10 +257,10 @@ t.test('a folder that is restored from before a purge is discarded, and does not
   })())
   cluster.stall(restored.member, 2)
   restored.start()
-  await cluster.until(() => cluster.discards === 1 && restored.replica.amnesia, 'amnesia')
+  await cluster.until(() => cluster.discards === 1 && restored.replica.hasLogLoss, 'log loss')
   cluster.stall(restored.member, Infinity)
   await cluster.hold(table, [restored])
-  await cluster.until(() => !restored.replica.amnesia, 'the end of amnesia')
+  await cluster.until(() => !restored.replica.hasLogLoss, 'the end of log loss')
   t.pass()
   await cluster.end(1)
 })

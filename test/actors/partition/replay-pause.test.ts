@@ -11,7 +11,7 @@ const { checkMs, offersMax } = pauseLimits
 
 /** Fills a queue whose followers, or one of them, reach the brink above `capacity` jobs. */
 async function fill (t: Test, smallCount: 1 | 2, seals = false) {
-  override(t, pauseLimits, { spareRows: 0 })
+  override(t, pauseLimits, { spareSlots: 0 })
   const memories: Array<{ leftBytes: number, brinkBytes: number }> = []
   const partition = {
     get replayMemory () {
@@ -23,9 +23,9 @@ async function fill (t: Test, smallCount: 1 | 2, seals = false) {
   await cluster.even()
   const storeOf = ({ member }: Replying) => cluster.partitions.get(member)!.tables.store!
   const followers = cluster.live.filter(node => node !== jobs.leader)
-  const limit = (node: Replying, rowsMax: number): unknown =>
+  const limit = (node: Replying, slotsMax: number): unknown =>
     Object.defineProperty(memories[[...cluster.partitions.keys()].indexOf(node.member)], 'leftBytes', {
-      get: () => storeOf(node).rows.count > rowsMax ? 0 : 2
+      get: () => storeOf(node).slots.count > slotsMax ? 0 : 2
     })
   for (const node of followers.slice(0, smallCount)) limit(node, capacity)
   const ids: number[] = []
@@ -46,20 +46,20 @@ async function fill (t: Test, smallCount: 1 | 2, seals = false) {
 t.test('it stops at the brink, and passes the peak once the backlog has drained', async t => {
   const { jobs, cluster, ids, small, storeOf } = await fill(t, 1)
   await cluster.run(2 * checkMs)
-  t.equal(storeOf(small).rows.count, capacity + 1)
+  t.equal(storeOf(small).slots.count, capacity + 1)
   t.equal(small.log.logEndOffset, jobs.leader.log.logEndOffset, 'it still copies the log')
   for (const id of ids.slice(1, -1)) await jobs.finish(id, 0, 'deleted')
   let peak = 0
   await cluster.until(
     () => {
-      peak = Math.max(peak, storeOf(small).rows.count)
+      peak = Math.max(peak, storeOf(small).slots.count)
       return !small.replica.isReluctant()
     },
     'it catches up',
     backlog * checkMs
   )
   t.ok(peak < backlog, 'it never holds the whole backlog')
-  t.same(ids.filter(id => storeOf(small).rows.find(id) !== -1), [ids[0], ids.at(-1)])
+  t.same(ids.filter(id => storeOf(small).slots.find(id) !== -1), [ids[0], ids.at(-1)])
 })
 
 t.test('it does not regain its earlier size if other partitions have taken that memory', async t => {
@@ -67,14 +67,14 @@ t.test('it does not regain its earlier size if other partitions have taken that 
   limit(small, -1)
   for (const id of ids.slice(0, capacity)) await jobs.finish(id, 0, 'deleted')
   await cluster.run(4 * checkMs)
-  t.ok(storeOf(small).rows.count < capacity)
+  t.ok(storeOf(small).slots.count < capacity)
 })
 
 t.test('it goes on when other memory is freed', async t => {
   const { cluster, small, storeOf, limit } = await fill(t, 1)
   limit(small, backlog)
   await cluster.run(2 * checkMs)
-  t.equal(storeOf(small).rows.count, backlog)
+  t.equal(storeOf(small).slots.count, backlog)
 })
 
 t.test('it lets the other follower lead, and makes up its majority', async t => {
@@ -91,7 +91,7 @@ t.test('if its longer log wins the election, it passes the leadership on', async
   await jobs.put('last')
   await loseLeader()
   t.equal(jobs.leader.member, large.member)
-  t.equal(storeOf(small).rows.count, capacity + 1)
+  t.equal(storeOf(small).slots.count, capacity + 1)
 })
 
 t.test('if all replicas have paused, one leads anyway, so that workers can drain the queue', async t => {
@@ -109,7 +109,7 @@ t.test('a declined offer ends a sealed term, but not the leadership, even if ele
 })
 
 t.test('delayed messages that it has not loaded push no others out of a partition with a limited size', async t => {
-  override(t, pauseLimits, { spareRows: 0 })
+  override(t, pauseLimits, { spareSlots: 0 })
   const { cluster, leader } = await setUp({
     config: { segmentBytesMax: 10_000, retentionBytes: 30_000 },
     partition: { replayMemory: { leftBytes: 0, brinkBytes: 1 } }
@@ -125,5 +125,5 @@ t.test('a leader that serves never pauses', async t => {
   const { jobs, storeOf, limit } = await fill(t, 1)
   limit(jobs.leader, 0)
   for (let index = 0; index < capacity; index++) await jobs.put('follow-up')
-  t.equal(storeOf(jobs.leader).rows.count, backlog + capacity)
+  t.equal(storeOf(jobs.leader).slots.count, backlog + capacity)
 })

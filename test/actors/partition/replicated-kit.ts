@@ -11,7 +11,7 @@ import { JoinCapacity } from '../../../src/actors/partition/transactions/join-ca
 import { Partition, type PartitionMessage, type PartitionOptions } from '../../../src/actors/partition/partition.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { readsOf } from '../../../src/actors/partition/pending/reads.ts'
-import type { OwnerRights } from '../../../src/actors/partition/pending/schedules/parts.ts'
+import type { OwnerRights } from '../../../src/actors/partition/pending/schedules/dependencies.ts'
 import { Schedules } from '../../../src/actors/partition/pending/schedules/schedules.ts'
 import { TurnShare } from '../../../src/actors/partition/pending/turn-share.ts'
 import { singleBrokerClock } from '../../broker/clock/kit.ts'
@@ -52,7 +52,7 @@ export interface PartitionClusterOptions extends ClusterOptions {
   /** Messages that come again are left out. */
   readonly dedup?: DedupConfig
   /** A date that jumps ahead is believed only after a minute, as in a broker. */
-  readonly doubtsJumps?: boolean
+  readonly guardsClock?: boolean
   /** It is `__jobs`. */
   readonly holdsJobs?: boolean
   readonly jobs?: JobSettings
@@ -167,14 +167,14 @@ export class PartitionCluster extends Cluster<PartitionState> {
             dedup: options.dedup,
             waitingCodec: partitionConfig(brokerConfig(), more).waitingCodec,
             delayMsMax: Infinity,
-            pendingRowsMax: Number(more['ringmq.pending.max'] ?? 100_000),
+            pendingMax: Number(more['ringmq.pending.max'] ?? 100_000),
             retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes),
             ...options.topic
           })
           const wallMs = (): number => this.scheduler.clock.wallMs() + this.aheadMs
           const { clock, tick } = singleBrokerClock({ wallMs, monotonicMs: () => this.scheduler.clock.monotonicMs() })
           const guarded = <T>(read: () => T, unguarded: () => T) =>
-            options.doubtsJumps !== true ? unguarded : (): T => {
+            options.guardsClock !== true ? unguarded : (): T => {
               tick()
               return read()
             }

@@ -214,9 +214,9 @@ t.test('appends and deletions that wait are answered when the lead is lost', asy
     cluster.produce(leader, ['y']),
     cluster.ask(leader, { kind: 'delete-records', offset: 2 })
   ]
-  const watching = cluster.ask(leader, { kind: 'fetch', offset: 3, bytesMax: 1000, leaderEpoch: -1, beyond: 3 })
+  const subscription = cluster.ask(leader, { kind: 'fetch', offset: 3, bytesMax: 1000, leaderEpoch: -1, beyond: 3 })
   await cluster.until(() => leader.replica.role !== 'leader', 'it hears from nobody')
-  for (const correlation of [...waiting, watching]) {
+  for (const correlation of [...waiting, subscription]) {
     t.equal(cluster.respond(leader, correlation).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }
   t.notOk(cluster.leads.has(leader.member))
@@ -270,7 +270,7 @@ t.test('a follower without a leader whose word it has shows nothing', async t =>
 
 t.test('a fetch that waits at a follower is answered when more is committed', async t => {
   const { cluster, one } = await setUp()
-  const watching = cluster.ask(one, {
+  const subscription = cluster.ask(one, {
     kind: 'fetch',
     offset: 3,
     bytesMax: 1000,
@@ -287,18 +287,18 @@ t.test('a fetch that waits at a follower is answered when more is committed', as
     replicaOk: true
   })
   one.tell({ kind: 'unwatch', replyTo: 5, correlation: given })
-  t.equal(cluster.respond(one, watching), undefined)
+  t.equal(cluster.respond(one, subscription), undefined)
   await cluster.fill(1)
-  t.match(cluster.respond(one, watching), { errorCode: 0, highWatermark: 4, plan: { offset: 3, endOffset: 4 } })
+  t.match(cluster.respond(one, subscription), { errorCode: 0, highWatermark: 4, plan: { offset: 3, endOffset: 4 } })
   t.equal(cluster.respond(one, given), undefined)
   await done(cluster)
 })
 
 t.test('readers wait for what they can see: a batch that only brokers read wakes nobody, and does not move the end', async t => {
   const { cluster, leader, one } = await setUp()
-  const watch = (node: Replying, offset: number, beyond: number): number =>
+  const subscribe = (node: Replying, offset: number, beyond: number): number =>
     cluster.ask(node, { kind: 'fetch', offset, bytesMax: 1 << 20, leaderEpoch: -1, beyond, replicaOk: true })
-  const waiting = [leader, one].map(node => [node, watch(node, 3, 3)] as const)
+  const waiting = [leader, one].map(node => [node, subscribe(node, 3, 3)] as const)
   t.match(await cluster.call(leader, { kind: 'delete-records', offset: 1 }), { errorCode: 0 })
   await cluster.even()
   t.equal(leader.replica.highWatermark, 4)
@@ -313,7 +313,7 @@ t.test('readers wait for what they can see: a batch that only brokers read wakes
   t.match(await cluster.call(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 }), {
     offset: 3
   })
-  waiting.push([leader, watch(leader, 3, 4)])
+  waiting.push([leader, subscribe(leader, 3, 4)])
   for (const [node, correlation] of waiting) t.equal(cluster.respond(node, correlation), undefined)
   await cluster.fill(1)
   for (const [node, correlation] of waiting) {
@@ -830,7 +830,7 @@ for (const removed of ['leader', 'follower'] as const) {
     cluster.assign([1, 2], 0, true)
     await cluster.until(() => cluster.leader !== undefined && cluster.isEven, 'all hold the same')
     t.ok(node.log.logEndOffset >= 5)
-    await cluster.until(() => !node.replica.amnesia, 'it is an ordinary voter again')
+    await cluster.until(() => !node.replica.hasLogLoss, 'it is an ordinary voter again')
     t.equal(cluster.difference(), undefined)
     await done(cluster)
   })
@@ -894,7 +894,7 @@ t.test('a voter whose log was removed elects no candidate that lacks acknowledge
     'all hold the same'
   )
   t.ok(one.log.logEndOffset >= 7)
-  await cluster.until(() => !one.replica.amnesia, 'it is a voter again')
+  await cluster.until(() => !one.replica.hasLogLoss, 'it is a voter again')
   t.equal(cluster.difference(), undefined)
   await done(cluster)
 })

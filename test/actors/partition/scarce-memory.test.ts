@@ -1,7 +1,7 @@
 /** How replicated partitions limit the growth that no refusal can stop. */
 import t, { type Test } from 'tap'
 import { Alarms, portionMin } from '../../../src/actors/partition/pending/alarms.ts'
-import { retentionPace } from '../../../src/actors/partition/maintenance.ts'
+import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
 import { earlyRolls, TableMemory } from '../../../src/actors/partition/table-memory.ts'
 import { MemoryBudget } from '../../../src/runtime/memory-budget.ts'
 import { override } from '../../support/override.ts'
@@ -19,7 +19,7 @@ async function open (t: Test) {
 
 t.test('idle leaders and followers free their indexes in turn, but only if memory is short', async t => {
   override(t, earlyRolls, { perSecond: 2, indexBytesMin: 1 })
-  override(t, retentionPace, { checkMs: 1000 })
+  override(t, retentionTiming, { checkMs: 1000 })
   const { memory, tableMemory, cluster, leader, exhaust } = await open(t)
   const sent = ['x'.repeat(leader.replica.log.config.indexIntervalBytes), 'y']
   for (const value of sent) await put(cluster, leader, { value })

@@ -13,8 +13,8 @@ import { decodeArray, encode, encodeArray } from '../../../src/base/encoding/msg
 import { savedSpansMax } from '../../../src/storage/log/recovery/saved-spans.ts'
 import { spansMax, VisibleSpans } from '../../../src/storage/log/visible-spans.ts'
 import { Outcomes } from '../../../src/storage/pending/outcomes.ts'
-import { RowsReader, RowsWriter } from '../../../src/storage/pending/rows-file.ts'
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SnapshotReader, SnapshotWriter } from '../../../src/storage/pending/store-snapshot.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { PendingStore } from '../../../src/storage/pending/store.ts'
 import { MemoryKit } from '../../runtime/memory-kit.ts'
 import { override } from '../../support/override.ts'
@@ -30,13 +30,13 @@ function stateWith (count: number): PartitionState {
 
 function storeWith (count: number, holdsJobs = false): PendingStore {
   const store = new PendingStore(0, holdsJobs)
-  const plain = { due: 0, state: holdsJobs ? RowState.job : RowState.waiting, priority: 0, attempts: 0, token: 0 }
+  const plain = { due: 0, state: holdsJobs ? SlotState.job : SlotState.waiting, priority: 0, attempts: 0, token: 0 }
   for (const id of range(count)) {
     const rare = id % 100 === 0
       ? { idempotencyKey: `key-${id}`, optional: { key: `user-${id % 8100}` } }
       : { idempotencyKey: '' }
     const columns = { ...plain, ...rare, ttrMs: id, tube: `tube-${Math.floor(id / 1000)}` }
-    store.rows.set(id, columns, { segment: id - id % 1000, position: id, bytes: 1 })
+    store.slots.set(id, columns, { segment: id - id % 1000, position: id, bytes: 1 })
   }
   return store
 }
@@ -85,31 +85,31 @@ t.test('tables double together, and none leaves its old array to the garbage col
 
 t.test('a table that is half drained shrinks if memory is short', async t => {
   const count = 6000
-  const { rows } = storeWith(count)
-  for (const row of range(count / 2)) rows.remove(row)
+  const { slots } = storeWith(count)
+  for (const slot of range(count / 2)) slots.remove(slot)
   const mover = { canMove: () => true, moved: () => {} }
-  t.equal(rows.compact(mover), 0)
-  t.equal(rows.compact(mover, true), count / 2)
-  t.equal(rows.end, count / 2)
-  t.equal(rows.id(rows.findByKey('key-5000')), 5000)
-  rows.checkInvariants()
+  t.equal(slots.compact(mover), 0)
+  t.equal(slots.compact(mover, true), count / 2)
+  t.equal(slots.end, count / 2)
+  t.equal(slots.id(slots.findByKey('key-5000')), 5000)
+  slots.checkInvariants()
 })
 
 t.test('later parts of a snapshot refer to the tubes, segments and texts of earlier ones', async t => {
   const store = storeWith(9100, true)
-  const writer = new RowsWriter(store, false, true)
-  let reader: RowsReader | undefined
+  const writer = new SnapshotWriter(store, false, true)
+  let reader: SnapshotReader | undefined
   for (let isLast = false; !isLast;) {
     isLast = writer.step()
-    reader = new RowsReader(writer.finish(), true, reader)
+    reader = new SnapshotReader(writer.finish(), true, reader)
     while (!reader.step());
   }
-  const { rows } = reader!.store
-  for (const row of [100, 8200, 9000]) {
-    t.same(rows.columns(row), store.rows.columns(row))
-    t.same(rows.place(row), store.rows.place(row))
+  const { slots } = reader!.store
+  for (const slot of [100, 8200, 9000]) {
+    t.same(slots.columns(slot), store.slots.columns(slot))
+    t.same(slots.place(slot), store.slots.place(slot))
   }
-  rows.checkInvariants()
+  slots.checkInvariants()
 })
 
 t.test('narrow columns are widened for large values, also when they are loaded', async t => {
@@ -117,15 +117,15 @@ t.test('narrow columns are widened for large values, also when they are loaded',
   const ids = [...range(300), 2 ** 40]
   const placeOf = (id: number) => ({ segment: id, position: 0, bytes: id % 1000 * 1000 })
   for (const id of ids) {
-    store.rows.set(id, { ...store.rows.columns(0), ...{ idempotencyKey: '', ttrMs: id } }, placeOf(id))
+    store.slots.set(id, { ...store.slots.columns(0), ...{ idempotencyKey: '', ttrMs: id } }, placeOf(id))
   }
-  const writer = new RowsWriter(store)
+  const writer = new SnapshotWriter(store)
   writer.step()
-  const reader = new RowsReader(writer.finish(), true)
+  const reader = new SnapshotReader(writer.finish(), true)
   reader.step()
-  const { rows } = reader.store
-  t.same(ids.map(id => rows.place(rows.find(id))), ids.map(placeOf))
-  t.same(ids.map(id => rows.jobs!.ttrMs(rows.find(id))), ids)
+  const { slots } = reader.store
+  t.same(ids.map(id => slots.place(slots.find(id))), ids.map(placeOf))
+  t.same(ids.map(id => slots.jobs!.ttrMs(slots.find(id))), ids)
 })
 
 t.test('the tables are reported, and a follower of the job queue keeps room to lead', async t => {

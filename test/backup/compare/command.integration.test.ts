@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { PartitionComparison } from '../../../src/backup/compare/partition.ts'
-import { KafkaPort } from '../../../src/backup/kafka/kafka-port.ts'
+import { KafkaIo } from '../../../src/backup/kafka/kafka-io.ts'
 import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'
 import { examples } from '../../cli/help-examples.ts'
@@ -51,7 +51,7 @@ t.test('many partitions share requests, the output is bounded, and a writer mean
     await (written ??= append(clients[0]!, 'wide', 7, batchOf(['late'])))
     await run.call(this)
   })
-  const requests = t.capture(KafkaPort.prototype, 'request', KafkaPort.prototype.request)
+  const requests = t.capture(KafkaIo.prototype, 'request', KafkaIo.prototype.request)
   const { code, stdout, stderr } = await compare('--kafka', kafka.address)
   t.match({ code, stderr }, { code: 1, stderr: /found 202 differences/ })
   t.match(stdout, 'partition 7 of wide: the end in Kafka moved from 1 to 2 during the comparison')

@@ -99,7 +99,7 @@ t.test('each repair of a backup supersedes the earlier ones', async t => {
   const world = new World()
   const { manifest } = await world.backUp()
   for (let repair = 0; repair < 5; repair++) {
-    const id = repairedId(manifest.id, await listBackups(world.store), world.port.random)
+    const id = repairedId(manifest.id, await listBackups(world.store), world.io.random)
     await writeManifest(world.store, { ...manifest, id, origin: 'repair' })
     t.equal((await world.ids()).at(-1), id)
   }
@@ -163,10 +163,10 @@ t.test('ids follow one in the future, even after correct ones or a restore, and 
   world.log.append(10)
   await world.backUp()
   const createdMs = world.nowMs + 365 * dayMs
-  await writeManifest(world.store, { ...manifest, createdMs, id: newBackupId(createdMs, world.port.random) })
+  await writeManifest(world.store, { ...manifest, createdMs, id: newBackupId(createdMs, world.io.random) })
   world.metadata = new MetadataState([])
   for (const clusterId of ['first', 'first', 'restored']) {
-    const repaired = repairedId((await world.ids()).at(-1)!, [], world.port.random)
+    const repaired = repairedId((await world.ids()).at(-1)!, [], world.io.random)
     t.ok(repaired > (await world.ids()).at(-1)!)
     const next = await Object.assign(world, { clusterId }).backUp({ keep: 1 })
     t.ok(next.manifest.id > repaired)

@@ -1,4 +1,4 @@
-/** Logs, a cluster and a clock that a test changes at will, behind the ports of a backup. */
+/** Logs, a cluster and a clock that a test changes at will, behind the I/O of a backup. */
 import { decideBackupNote } from '../../../src/actors/controller/active/cluster-decisions.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import { batchesOf, trimBatches } from '../../../src/storage/objects/batches.ts'
@@ -102,7 +102,7 @@ export class World implements ClusterSource {
   readonly log = new FakeLog()
   readonly logs = new Map([['orders', this.log]])
   readonly store = new MemoryStore(() => this.nowMs)
-  readonly port = {
+  readonly io = {
     clock: { wallMs: () => this.nowMs + this.skewMs, monotonicMs: () => this.nowMs },
     random: seededRandom(1),
     sleep: async (ms: number) => {
@@ -113,8 +113,8 @@ export class World implements ClusterSource {
   async describe () {
     const partitions = [...this.logs].map(([topic, log]) => ({ topic, topicId: topic as TopicId, partition: 0, log }))
     const facts = { clusterId: this.clusterId, featureLevel: 1, securityMode: 'off' as const }
-    const { metadata, port } = this
-    return { ...facts, partitions, notes: notesOf(metadata), wallMs: port.clock.wallMs() }
+    const { metadata, io } = this
+    return { ...facts, partitions, notes: notesOf(metadata), wallMs: io.clock.wallMs() }
   }
 
   async countSchedules (): Promise<number> {
@@ -137,7 +137,7 @@ export class World implements ClusterSource {
 
   async backUp ({ keep, ...options }: Partial<BackupOptions> & { keep?: number } = {}): Promise<CreatedBackup> {
     this.nowMs += 1000
-    const backup = await createBackup({ source: this, store: this.store, port: this.port, ...options })
+    const backup = await createBackup({ source: this, store: this.store, io: this.io, ...options })
     const { place, ...note } = backup.note
     const request = { backup: note, nowMs: this.nowMs, ...this.notesStores && { place } }
     for (const record of decideBackupNote(request, this.metadata).records) this.metadata.apply(record)

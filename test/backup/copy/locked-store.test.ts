@@ -45,7 +45,7 @@ for (const hasVersions of [true, false]) {
 t.test('a run of ten hours leaves few locked versions of its draft', async t => {
   override(t, copyTuning, { draftIntervalMs: 5000 })
   const world = new World()
-  const draft = await Draft.open({ store: locked(world), clusterId: world.clusterId, port: world.port })
+  const draft = await Draft.open({ store: locked(world), clusterId: world.clusterId, io: world.io })
   for (const endMs = world.nowMs + 36_000_000; world.nowMs < endMs; world.nowMs += 5000) await draft.saveIfDue()
   const { length } = world.names('drafts/')
   t.ok(length > 10 && length < 40, `${length} versions`)
@@ -100,7 +100,7 @@ t.test('pruning follows a draft whose version is superseded before it is read', 
   world.log.append(20)
   const { chunks } = (await world.backUp()).manifest.partitions[0]!
   world.nowMs += 2 * dayMs
-  const draft = await Draft.open({ store: world.store, clusterId: world.clusterId, port: world.port })
+  const draft = await Draft.open({ store: world.store, clusterId: world.clusterId, io: world.io })
   const { manifest } = await world.backUp({ full: true })
   let misses = 3
   const store = intercepted(world.store, async (operation, what) => {

@@ -14,9 +14,9 @@ import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
 import { DamagedLog } from '../../../src/backup/outcomes/damaged-log.ts'
 import { OutcomeSearch } from '../../../src/backup/outcomes/outcome-search.ts'
 import { RunEndings } from '../../../src/backup/outcomes/run-endings.ts'
-import { findRows } from '../../../src/backup/salvage/archived-rows.ts'
+import { findExtents } from '../../../src/backup/salvage/archived-extents.ts'
 import { asStoredTopic, findArchivedTopic } from '../../../src/backup/salvage/archived-topics.ts'
-import { chainRows, lostRow } from '../../../src/backup/salvage/row-chain.ts'
+import { chainExtents, lostExtent } from '../../../src/backup/salvage/extent-chain.ts'
 import { metadataEntries } from '../../../src/backup/salvage/stored-states.ts'
 import { fitArchivedTopics } from '../../../src/backup/salvage/unnamed-partitions.ts'
 import type { Range } from '../../../src/storage/objects/batches.ts'
@@ -72,14 +72,14 @@ class Archive {
     const [newestMs, bytes] = [++this.now, batches(offset, text, term)]
     const chunk = describeChunk(objectName(offset, end, `${newestMs}`, 'log'), bytes)
     const index = objectName(start, end, `${newestMs}`, 'json')
-    const row = { start, end, bytes: bytes.length, maxTimestamp: 1, newestMs, begunMs: newestMs, index }
-    const content = { row, chunks: [...extended?.chunks ?? [], chunk] }
+    const extent = { start, end, bytes: bytes.length, maxTimestamp: 1, newestMs, begunMs: newestMs, index }
+    const content = { row: extent, chunks: [...extended?.chunks ?? [], chunk] }
     await this.store.put(this.folder + chunk.name, [bytes])
     if (hasIndex) await putDocument(this.store, this.folder + index, content)
     return content
   }
 
-  /** Uploads each word as a row. One that ends with `?` has lost its index. */
+  /** Uploads each word as an extent. One that ends with `?` has lost its index. */
   async fill (start: number, words: string): Promise<this> {
     for (const word of words.split(' ')) {
       start = (await this.upload(start, word.replace('?', ''), { hasIndex: !word.endsWith('?') })).row.end
@@ -142,7 +142,7 @@ for (
   })
 }
 
-t.test('a row is extended, and a rollback undoes the extension', async t => {
+t.test('an extent is extended, and a rollback undoes the extension', async t => {
   const archive = new Archive()
   await archive.upload(2, 'xyz', { extended: await archive.upload(0, 'ab') })
   t.same(await archive.read(), { text: 'abxyz', losses: [] })
@@ -157,11 +157,11 @@ t.test('a copy of the store makes the undone uploads look newer', async t => {
   t.equal((await archive.read()).text, 'ab')
 })
 
-t.test("a copied cluster uploads beyond a survivor's rows", async t => {
+t.test("a copied cluster uploads beyond a survivor's extents", async t => {
   const archive = new Archive()
   const held = await archive.upload(0, 'ab')
   await archive.fill(0, 'ax yy')
-  t.same((await chainRows(archive.partition, 0, [{ held, source: 'chosen log' }])).rows, [held])
+  t.same((await chainExtents(archive.partition, 0, [{ held, source: 'chosen log' }])).rows, [held])
 })
 
 for (
@@ -176,21 +176,21 @@ for (
     await archive.upload(2, 'cd', { term })
     await archive.upload(4, 'ef', { term })
     const chunk = { start: 2, end: 2 + local.length, read: async () => batches(2, local) }
-    const { rows } = await chainRows(archive.partition, 0, [], {
+    const { rows: extents } = await chainExtents(archive.partition, 0, [], {
       ...chunk,
       doubtedTerm: 1,
       chunks: async () => [chunk]
     })
-    t.equal(rows.at(-1)!.row.end, end)
+    t.equal(extents.at(-1)!.row.end, end)
   })
 }
 
-t.test('the chosen survivor has lost its rows, and two other logs agree on them', async t => {
+t.test('the chosen survivor has lost its extents, and two other logs agree on them', async t => {
   const archive = new Archive()
   const known = { held: await archive.upload(0, 'ab'), source: 'other log' } as const
   const { partition } = archive
   partition.read = () => Promise.reject(new Error('no chunk needs a download'))
-  t.same((await chainRows(partition, 0, [known, known])).rows, [known.held])
+  t.same((await chainExtents(partition, 0, [known, known])).rows, [known.held])
 })
 
 t.test('the first store has an interrupted copy of the second', async t => {
@@ -239,7 +239,7 @@ t.test('a salvage and a replay say that they leave out deleted messages', async 
   const archive = await new Archive().fill(0, 'ab cd ef')
   await archive.delete('0', 3)
   const log = { topic: 'orders', topicId, partition: 0 } as AssembledLog
-  t.equal((await findRows(archive.sources, 'c', log, 1, undefined)).history?.start, 3)
+  t.equal((await findExtents(archive.sources, 'c', log, 1, undefined)).history?.start, 3)
   t.match(archive.warnings, [/deleted messages of orders partition 0 are left out/])
   const found = await findArchivedTopic(archive.store, '', topicId, warn)
   t.equal((await asStoredTopic(archive.store, found, true, warn)).hasDeleted, true)
@@ -258,17 +258,17 @@ t.test('a salvage finds two topics of one name', async t => {
 
 t.test('a transaction is open in the backup, and ends in the archive', async t => {
   const archive = new Archive()
-  const lossesWith = (row: ArchiveIndex, hasPendingMessages: boolean) => {
-    const copy = { visibleStart: 3, history: { start: 0, rows: [row] } } as unknown as PartitionCopy
+  const lossesWith = (extent: ArchiveIndex, hasPendingMessages: boolean) => {
+    const copy = { visibleStart: 3, history: { start: 0, rows: [extent] } } as unknown as PartitionCopy
     const log = new DamagedLog({ store: archive.store, copy, losses: [], distrustsGaps: false, endsTogether: false })
     const search = new OutcomeSearch({ producerId, epoch: 0 }, 1)
     const run = { search, start: 0, end: 2, followsLoss: false, mayLackStart: false, hasPendingMessages, nextHole: 0 }
     return new RunEndings(log, [], String).decide([run]).losses
   }
-  const row = await archive.upload(0, 'AB+')
-  t.same(lossesWith(row, false), [])
-  t.match(lossesWith(row, true), [{ kind: 'transaction' }], 'its delayed messages are aborted')
-  t.match(lossesWith(lostRow(0, 3), false), [{ kind: 'transaction' }], 'a lost row knows no outcome')
+  const extent = await archive.upload(0, 'AB+')
+  t.same(lossesWith(extent, false), [])
+  t.match(lossesWith(extent, true), [{ kind: 'transaction' }], 'its delayed messages are aborted')
+  t.match(lossesWith(lostExtent(0, 3), false), [{ kind: 'transaction' }], 'a lost extent knows no outcome')
 })
 
 t.test('tiering is turned off and on again', async t => {
@@ -298,7 +298,7 @@ t.test('a name is unknown, then taken again, and then restored into another clus
   t.equal((await find(`d/${otherId}`)).clusterId, 'd')
 })
 
-t.test('the downloads of small rows overlap, within their bound', async t => {
+t.test('the downloads of small extents overlap, within their bound', async t => {
   const archive = await new Archive().fill(0, Array(4 * readAhead.chunksMax).fill('a').join(' '))
   const get = archive.store.get.bind(archive.store)
   let [running, most] = [0, 0]

@@ -45,7 +45,7 @@ t.test('an aborted transaction begins in the archive and ends in the log, and th
   for (const word of ['i', 'j', 'k']) await restored.sdk.producer().send(large(word))
   await archived(restored.sdk)
   await using second = await site.restore((await backUp(restored)).id)
-  t.same(wordsOf(await read(second.sdk)), [...'abcdefghijk'], 'new uploads continue the restored rows')
+  t.same(wordsOf(await read(second.sdk)), [...'abcdefghijk'], 'new uploads continue the restored extents')
 })
 
 t.test('the client cannot reach the archive, or an object is missing there', async t => {

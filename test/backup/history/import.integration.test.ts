@@ -40,5 +40,5 @@ t.test('transactions cross the chunks of a topic that only --tier makes tiered',
   t.equal((await reader[Symbol.asyncIterator]().next()).value!.offset, 4, 'a search by time finds its chunk')
   await sdk.admin().alterTopic(topic, { 'retention.bytes': '150000' })
   await until(() => objectsIn(join(url, '..', id, 'archive')).length === 2)
-  t.same(wordsOf(await read(sdk)), [...'def'], 'imported rows expire like others')
+  t.same(wordsOf(await read(sdk)), [...'def'], 'imported extents expire like others')
 })

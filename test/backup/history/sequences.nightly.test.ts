@@ -19,8 +19,8 @@ const { all, open } = await prepare(t)
 const remove = (path: string): void => rmSync(path, { recursive: true })
 const idIn = ({ stdout }: { stdout: string }): string => /made backup (\S+)/.exec(stdout)![1]!
 
-t.test('the rows take several reads', async t => {
-  override(t, cutLimits, { rowsMax: 1 })
+t.test('the extents take several reads', async t => {
+  override(t, cutLimits, { extentsMax: 1 })
   const site = await open(t)
   await using broker = await startBroker(
     { port: 0, threads: 1, dataDir: site.path('data'), loggingLevel: 'error' },
@@ -31,7 +31,7 @@ t.test('the rows take several reads', async t => {
   t.same(without({ start: 0, end: copy.visibleStart }, archivedChunks(copy)), [])
 })
 
-/** Runs `act` once the cut has listed its rows. The passes before the cut see no history. */
+/** Runs `act` once the cut has listed its extents. The passes before the cut see no history. */
 function afterMark (t: Test, act: () => Promise<unknown>): void {
   const { history, snapshot } = RemoteLog.prototype
   const marked = new WeakSet<RemoteLog>()
@@ -149,7 +149,7 @@ t.test('a restore ends after the history and before its commit', async t => {
   remove(objectsIn(site.path(id, 'archive'), 'json').at(-1)!.path)
   await using restored = await site.restore(id)
   t.same(await read(restored.sdk), all)
-  t.equal(files()[0], first, 'a finished row is not copied again')
+  t.equal(files()[0], first, 'a finished extent is not copied again')
   t.equal(globSync(site.path(id, 'archive/*')).length, 1, 'nothing stays under another id')
 })
 
@@ -175,7 +175,7 @@ for (
       log => globSync(join(log, '*.snapshot')).forEach(path => remove(path))
     ],
     [
-      'a survivor has lost batches that its rows hold',
+      'a survivor has lost batches that its extents hold',
       'data',
       log => globSync(join(log, '*.log')).forEach(path => writeFileSync(path, ''))
     ],
@@ -203,7 +203,7 @@ for (
   })
 }
 
-t.test('a survivor has lost the snapshot with its first rows, and the archive is not searched', async t => {
+t.test('a survivor has lost the snapshot with its first extents, and the archive is not searched', async t => {
   const site = await open(t)
   renameSync(site.path('data/archive'), site.path('bucket'))
   for (const path of globSync(join(logOf(site, 'data'), '*.snapshot'))) remove(path)

@@ -1,6 +1,6 @@
 /** A final import neither omits a group's position, nor takes one that is about to change. */
 import t, { type Test } from 'tap'
-import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
+import { kafkaWaits } from '../../../src/backup/kafka/kafka-io.ts'
 import { assignmentBytes } from '../../../src/client/consumer/assignment.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { runHere } from '../../cli/in-process.ts'
@@ -63,14 +63,14 @@ for (const groupType of ['classic', 'consumer', 'share']) {
 
 t.test('an offset beyond the end continues at the end, which the comparison expects', async t => {
   const { kafka, run, restore, group } = await siteWith(t, 'classic')
-  const row = { index: 0, errorCode: 0, committedOffset: 3, metadata: 'note' }
+  const entry = { index: 0, errorCode: 0, committedOffset: 3, metadata: 'note' }
   kafka.topics.get('orders')!.logs[0]!.write('a b')
-  group.topics = [{ name: 'orders', partitions: [row] }]
+  group.topics = [{ name: 'orders', partitions: [entry] }]
   const { address } = await restore((await run()).id)
   const compare = () =>
     runHere(t, ['backup', 'compare', '--broker', address, '--kafka', `127.0.0.1:${kafka.port}`, '--timeout', '1m'])
   t.match(await compare(), { code: 0, stdout: /group bi: the offset 3 .* has become 2/ })
-  row.committedOffset = 1
+  entry.committedOffset = 1
   t.match(await compare(), { code: 1, stdout: /is 1 in Kafka, but 2 in RingMQ/ })
 })
 

@@ -1,7 +1,7 @@
 /** What one import makes of Kafka's logs, and how it copes with a Kafka that changes or fails meanwhile. */
 import t from 'tap'
 import { readManifest } from '../../../src/backup/catalog.ts'
-import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
+import { kafkaWaits } from '../../../src/backup/kafka/kafka-io.ts'
 import { crc32c } from '../../../src/base/encoding/crc32c.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'

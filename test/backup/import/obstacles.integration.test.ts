@@ -1,6 +1,6 @@
 /** A rehearsal prints the obstacles that a final import refuses, all at once. */
 import t, { type Test } from 'tap'
-import { kafkaWaits } from '../../../src/backup/kafka/kafka-port.ts'
+import { kafkaWaits } from '../../../src/backup/kafka/kafka-io.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { override } from '../../support/override.ts'

@@ -100,8 +100,8 @@ interface Topic {
   isHidden?: boolean
 }
 
-type Parts<Row> = ReadonlyArray<
-  { readonly name: string, readonly topicId?: string, readonly partitions: readonly Row[] }
+type Parts<Entry> = ReadonlyArray<
+  { readonly name: string, readonly topicId?: string, readonly partitions: readonly Entry[] }
 >
 
 export class ScriptedKafka {
@@ -225,11 +225,11 @@ export class ScriptedKafka {
       return { results: [{ errorCode: 0, logDir: '/data', topics }] }
     },
     listOffsets: ({ topics, isolationLevel, replicaId }: RequestOf<typeof apis.listOffsets>) =>
-      this.#each(topics, (log, row) => {
+      this.#each(topics, (log, entry) => {
         const last = log.batches.at(-1)
-        if (row.timestamp === -3) return last ? { timestamp, offset: baseOffsetOf(last, 0) } : { offset: log.start }
-        if (row.timestamp === -1 && replicaId !== -1) return { offset: log.end + log.unreplicated }
-        return { offset: row.timestamp === -2 ? log.start : isolationLevel === 1 ? log.stableEnd : log.end }
+        if (entry.timestamp === -3) return last ? { timestamp, offset: baseOffsetOf(last, 0) } : { offset: log.start }
+        if (entry.timestamp === -1 && replicaId !== -1) return { offset: log.end + log.unreplicated }
+        return { offset: entry.timestamp === -2 ? log.start : isolationLevel === 1 ? log.stableEnd : log.end }
       }),
     offsetForLeaderEpoch: ({ topics }: RequestOf<typeof apis.offsetForLeaderEpoch>) =>
       this.#each(topics, ({ epochs }, { leaderEpoch }) => ({
@@ -271,26 +271,26 @@ export class ScriptedKafka {
     return { name, errorCode: 0, topicId: topic.topicId, partitions, isInternal: name === '__share_group_state' }
   }
 
-  #each<Row extends { readonly index: number, readonly currentLeaderEpoch: number }> (
-    topics: Parts<Row>,
-    respond: (log: ScriptedLog, row: Row) => object
+  #each<Entry extends { readonly index: number, readonly currentLeaderEpoch: number }> (
+    topics: Parts<Entry>,
+    respond: (log: ScriptedLog, entry: Entry) => object
   ): object {
-    const fieldsOf = (topic: Topic | undefined, row: Row): object => {
-      const log = topic?.logs[row.index]
+    const fieldsOf = (topic: Topic | undefined, entry: Entry): object => {
+      const log = topic?.logs[entry.index]
       if (log === undefined) return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
       if (!log.hasLeader) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
-      return row.currentLeaderEpoch === log.epoch ? respond(log, row) : { errorCode: ErrorCode.FENCED_LEADER_EPOCH }
+      return entry.currentLeaderEpoch === log.epoch ? respond(log, entry) : { errorCode: ErrorCode.FENCED_LEADER_EPOCH }
     }
     return {
       topics: topics.map(({ name, topicId, partitions }) => {
         const topic = this.topics.get(name) ?? this.topics.values().find(one => one.topicId === topicId)
-        const rows = partitions.map(row => ({
-          index: row.index,
+        const entries = partitions.map(entry => ({
+          index: entry.index,
           errorCode: 0,
           highWatermark: -1,
-          ...fieldsOf(topic, row)
+          ...fieldsOf(topic, entry)
         }))
-        return { name, topicId, partitions: rows }
+        return { name, topicId, partitions: entries }
       })
     }
   }

@@ -4,7 +4,7 @@ import { createMetrics } from '../../../src/runtime/metrics/metrics.ts'
 import { dateGapsLevel } from '../../../src/protocol/domain/versions.ts'
 import type { ReactorInit } from '../../../src/broker/actor-specs.ts'
 import { openClockKeeper } from '../../../src/broker/reactor/open-clock-keeper.ts'
-import type { ReactorPorts } from '../../../src/broker/reactor/reactor-ports.ts'
+import type { ReactorIo } from '../../../src/broker/reactor/reactor-io.ts'
 import { ClockFile } from '../../../src/broker/clock/clock-file.ts'
 import { createClockWords } from '../../../src/broker/clock/guarded-clock.ts'
 import { MemoryDisk } from '../../../src/storage/disk/memory-disk.ts'
@@ -21,7 +21,7 @@ t.test('a single broker that boots in 1970 and then gets the time mentions no ot
   const config = { dataDir: '/d', logClockJumpWaitMs: deletionWaitMs }
   const keeper = await openClockKeeper(
     { config, clockWords: createClockWords(), metrics: createMetrics(2) } as unknown as ReactorInit,
-    { clock, disk, log: { logger: { info: write, error: write } } } as unknown as ReactorPorts
+    { clock, disk, log: { logger: { info: write, error: write } } } as unknown as ReactorIo
   )
   for (; now < 10_000; now += 1000) keeper.tick(dateGapsLevel)
   bootedAt = 1_800_000_000_000

@@ -23,7 +23,7 @@ t.test('a broker returns beside one of the release, and waits until the upgrade'
   returning.start()
   all.run(10_000)
   t.same(returning.errors, [0, 0, -daySeconds], 'only its deletions wait')
-  t.notOk(released.keeper.isInDoubt, "the release understands today's responses")
+  t.notOk(Reflect.get(released.keeper, 'isInDoubt'), "the release understands today's responses")
 
   released.stop()
   released.program = returning.program

@@ -30,7 +30,11 @@ t.test('consumers that wait on 70,000 partitions block no send, and all get the 
   for (let bytes = 1000; bytes < 1200; bytes++) {
     unlike.push(fetchFrom(await openClient(t, broker), from.map(one => ({ ...one, bytes })), { maxWaitMs: 300_000 }))
   }
-  t.equal(valuesOf(await Promise.race(unlike)), '', 'a fetch ends early once unequal ones have used up the watches')
+  t.equal(
+    valuesOf(await Promise.race(unlike)),
+    '',
+    'a fetch ends early once unequal ones have used up the subscriptions'
+  )
   const topics = [{ name: 'other', partitions: [{ index: 0 }] }]
   const checked = await client.call(halfCheck, 0, { groupId: 'shop', maxWaitMs: 300_000, limit: 1, topics })
   t.match(checked.topics, [{ partitions: [{ errorCode: 0 }] }], 'and so does any other poll')

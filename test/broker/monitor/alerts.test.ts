@@ -10,7 +10,7 @@ import type { Alert } from '../../../src/protocol/domain/alert.ts'
 import type { Logger } from '../../../src/base/logging/logger.ts'
 import { changedSettings } from '../../../src/broker/log-lines/start.ts'
 import { Evaluator } from '../../../src/broker/monitor/evaluator.ts'
-import { GroupWatch, type Offsets, sampleOffsets } from '../../../src/broker/monitor/offset-samples.ts'
+import { LagTracker, type Offsets, sampleOffsets } from '../../../src/broker/monitor/offset-samples.ts'
 import { lagStepMs } from '../../../src/broker/monitor/rules.ts'
 import { Sample } from '../../../src/broker/monitor/sample.ts'
 import { Webhook } from '../../../src/broker/monitor/webhook.ts'
@@ -57,7 +57,7 @@ t.test('lag', async t => {
    * @param leftAt  the minute from which the group has had no member and no commit
    */
   const alertsOf = async (leftAt: number, committedAt: (minute: number) => number, burst = 0): Promise<string[]> => {
-    const [evaluate, watch, sent] = [evaluating(), new GroupWatch(lagStepMs(config)), [] as string[]]
+    const [evaluate, tracker, sent] = [evaluating(), new LagTracker(lagStepMs(config)), [] as string[]]
     let before: Offsets | undefined
     for (const minute of minutes(60, 0.5)) {
       const end = 1000 * minute + (minute >= 20 ? burst : 0)
@@ -65,7 +65,7 @@ t.test('lag', async t => {
       const topics = [{ topic: 'a', partitions: [{ index: 0, committed, end, lag: end - committed }] }]
       const monotonicMs = minute * minuteMs
       const activity = { members: Number(minute < leftAt), idleMs: Math.max(0, minute - leftAt) * minuteMs }
-      const groups = await watch.read([{ groupId: 'g', ...activity, topics }], monotonicMs, () => undefined)
+      const groups = await tracker.read([{ groupId: 'g', ...activity, topics }], monotonicMs, () => undefined)
       const sample = new Sample()
       sampleOffsets(sample, before, before = { monotonicMs, groups, orderedEnds: new Map() })
       sent.push(...evaluate(minute, sample))

@@ -2,9 +2,9 @@
 import t from 'tap'
 import type { BlockedKey } from '../../../src/actors/partition/share/messages.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
-import { type KeyReading, KeyWatch } from '../../../src/broker/monitor/blocked-keys.ts'
+import { type KeyReading, KeyWatchdog } from '../../../src/broker/monitor/blocked-keys.ts'
 import { Evaluator } from '../../../src/broker/monitor/evaluator.ts'
-import { GroupWatch, type Offsets, sampleOffsets } from '../../../src/broker/monitor/offset-samples.ts'
+import { LagTracker, type Offsets, sampleOffsets } from '../../../src/broker/monitor/offset-samples.ts'
 import { Sample } from '../../../src/broker/monitor/sample.ts'
 
 const config = brokerConfig()
@@ -19,11 +19,11 @@ const holding = (isWindowFull: boolean, ...keys: Array<Partial<BlockedKey>>): Pa
 
 /** Returns what the webhooks get in 20 minutes. A partition without unfinished records has no reading. */
 function alertsOf (readingAt: (minute: number) => Partial<KeyReading> | undefined): string[] {
-  const [watch, evaluator] = [new KeyWatch(config), new Evaluator(config, { clusterId: 'c', broker: 'b' })]
+  const [watchdog, evaluator] = [new KeyWatchdog(config), new Evaluator(config, { clusterId: 'c', broker: 'b' })]
   return Array.from({ length: 20 }, (_, minute) => {
     const [reading, sample, monotonicMs] = [readingAt(minute), new Sample(), minute * minuteMs]
     const place = { groupId: 'g', topic: 't', partition: 2, start: 7, window: undefined }
-    sample.blockages = watch.observe(reading === undefined ? [] : [{ ...place, ...reading }], monotonicMs)
+    sample.blockages = watchdog.observe(reading === undefined ? [] : [{ ...place, ...reading }], monotonicMs)
     return evaluator.evaluate(sample, { wallMs: 0, monotonicMs, isController: false, silences: [] })
       .toSend.map(({ summary, endsAtMs }) => `${minute} ${endsAtMs < 0 ? summary : 'resolved'}`)
   }).flat()
@@ -98,12 +98,12 @@ t.test('an election neither delays nor resolves the alert', async t => {
 })
 
 t.test('a share group has the rate of its finished records, and the age of its first unfinished one', async t => {
-  const [watch, sample] = [new GroupWatch(minuteMs), new Sample()]
+  const [tracker, sample] = [new LagTracker(minuteMs), new Sample()]
   let before: Offsets | undefined
   for (let minute = 0; minute <= 10; minute++) {
     const [finished, monotonicMs] = [600 * minute, minute * minuteMs]
     const topics = [{ topic: 't', partitions: [{ index: 0, committed: 7, finished, lag: 1, end: 8 + finished }] }]
-    const groups = await watch.read([{ groupId: 'g', members: 1, idleMs: 0, topics }], monotonicMs, () => undefined)
+    const groups = await tracker.read([{ groupId: 'g', members: 1, idleMs: 0, topics }], monotonicMs, () => undefined)
     sampleOffsets(sample, before, before = { monotonicMs, groups, orderedEnds: new Map() })
   }
   t.same([sample.get('group.messagesOut', 'g'), sample.get('group.lagSeconds', 'g')], [10, 600])

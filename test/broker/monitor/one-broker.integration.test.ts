@@ -2,8 +2,8 @@
 import { readdir, readFile, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { hangingPace } from '../../../src/actors/common/participants/outcomes.ts'
-import { retentionPace } from '../../../src/actors/partition/maintenance.ts'
+import { hangingTiming } from '../../../src/actors/common/participants/outcomes.ts'
+import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
 import { MonitorAdmin } from '../../../src/client/admin/monitor-admin.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import type { Disk } from '../../../src/storage/disk/disk.ts'
@@ -193,8 +193,8 @@ t.test('an ordered topic with one dominant message group', async t => {
 })
 
 t.test('a half message in doubt, and a hanging transaction', async t => {
-  override(t, hangingPace, { graceMs: -Infinity })
-  override(t, retentionPace, { checkMs: 100 })
+  override(t, hangingTiming, { graceMs: -Infinity })
+  override(t, retentionTiming, { checkMs: 100 })
   const { receiver, broker, sdk, client } = await open(t, { clock: 'manual' })
   await createTopic(client, 'orders', 1, { 'ringmq.half.timeout.ms': '0', 'ringmq.half.check.max': '1' })
   const { baseOffset } = await prepare(client, [half('shop/1')])

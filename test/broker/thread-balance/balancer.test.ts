@@ -55,14 +55,14 @@ function open (timesGiven = 0, isNew = false) {
   return { board, run }
 }
 
-t.test('a thread has just given load away, its target stops reporting, or a claim outlives its thread', async t => {
+t.test('a thread has just given load away, its target stops reporting, or a lock outlives its thread', async t => {
   t.strictSame(await open().run(4, 1, 0), ['load at 1', 'load at 3'], 'it awaits a whole sample after a move')
   const blocked = open()
   await blocked.run(2, 0)
   t.strictSame(await blocked.run(5, 1), [], 'the other thread has stopped reporting')
-  const claimed = open()
-  claimed.board.claim(1)
-  t.strictSame(await claimed.run(30, 1, 0), ['load at 30'], "a dead thread's claim ends")
+  const locked = open()
+  locked.board.tryLock(1)
+  t.strictSame(await locked.run(30, 1, 0), ['load at 30'], "a dead thread's lock ends")
 })
 
 t.test('all threads learn how much time a move has lost while long turns hold it up', async t => {
@@ -132,7 +132,7 @@ t.test('large partitions move one at a time, and small ones beside them', async 
   t.same(large, [1, 1, 1])
 })
 
-t.test('a slow plan keeps its claims, and begins no move after a minute', async t => {
+t.test('a slow plan keeps its locks, and begins no move after a minute', async t => {
   const board = new LoadBoard(createLoadBoard(2), 2)
   let now = 0
   const balancer = new Balancer({ thread: 0, threads: 2, board, now: () => now, onShed: () => {} })
@@ -145,7 +145,7 @@ t.test('a slow plan keeps its claims, and begins no move after a minute', async 
       board.publish(1, 0, now)
       balancer.measure(1, true)
     }
-    t.notOk(board.claim(1), 'the target is still claimed')
+    t.notOk(board.tryLock(1), 'the target is still locked')
     ends.at(-1)!()
     await new Promise(setImmediate)
   }

@@ -30,9 +30,9 @@ t.test('they alternate if a partition that was given away follows its clients li
   t.ok(await breaks(WithoutHysteresis, /partitions do not settle/))
 })
 
-t.test('overloaded threads choose the same idle one if they do not claim it', async t => {
-  class WithoutClaims extends LoadBoard {
-    override claim = (): boolean => true
+t.test('overloaded threads choose the same idle one if they do not lock it', async t => {
+  class WithoutLocks extends LoadBoard {
+    override tryLock = (): boolean => true
   }
-  t.ok(await breaks(WithoutClaims, /two threads give to the same one/))
+  t.ok(await breaks(WithoutLocks, /two threads give to the same one/))
 })

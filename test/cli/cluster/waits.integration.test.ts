@@ -1,6 +1,6 @@
 /** Commands that wait, on real brokers, while another operator changes what they wait for. */
 import t from 'tap'
-import { movesMax } from '../../../src/actors/controller/active/pace.ts'
+import { movesMax } from '../../../src/actors/controller/active/move-limiter.ts'
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { parseAddress } from '../../../src/base/address.ts'

@@ -17,7 +17,7 @@ import { walkSegment } from '../../../src/cli/log/segment-walk.ts'
 import { RealDisk } from '../../../src/storage/disk/real-disk.ts'
 import { RingMQ, startBroker } from '../../../src/index.ts'
 import { neverCleaned, writeCleaned } from '../../../src/storage/log/compaction/cleaned-file.ts'
-import { journalIdOf, journalPath, ticketPath } from '../../../src/storage/log/journal/journal-format.ts'
+import { journalIdOf, journalPath, dirtyMarkerPath } from '../../../src/storage/log/journal/journal-format.ts'
 import { segmentPath } from '../../../src/storage/log/segments/segment.ts'
 import { compactionBatch } from '../../../src/protocol/record/control-record.ts'
 import { gapBatch } from '../../../src/protocol/record/gap-batch.ts'
@@ -152,7 +152,7 @@ t.test('what a power loss takes from a segment is no damage while its journal ex
   })
   writeFileSync(segmentPath(crashed, 0, 'log'), Buffer.concat(batches))
   const journalId = journalIdOf({ run: 1, thread: 0 }, 2)
-  writeFileSync(ticketPath(crashed, { segmentBase: 0 as Offset, journalId, number: 1 }), '')
+  writeFileSync(dirtyMarkerPath(crashed, { segmentBase: 0 as Offset, journalId, number: 1 }), '')
   writeFileSync(journalPath(meta, journalId, 0), '')
   const { code, stdout } = await inspect(crashed)
   t.equal(code, 0)

@@ -23,8 +23,8 @@ async function open (t: Test, outcomes: Array<typeof done | 'end'>, timeoutMs = 
     if (usual !== undefined) return { ...usual, brokers: [1, 2].map(nodeId => ({ nodeId, ...address })) }
     const next = outcomes[requests.push(request) - 1] ?? outcomes.at(-1)!
     if (next === 'end') return next
-    const rows = [{ ...next, name, user: name, topicId, partitions: [{ ...next, index: 0, lowWatermark: 1 }] }]
-    return { ...next, topics: rows, results: rows, silences: [] }
+    const entries = [{ ...next, name, user: name, topicId, partitions: [{ ...next, index: 0, lowWatermark: 1 }] }]
+    return { ...next, topics: entries, results: entries, silences: [] }
   })
   const client = new RingMQ({ brokers: `${address.host}:${address.port}`, timeoutMs })
   t.teardown(async () => await client.close())

@@ -4,12 +4,12 @@ import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { topicNameProblem } from '../../../src/config/topic-config.ts'
 import type { ConsumedMessage } from '../../../src/client/consumer/consumed-message.ts'
-import { parseClaim } from '../../../src/protocol/domain/dead-letters.ts'
+import { parseRetrySource } from '../../../src/protocol/domain/dead-letters.ts'
 import { retryNames, retryOf } from '../../../src/client/retries/retry-names.ts'
 import { cryptoRandom } from '../../../src/base/prng.ts'
 import { waitMsAfter } from '../../../src/client/attempts/retry-rules.ts'
 import { checkedPolicy } from '../../../src/client/retries/retry-policy.ts'
-import { noteHeader, SettledLetters, SettledNote } from '../../../src/client/retries/settled-letters.ts'
+import { settledHeader, SettledLetters, SettledList } from '../../../src/client/retries/settled-letters.ts'
 import fc from '../../support/properties.ts'
 
 t.test('a group gets topics of its own, whatever its name', t => {
@@ -26,7 +26,7 @@ t.test('a group gets topics of its own, whatever its name', t => {
     if (topic !== otherTopic || Buffer.from(group).compare(Buffer.from(otherGroup)) !== 0) {
       assert.notEqual(retryNames(otherTopic, otherGroup).retries, names.retries)
     }
-    if (group.trim() === group) assert.deepEqual(parseClaim(retryOf(names)), { topic, group })
+    if (group.trim() === group) assert.deepEqual(parseRetrySource(retryOf(names)), { topic, group })
   }))
   t.end()
 })
@@ -90,15 +90,15 @@ t.test('wrong policies are refused in words', async t => {
   }
 })
 
-t.test('notes say which letters are settled', async t => {
-  const note = (offset: number, value: SettledNote): ConsumedMessage => ({
+t.test('lists say which letters are settled', async t => {
+  const list = (offset: number, value: SettledList): ConsumedMessage => ({
     topic: 'dlq',
     partition: 0,
     offset,
     timestamp: 0,
     key: null,
     value: Buffer.from(String(value)),
-    headers: { [noteHeader]: Buffer.from('drop') }
+    headers: { [settledHeader]: Buffer.from('drop') }
   })
   // Each round settles some of the letters that are left, by chance.
   await t.resolves(
@@ -107,9 +107,9 @@ t.test('notes say which letters are settled', async t => {
         fc.array(fc.array(fc.boolean(), { minLength: 30, maxLength: 30 }), { maxLength: 5 }),
         async rounds => {
           const settled = new Set<number>()
-          const notes: ConsumedMessage[] = []
+          const lists: ConsumedMessage[] = []
           for (const [round, choices] of rounds.entries()) {
-            const text = new SettledNote()
+            const text = new SettledList()
             for (const [i, isChosen] of choices.entries()) {
               const offset = 2 * i // between two letters there are markers
               if (settled.has(offset)) {
@@ -122,10 +122,10 @@ t.test('notes say which letters are settled', async t => {
                 settled.add(offset)
               }
             }
-            notes.push(note(100 + round, text))
+            lists.push(list(100 + round, text))
           }
           const read = await SettledLetters.among((async function* () {
-            yield* notes
+            yield* lists
           })())
           for (let offset = 0; offset < 60; offset += 2) {
             assert.equal(read.has({ partition: 0, offset }), settled.has(offset))

@@ -9,6 +9,14 @@ import { createTopic } from '../0.1.0-second/store.ts'
 import { type Checks, prefixes } from '../kit/copies.ts'
 import { importPackage, type Installation } from '../kit/installation.ts'
 
+/** The release calls a dirty marker a ticket. */
+interface ReleasedFormat extends Pick<typeof Format, 'journalPath' | 'saltOf'> {
+  ticketsOf: typeof Format.dirtyMarkersOf
+  recordsOf: (...args: Parameters<typeof Format.recordsOf>) => Iterable<{
+    groups: Array<{ ticketNumber: number, position: number, bytes: number }>
+  }>
+}
+
 const partitions = [0, 1, 2, 3, 4, 5]
 
 /**
@@ -39,7 +47,7 @@ export async function killWhileJournaling (t: Test, brokers: Installation, root:
   for (let i = 0; i < 3; i++) await send()
   await Promise.all(cluster.nodes.map(async ({ index }) => await cluster.kill(index)))
 
-  const format = await import(join(root, 'src/log/journal/journal-format.ts')) as typeof Format
+  const format = await import(join(root, 'src/log/journal/journal-format.ts')) as ReleasedFormat
   const erased = globSync(patterns).filter(ticket => eraseLastWrite(format, ticket))
   const replicas = Map.groupBy(erased, ticket => basename(dirname(ticket)))
   t.ok(replicas.values().some(({ length }) => length === cluster.nodes.length), 'a partition needs its journals')
@@ -50,7 +58,7 @@ export async function killWhileJournaling (t: Test, brokers: Installation, root:
  * A kill leaves unsynced writes in the page cache, so a broker that ignored journals would lose nothing. This erases
  * the last write of a ticket's segment. @returns false if that write did not go through the journal
  */
-function eraseLastWrite (format: typeof Format, ticketPath: string): boolean {
+function eraseLastWrite (format: ReleasedFormat, ticketPath: string): boolean {
   const { journalId, number } = format.ticketsOf([basename(ticketPath)])[0]!
   const journal = readFileSync(format.journalPath(join(ticketPath, '../../../meta'), journalId, 0))
   const last = [...format.recordsOf(journal, format.saltOf(journalId), 0)]

@@ -1,6 +1,6 @@
 /** Opens the stored folders of three secured brokers, and checks all that they hold. */
 import type { Test } from 'tap'
-import { clusterPort } from '../../../src/backup/cluster/cluster-port.ts'
+import { clusterIo } from '../../../src/backup/cluster/cluster-io.ts'
 import { RunningCluster } from '../../../src/backup/cluster/running-cluster.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
@@ -18,7 +18,7 @@ export const three = archive.readJson<Holds<Handles> & { readonly busyCount: num
 
 async function notedBackups ({ options }: Clients): Promise<string[]> {
   const cluster = new Cluster(clusterAt(options))
-  const { notes } = await new RunningCluster(clusterPort(cluster)).describe().finally(() => cluster.close())
+  const { notes } = await new RunningCluster(clusterIo(cluster)).describe().finally(() => cluster.close())
   return notes.map(({ id }) => id)
 }
 

@@ -2,7 +2,7 @@
 import { globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { Test } from 'tap'
-import { recordsOf, saltOf, ticketsOf } from '../../../src/storage/log/journal/journal-format.ts'
+import { recordsOf, saltOf, dirtyMarkersOf } from '../../../src/storage/log/journal/journal-format.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { batchOf, createTopic, fetchFrom, partitionsOf, readAll } from '../../broker/requests.ts'
@@ -69,12 +69,12 @@ export function eraseJournaled (dataDir: string): number {
     const [, id, index] = basename(path).split('-')
     return [...recordsOf(readFileSync(path), saltOf(id!), Number(index))].map(({ groups }) => groups)
   })
-  for (const ticket of globSync(join(dataDir, 'topics/*/*.ticket'))) {
-    const { number } = ticketsOf([basename(ticket)])[0]!
-    const path = ticket.replace(/-\w+-\d+\.ticket$/, '.log')
+  for (const marker of globSync(join(dataDir, 'topics/*/*.ticket'))) {
+    const { number } = dirtyMarkersOf([basename(marker)])[0]!
+    const path = marker.replace(/-\w+-\d+\.ticket$/, '.log')
     const segment = readFileSync(path)
-    for (const { ticketNumber, position, bytes } of records.flat()) {
-      if (ticketNumber === number) segment.fill(0, position, position + bytes)
+    for (const { markerNumber, position, bytes } of records.flat()) {
+      if (markerNumber === number) segment.fill(0, position, position + bytes)
     }
     writeFileSync(path, segment)
   }

@@ -1,6 +1,6 @@
 /**
  * A release stores everything twice, each time under another prefix of all names, and is restarted in between. The
- * early copy is in snapshots and files of rows; the late one is replayed from the logs.
+ * early copy is in snapshots and `.rows` files; the late one is replayed from the logs.
  *
  * Today's brokers first run at the date of the writing, where clients go on with what they had begun, and then two days
  * later, when all that waited is due.

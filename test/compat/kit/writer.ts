@@ -10,7 +10,7 @@ import { storeCopies, type Writing } from './copies.ts'
 import { install, type Installation } from './installation.ts'
 import { quickRetention, type Threshold } from './thresholds.ts'
 
-/** With these, brokers write snapshots, files of rows and files of aborted transactions at once. */
+/** With these, brokers write snapshots, `.rows` files and files of aborted transactions at once. */
 export const earlyFiles: readonly Threshold[] = [
   ['/src/replica/log-trimming.ts', 'Math.max(this.#bytesMin, 4 * stateBytes)', '1'],
   ['/pending/log-replay.ts', 'unsavedBytesMax: 1 << 20', 'unsavedBytesMax: 1'],

@@ -71,7 +71,7 @@ async function listen (t: Test, kit: NetworkKit): Promise<number> {
       total: (metric, index) => kit.metrics.at(metric, index)
     },
     {
-      port: new JobsLeader(kit.kafka.gateway, seededRandom(1), silentLogger),
+      io: new JobsLeader(kit.kafka.gateway, seededRandom(1), silentLogger),
       memory: kit.kafka.gateway.memory,
       metrics: kit.metrics,
       logger: silentLogger

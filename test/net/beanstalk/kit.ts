@@ -6,11 +6,15 @@ import net from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { remoteJobKinds } from '../../../src/actors/partition/jobs/remote-kinds.ts'
 import type { ActorId } from '../../../src/base/ids.ts'
-import { createMetrics, MetricRow } from '../../../src/runtime/metrics/metrics.ts'
+import { createMetrics, ThreadCounters } from '../../../src/runtime/metrics/metrics.ts'
 import { openLog } from '../../../src/base/logging/logger.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
-import { JobsServer, type JobsServerOptions, type JobsServerParts } from '../../../src/net/beanstalk/jobs-server.ts'
-import type { JobsPort } from '../../../src/net/beanstalk/jobs-port.ts'
+import {
+  JobsServer,
+  type JobsServerOptions,
+  type JobsServerDependencies
+} from '../../../src/net/beanstalk/jobs-server.ts'
+import type { JobsIo } from '../../../src/net/beanstalk/jobs-io.ts'
 import type { Flushable } from '../../../src/net/gateway/gateway.ts'
 import { MemoryBudget } from '../../../src/runtime/memory-budget.ts'
 import { Listener } from '../../../src/net/listener.ts'
@@ -76,14 +80,14 @@ function sent<M extends object> (message: M): M {
 
 /** @param isFar  the leader is on another broker: it looks at a question in a later turn */
 export async function startServer (
-  options: Partial<JobsServerOptions> & Pick<JobsServerParts, 'responses'> & { isFar?: boolean } = {}
+  options: Partial<JobsServerOptions> & Pick<JobsServerDependencies, 'responses'> & { isFar?: boolean } = {}
 ): Promise<TestServer> {
   const time = new VirtualTime()
   const { leader } = time
   let token = 0
   let willFlush = false
   const dirty: Flushable[] = []
-  const port: JobsPort = {
+  const io: JobsIo = {
     get now () {
       return time.now
     },
@@ -101,7 +105,7 @@ export async function startServer (
     nextToken: () => ++token,
     flushAtTurnEnd: session => {
       dirty.push(session)
-      port.turnEnd()
+      io.turnEnd()
     },
     turnEnd: () => {
       if (willFlush) return
@@ -113,7 +117,7 @@ export async function startServer (
       })
     }
   }
-  const row = new MetricRow(createMetrics(1), 0)
+  const counters = new ThreadCounters(createMetrics(1), 0)
   const server = new JobsServer(
     {
       connectionsMax: 100,
@@ -122,14 +126,14 @@ export async function startServer (
       uptimeSeconds: () => time.now / 1000,
       process: { id: '0123456789abcdef', host: { name: 'here', os: 'an os', platform: 'a platform' } },
       wallMs: () => time.now,
-      total: (metric, index) => row.at(metric, index),
+      total: (metric, index) => counters.at(metric, index),
       ...options
     },
     {
-      port,
+      io,
       memory: new MemoryBudget(),
       responses: options.responses,
-      metrics: row,
+      metrics: counters,
       logger: openLog({ level: 'silent', file: undefined }).logger
     }
   )

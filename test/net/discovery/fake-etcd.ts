@@ -1,8 +1,8 @@
 /** A fake etcd in virtual time. It can be down, or lose the response to a call that it has executed. */
-import type { EtcdPort, Lease } from '../../../src/net/discovery/etcd-client.ts'
+import type { EtcdIo, Lease } from '../../../src/net/discovery/etcd-client.ts'
 import type { World } from './world.ts'
 
-export class FakeEtcd implements EtcdPort {
+export class FakeEtcd implements EtcdIo {
   readonly world: World
   readonly keys = new Map<string, { readonly value: string, readonly lease: Lease | undefined }>()
   readonly leases = new Set<Lease>()

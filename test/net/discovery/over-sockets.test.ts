@@ -6,7 +6,7 @@ import { silentLogger } from '../../../src/base/logging/logger.ts'
 import { cryptoRandom, seededRandom } from '../../../src/base/prng.ts'
 import { findMembership } from '../../../src/net/discovery/find-membership.ts'
 import { discoveredOf, joinedOf, type Membership } from '../../../src/net/discovery/membership.ts'
-import type { DiscoveryListener, PeerCalls as PeerCallsPort } from '../../../src/net/discovery/peer-calls.ts'
+import type { DiscoveryListener, PeerCalls as PeerCallsIo } from '../../../src/net/discovery/peer-calls.ts'
 import { DataDirectory } from '../../../src/storage/disk/data-directory.ts'
 import { MemoryDisk } from '../../../src/storage/disk/memory-disk.ts'
 import { PeerCalls } from '../../../src/net/peers/peer-calls.ts'
@@ -34,7 +34,7 @@ t.test('three brokers found a cluster; a fourth finds it', async t => {
 
   const start = async (index: number): Promise<Found> => {
     const logger = keepLines(lines)
-    const calls: PeerCallsPort = new PeerCalls({
+    const calls: PeerCallsIo = new PeerCalls({
       transport: new SocketTransport({ assemblyBytesMax: 2 ** 20 }),
       scheduler: nodeScheduler,
       logger

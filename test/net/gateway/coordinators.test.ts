@@ -228,13 +228,13 @@ t.test("what concerns several groups is asked of each one's coordinator, once, a
   const ids = [groupIn(2), groupIn(3), groupIn(0), groupIn(1), groupIn(2, 1)]
   const codes = [NONE, NOT_COORDINATOR, NONE, NOT_COORDINATOR, NONE]
   const requests = [[2, [ids[0], ids[4]]], [0, [ids[2]]], [1, [ids[3]]]]
-  const rows = (groups: ReadonlyArray<{ groupId: string, errorCode: number }>): unknown =>
+  const entries = (groups: ReadonlyArray<{ groupId: string, errorCode: number }>): unknown =>
     groups.map(({ groupId, errorCode }) => [groupId, errorCode])
   const expected = ids.map((id, index) => [id, codes[index]])
-  t.same(rows((await client.call(describeGroups, 5, { groups: [...ids, ids[0]!] })).groups), expected)
-  t.same(rows((await client.call(deleteGroups, 2, { groupNames: ids })).results), expected)
+  t.same(entries((await client.call(describeGroups, 5, { groups: [...ids, ids[0]!] })).groups), expected)
+  t.same(entries((await client.call(deleteGroups, 2, { groupNames: ids })).results), expected)
   t.same(
-    rows((await client.call(offsetFetch, 8, { groups: ids.map(groupId => ({ groupId, topics: null })) })).groups),
+    entries((await client.call(offsetFetch, 8, { groups: ids.map(groupId => ({ groupId, topics: null })) })).groups),
     expected,
     'no other error makes a consumer ask again'
   )

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { screenOf, snapshotOf } from '../../../src/cli/top/top-view.ts'
-import { ranked, trafficRowsMax } from '../../../src/protocol/domain/traffic.ts'
+import { ranked, trafficEntriesMax } from '../../../src/protocol/domain/traffic.ts'
 import type { ConnectedClient } from '../../../src/net/gateway/connected-client.ts'
 import { handshakeMsMax, RecentTraffic, sourcesMax, trafficWindowMs } from '../../../src/net/gateway/recent-traffic.ts'
 import { TrafficMeter } from '../../../src/net/traffic-meter.ts'
@@ -22,7 +22,7 @@ t.test('traffic counts once, however reports and sweeps alternate, and for a min
   t.has(traffic.report('', trafficWindowMs - 1).users, [{ bytesIn: 130, bytesOut: 7, requests: 2, newConnections: 1 }])
   t.has(traffic.report('', trafficWindowMs).users, [{ bytesIn: 30, newConnections: 0 }])
   traffic.collect(client, 2 * trafficWindowMs)
-  t.same(traffic.report('', 2 * trafficWindowMs).users, [], 'an idle connection has no row')
+  t.same(traffic.report('', 2 * trafficWindowMs).users, [], 'an idle connection has no entry')
 })
 
 t.test('a connection counts only after its handshake, unless that never ends', async t => {
@@ -47,7 +47,7 @@ t.test('random client ids hide neither their user nor other heavy clients', asyn
   t.has(users[0], { principal: 'User:flood', clientId: null, bytesIn: ids * 1000, newConnections: ids })
   t.same(hosts[0], users[0])
   t.has(clients.slice(0, 2), [{ clientId: 'import' }, { clientId: 'reconnects', newConnections: ids / 10 }])
-  t.equal(clients.length, trafficRowsMax)
+  t.equal(clients.length, trafficEntriesMax)
   t.same(traffic.report('quiet', 0).clients, [], 'the table has forgotten a quiet client')
 })
 

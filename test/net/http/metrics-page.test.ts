@@ -1,5 +1,5 @@
 import t from 'tap'
-import { apiIndex, createMetrics, MetricRow, metrics } from '../../../src/runtime/metrics/metrics.ts'
+import { apiIndex, createMetrics, ThreadCounters, metrics } from '../../../src/runtime/metrics/metrics.ts'
 import type { GroupLags } from '../../../src/net/http/group-lines.ts'
 import { metricsPage } from '../../../src/net/http/metrics-page.ts'
 
@@ -19,7 +19,7 @@ const facts = {
 
 t.test('the page sums threads and shows them', async t => {
   const shared = createMetrics(3)
-  const [first, second] = [new MetricRow(shared, 1), new MetricRow(shared, 2)]
+  const [first, second] = [new ThreadCounters(shared, 1), new ThreadCounters(shared, 2)]
   first.add(metrics.requests, 3, apiIndex(0))
   second.add(metrics.requests, 4, apiIndex(0))
   second.add(metrics.requests, 1, apiIndex(10026))

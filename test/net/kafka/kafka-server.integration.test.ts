@@ -85,13 +85,13 @@ t.test('a long poll outlasts a move of its partition, also while no more can be 
   t.notOk(consumer.isClosed)
 })
 
-t.test('nobody watches for a client that left while its fetch was planned', async t => {
-  let watches = 0
+t.test('no subscription is made for a client that left while its fetch was planned', async t => {
+  let subscriptions = 0
   let planned: AnyMessage | undefined
   const kit = await NetworkKit.open(t, {
     react: (message, out) => {
       if (message.kind === 'fetch' && message.beyond < 0) planned = { ...message }
-      if (message.kind === 'fetch' && message.beyond >= 0) watches++
+      if (message.kind === 'fetch' && message.beyond >= 0) subscriptions++
       if (message.kind === 'plan') fetched(planned!, out)
     }
   })
@@ -112,7 +112,7 @@ t.test('nobody watches for a client that left while its fetch was planned', asyn
   client.close()
   await until(() => kit.kafka.connections.openExchanges === 0)
   kit.system.tell(partitionId, { kind: 'plan' } as AnyMessage)
-  t.equal(watches, 0)
+  t.equal(subscriptions, 0)
   t.equal(kit.system.stats().openAsks, 0)
 })
 

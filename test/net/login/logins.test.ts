@@ -1,7 +1,7 @@
 /** What the logins of a thread decide about passwords, tokens and certificates, with a clock that the test sets. */
 import { type JWTPayload, SignJWT, UnsecuredJWT } from 'jose'
 import t from 'tap'
-import { createMetrics, MetricRow, metrics } from '../../../src/runtime/metrics/metrics.ts'
+import { createMetrics, ThreadCounters, metrics } from '../../../src/runtime/metrics/metrics.ts'
 import type { PeerCertificate } from '../../../src/net/client-socket.ts'
 import { SecurityCache } from '../../../src/net/gateway/security-cache.ts'
 import { type LoginResult, Logins, type SaslStep } from '../../../src/net/login/logins.ts'
@@ -30,7 +30,7 @@ class Kit {
     jwks: issuer.keySet,
     jwksLoadedAtMs: Date.now()
   })
-  readonly metrics = new MetricRow(createMetrics(1), 0)
+  readonly metrics = new ThreadCounters(createMetrics(1), 0)
   readonly logins: Logins
   readonly failures: Array<string | undefined> = []
   readonly sleeps: number[] = []

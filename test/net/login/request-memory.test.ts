@@ -45,23 +45,23 @@ t.test("a share ends with its principal's last connection", async t => {
   t.not(memory.join('a'), share)
 })
 
-t.test('a buffer from before the login goes back to the pool of strangers', async t => {
+t.test('a buffer from before the login goes back to the pool of unauthenticated connections', async t => {
   const memory = new RequestMemory(64 * kib)
-  const connection = new ConnectionMemory(memory.strangers)
+  const connection = new ConnectionMemory(memory.unauthenticated)
   const before = connection.acquire(16 * kib)!
   connection.pool = memory.join('a')
   const after = connection.acquire(8 * kib)!
-  t.same([memory.strangers.lentBytes, memory.whole.lentBytes], [16 * kib, 8 * kib])
+  t.same([memory.unauthenticated.lentBytes, memory.whole.lentBytes], [16 * kib, 8 * kib])
   for (const buffer of [before, after]) connection.release(buffer)
-  t.same([memory.strangers.lentBytes, memory.whole.lentBytes], [0, 0])
+  t.same([memory.unauthenticated.lentBytes, memory.whole.lentBytes], [0, 0])
 })
 
-t.test('strangers that hold all their memory do not block a usual login message', async t => {
-  const { strangers } = new RequestMemory(64 * kib)
-  for (let count = 0; count < 64; count++) strangers.acquire(60 * kib)
-  t.equal(strangers.acquire(60 * kib), undefined)
-  const buffer = strangers.acquire(3 * kib)
+t.test('unauthenticated connections that hold all their memory do not block a usual login message', async t => {
+  const { unauthenticated } = new RequestMemory(64 * kib)
+  for (let count = 0; count < 64; count++) unauthenticated.acquire(60 * kib)
+  t.equal(unauthenticated.acquire(60 * kib), undefined)
+  const buffer = unauthenticated.acquire(3 * kib)
   t.ok(buffer)
-  strangers.release(buffer!)
-  t.equal(strangers.lentBytes, 64 * 64 * kib)
+  unauthenticated.release(buffer!)
+  t.equal(unauthenticated.lentBytes, 64 * 64 * kib)
 })

@@ -11,9 +11,9 @@ const host = '127.0.0.1'
 
 /** A broker that echoes frames. */
 async function broker (t: Test, mode: LinkMode, ...secrets: number[]) {
-  const parts = transportOf(mode, { secrets })
+  const dependencies = transportOf(mode, { secrets })
   const accepted: Recorder[] = []
-  const listener = await parts.transport.listen({ host, port: 0, reusePort: false }, connection => {
+  const listener = await dependencies.transport.listen({ host, port: 0, reusePort: false }, connection => {
     const recorder = Object.assign(new Recorder(), { connection })
     recorder.onFrame = () => connection.write([frame(8, 2)])
     accepted.push(recorder)
@@ -26,13 +26,13 @@ async function broker (t: Test, mode: LinkMode, ...secrets: number[]) {
   /** Resolves when the link has carried a frame each way, or has ended. */
   const dial = async ({ port }: { port: number }): Promise<Recorder> => {
     const link = new Recorder()
-    link.connection = parts.transport.connect({ host, port }, link)
+    link.connection = dependencies.transport.connect({ host, port }, link)
     await until(() => link.isOpen || link.end !== undefined)
     await works(link)
     return link
   }
-  const setSecrets = (...fills: number[]): void => parts.files.update({ clusterSecrets: fills.map(secretOf) })
-  return { ...parts, port: listener.port, accepted, dial, setSecrets }
+  const setSecrets = (...fills: number[]): void => dependencies.files.update({ clusterSecrets: fills.map(secretOf) })
+  return { ...dependencies, port: listener.port, accepted, dial, setSecrets }
 }
 
 async function works (link: Recorder): Promise<boolean> {

@@ -1,8 +1,8 @@
 import t from 'tap'
 import type { MemberId } from '../../../src/base/ids.ts'
-import { Liveness, livenessPace } from '../../../src/net/peers/liveness.ts'
+import { Liveness, livenessTiming } from '../../../src/net/peers/liveness.ts'
 
-const { beatMs } = livenessPace
+const { beatMs } = livenessTiming
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

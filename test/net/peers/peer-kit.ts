@@ -11,7 +11,7 @@ import type { Outage } from '../../../src/replication/replica/link-messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import type { ActorId, RaftGroupKey, MemberId, NodeId, ThreadIndex } from '../../../src/base/ids.ts'
 import { silentLogger, type Logger } from '../../../src/base/logging/logger.ts'
-import { createMetrics, type Metric, MetricRow } from '../../../src/runtime/metrics/metrics.ts'
+import { createMetrics, type Metric, ThreadCounters } from '../../../src/runtime/metrics/metrics.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { peerLimits, type PeerLinksOptions } from '../../../src/net/peers/peer-links-options.ts'
 import { PeerLinks } from '../../../src/net/peers/peer-links.ts'
@@ -71,7 +71,7 @@ export interface BrokerOptions {
 
 export class Broker {
   readonly member: MemberId
-  readonly metrics = new MetricRow(createMetrics(2), 1)
+  readonly metrics = new ThreadCounters(createMetrics(2), 1)
   readonly events: RuntimeEvent[] = []
   readonly lines: Line[] = []
   /** Of the present lives, by thread. */

@@ -111,13 +111,13 @@ t.test('the log names lookups that are slow or fail, until the broker stops', as
 
 for (const [near, far] of [['off', 'off'], ['on', 'on'], ['migrate', 'off']] as const) {
   t.test(`a socket connects to the known addresses, from security ${near} to ${far}`, async t => {
-    const parts = {
+    const dependencies = {
       resolveHost: async () => ['::ffff:127.0.0.1', '127.0.0.1'],
       scheduler: nodeScheduler,
       logger: silentLogger
     }
     const [caller, callee] = [near, far].map(mode =>
-      new PeerCalls({ ...parts, transport: transportOf(mode).transport })
+      new PeerCalls({ ...dependencies, transport: transportOf(mode).transport })
     )
     const { port, close } = await callee!.listen({ host: '127.0.0.1', port: 0 }, () => ({ nodeName: 'b' }))
     t.teardown(close)

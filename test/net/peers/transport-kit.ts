@@ -5,14 +5,14 @@ import { SocketTransport } from '../../../src/net/peers/socket-transport.ts'
 import type { CloseReason, FrameConnection, FrameHandler } from '../../../src/net/peers/transport.ts'
 import type { InsecureConnection } from '../../../src/security/audit.ts'
 import { SecurityFiles } from '../../../src/security/security-files.ts'
-import { tlsParts } from '../tls/parts.ts'
+import { tlsDependencies } from '../tls/dependencies.ts'
 
 export type LinkMode = 'off' | 'migrate' | 'on'
 
 export const secretOf = (fill: number): Uint8Array => new Uint8Array(32).fill(fill)
 
 export function transportOf (mode: LinkMode, { secrets = [1], stalledMs = 10_000 } = {}) {
-  const parts = { ...tlsParts(), files: new SecurityFiles({ clusterSecrets: secrets.map(secretOf) }) }
+  const dependencies = { ...tlsDependencies(), files: new SecurityFiles({ clusterSecrets: secrets.map(secretOf) }) }
   const transport = new SocketTransport({ assemblyBytesMax: 64 << 20, stalledMs })
   /** The open links that were reported as plaintext. */
   const insecure = new Set<InsecureConnection>()
@@ -22,8 +22,10 @@ export function transportOf (mode: LinkMode, { secrets = [1], stalledMs = 10_000
       return () => insecure.delete(connection)
     }
   }
-  if (mode !== 'off') transport.secure(new LinkSecurity({ allowsPlaintext: mode === 'migrate' }, { ...parts, audit }))
-  return { ...parts, transport, insecure }
+  if (mode !== 'off') {
+    transport.secure(new LinkSecurity({ allowsPlaintext: mode === 'migrate' }, { ...dependencies, audit }))
+  }
+  return { ...dependencies, transport, insecure }
 }
 
 export class Recorder implements FrameHandler {

@@ -13,14 +13,14 @@ import { limitChains } from '../../../src/runtime/linux/chain-limits.ts'
 import type { Channel } from '../../../src/net/client-socket.ts'
 import { openSocket } from '../../../src/net/node-sockets.ts'
 import { Listener } from '../../../src/net/listener.ts'
-import { Acceptor, acceptorLimits, type AcceptorParts } from '../../../src/net/tls/acceptor.ts'
+import { Acceptor, acceptorLimits, type AcceptorDependencies } from '../../../src/net/tls/acceptor.ts'
 import { ClientPorts } from '../../../src/net/tls/client-ports.ts'
 import { readingMax } from '../../../src/net/tls/handshake-queue.ts'
 import { commonNameOf, subjectOf } from '../../../src/net/tls/subject.ts'
 import { noAudit } from '../../../src/security/audit.ts'
 import { SecurityFiles, type TlsFiles } from '../../../src/security/security-files.ts'
 import { until } from '../../support/until.ts'
-import { tlsParts } from './parts.ts'
+import { tlsDependencies } from './dependencies.ts'
 import { selfSigned } from './self-signed.ts'
 
 const authority = await Authority.create()
@@ -31,14 +31,14 @@ const [broker, alice] = [await serverIdentity(), await authority.issue({ commonN
 const revoking = async (cert: string): Promise<TlsFiles['crl']> =>
   (await parseTrust(new Map([['crl.pem', Buffer.from(await authority.revocationList([cert]))]]), false)).lists
 
-type Options = Partial<ListenerConfig> & Pick<AcceptorParts, 'descriptorShortage'> & { connectionsMax?: number }
+type Options = Partial<ListenerConfig> & Pick<AcceptorDependencies, 'descriptorShortage'> & { connectionsMax?: number }
 
 /** A port whose protocol echoes. */
 async function setUp (t: Test, { connectionsMax = 100, descriptorShortage, ...listener }: Options = {}) {
-  const parts = tlsParts()
+  const dependencies = tlsDependencies()
   const files = new SecurityFiles({ tls: { ...broker, ca: [ca], crl: [], certificates: [] } })
-  const acceptor = new Acceptor({ ...parts, descriptorShortage }, { ...acceptorLimits, connectionsMax })
-  const policy = new ClientPorts({ ...parts, files, audit: noAudit, limitChains })
+  const acceptor = new Acceptor({ ...dependencies, descriptorShortage }, { ...acceptorLimits, connectionsMax })
+  const policy = new ClientPorts({ ...dependencies, files, audit: noAudit, limitChains })
     .portOf({ name: 'main', protocol: 'kafka', tls: 'required', certificate: false, ...listener })
   const channels: Channel[] = []
   const shared = new Uint8Array(1000)
@@ -68,7 +68,7 @@ async function setUp (t: Test, { connectionsMax = 100, descriptorShortage, ...li
     acceptor.close()
   })
   return {
-    ...parts,
+    ...dependencies,
     acceptor,
     channels,
     plain: (localAddress = '127.0.0.1') => keep(net.connect({ ...at, localAddress })),
@@ -88,7 +88,7 @@ async function echo (socket: net.Socket, text = 'ping'): Promise<string | undefi
 }
 
 t.test('an optional port serves TLS and plaintext, each from its first byte', async t => {
-  const { plain, secure, channels, metrics: row } = await setUp(t, { tls: 'optional' })
+  const { plain, secure, channels, metrics: counters } = await setUp(t, { tls: 'optional' })
   const long = 'abcdefg'.repeat(1000)
   t.equal(await echo(plain(), long), long)
   for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
@@ -97,15 +97,15 @@ t.test('an optional port serves TLS and plaintext, each from its first byte', as
     t.match([client.getProtocol(), client.getCipher().standardName], [maxVersion, /AES_128_GCM/])
   }
   t.strictSame(channels, [{ isTls: false }, { isTls: true }, { isTls: true }])
-  t.equal(row.at(metrics.tlsHandshakes), 2)
+  t.equal(counters.at(metrics.tlsHandshakes), 2)
 })
 
 t.test('where TLS is required, plaintext passes only as an HTTP request that could be a probe', async t => {
-  const { plain, channels, lines, metrics: row } = await setUp(t)
+  const { plain, channels, lines, metrics: counters } = await setUp(t)
   t.equal(await echo(plain(), '\0\0\0\x10'), '\x15\x03\x03\0\x02\x02P', 'a Kafka client gets a TLS alert')
   t.equal(await echo(plain(), 'POST /api'), undefined)
   t.match(lines, [/the listener main requires TLS.*SASL_SSL/])
-  t.equal(row.at(metrics.tlsRejections), 2)
+  t.equal(counters.at(metrics.tlsRejections), 2)
   t.equal(await echo(plain(), 'GET /health'), 'GET /health')
   t.strictSame(channels, [{ isTls: false }])
   const jobs = await setUp(t, { protocol: 'jobs' })

@@ -15,7 +15,7 @@ import { withUnpacked } from '../../../src/protocol/record/codecs/unpack.ts'
 import { Codec, compress, decompress } from '../../../src/protocol/record/compression.ts'
 import { encodeRecords, frameBatch, type RecordInput } from '../../../src/protocol/record/records.ts'
 import { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
-import { closeSegment, compact, directory, keyed, rowsOf, stored } from '../../storage/log/compaction-kit.ts'
+import { closeSegment, compact, directory, keyed, recordsIn, stored } from '../../storage/log/compaction-kit.ts'
 import { LogHost } from '../../storage/log/kit.ts'
 import { failOnce, noMemory } from './failing-codec.ts'
 
@@ -48,7 +48,7 @@ for (const [name, code, message] of shortages) {
     t.match(await compact(host), { state: 'failed' })
     await compact(host)
     await compact(host, { purgeBelow: 2 })
-    t.same(rowsOf(await stored(host, disk)), [])
+    t.same(recordsIn(await stored(host, disk)), [])
   })
 
   t.test(`a producer's batch is not called invalid (${name})`, async t => {

@@ -184,7 +184,7 @@ t.test('5.2: an answer counts once, however often it comes', async t => {
 
 t.test('5.2: one vote in a term, to who asks first, and again to the same', async t => {
   const { raft } = new Group([1, 2, 3], clockless).at(1)
-  const member = raft.port as Member
+  const member = raft.io as Member
   const granted = (from: number): boolean => {
     raft.step(voteFor(from, 1, 1))
     return (responses(member)[0] as { granted: boolean }).granted

@@ -49,7 +49,7 @@ t.test('a follower hands nothing over until its log is durable', async t => {
   t.match(handoverOf(group.at(2).raft), { endOffset: 2, highWatermark: 1 })
 })
 
-t.test('nothing is handed over during a transfer, an election, amnesia or a disk failure', async t => {
+t.test('nothing is handed over during a transfer, an election, log loss or a disk failure', async t => {
   const group = led()
   group.at(1).raft.leading!.transfer(id(2))
   t.notOk(group.at(1).move())
@@ -57,7 +57,7 @@ t.test('nothing is handed over during a transfer, an election, amnesia or a disk
   t.notOk(group.at(2).move())
   group.at(3).failDisk()
   t.notOk(group.at(3).move())
-  group.at(3).restart({ amnesia: 'maybe' })
+  group.at(3).restart({ logLoss: 'maybe' })
   t.notOk(group.at(3).move())
 })
 

@@ -14,7 +14,7 @@ function leading ({ end = 10, announced = [] as MemberId[], lagTicksMax = 60, is
     inSync: Object.assign(new InSyncSet(lagTicksMax), { announced }),
     highWatermark: at(end),
     log: { endOffset: at(end), writable: true },
-    port: { isUnfit: (_: MemberId): boolean => false },
+    io: { isUnfit: (_: MemberId): boolean => false },
     timing: { heartbeatTicks: 2, electionTicks: 10 },
     isDown: () => isDown
   }
@@ -100,9 +100,9 @@ t.test('a follower is dependable if it is in sync, can append, and is on a fit b
   const own = (announced: MemberId[]): boolean =>
     isDependable({ ...raft, inSync: Object.assign(raft.inSync, { announced }) })
   t.same([own([]), own([one]), own([two]), standing.isDependable], [true, true, false, true])
-  raft.port.isUnfit = () => true
+  raft.io.isUnfit = () => true
   t.same([own([]), standing.isDependable], [false, false])
-  raft.port.isUnfit = () => false
+  raft.io.isUnfit = () => false
   raft.log.writable = false
   standing.leave()
   t.same([own([]), standing.isDependable], [false, false])

@@ -17,7 +17,7 @@ export interface Seen {
   readonly term: number
   readonly highWatermark: number
   readonly configuration: Configuration
-  readonly amnesia: boolean
+  readonly hasLogLoss: boolean
   /** The start of an established leader's term. Clients are told that no older entry follows it. */
   readonly finalStart: number
   readonly start: number
@@ -48,7 +48,7 @@ export function see ({ self, raft, log }: Member): Seen {
     term: raft.term,
     highWatermark: raft.highWatermark,
     configuration: raft.configurations.current,
-    amnesia: raft.amnesia,
+    hasLogLoss: raft.hasLogLoss,
     finalStart: raft.leading?.established === true && !raft.isOnlyVoter ? raft.leading.termStart : 0,
     start: startOffset,
     durable: durableEnd,
@@ -120,10 +120,10 @@ function couldLose (members: readonly Seen[], batch: Batch): boolean {
 
 function couldWin (members: readonly Seen[], isMeant: (member: Seen) => boolean): boolean {
   return members.some(member => {
-    if (!isMeant(member) || member.amnesia || !isVoter(member.configuration, member.id)) return false
+    if (!isMeant(member) || member.hasLogLoss || !isVoter(member.configuration, member.id)) return false
     return hasQuorum(member.configuration, id => {
       const voter = members.find(other => other.id === id)
-      return voter !== undefined && !voter.amnesia && isUpToDate(member.tip, voter.durableTip)
+      return voter !== undefined && !voter.hasLogLoss && isUpToDate(member.tip, voter.durableTip)
     })
   })
 }

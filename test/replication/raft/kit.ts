@@ -8,7 +8,7 @@ import { type Configuration, noMember, votersOnly } from '../../../src/replicati
 import { type ConfigurationEntry, Configurations } from '../../../src/replication/raft/configurations.ts'
 import { handoverOf } from '../../../src/replication/raft/handover.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
-import type { LogSnapshot, RaftLinks, RaftPort } from '../../../src/replication/raft/ports.ts'
+import type { LogSnapshot, RaftLinks, RaftIo } from '../../../src/replication/raft/io.ts'
 import { Raft } from '../../../src/replication/raft/raft.ts'
 import type { RaftLimits, RaftTiming } from '../../../src/replication/raft/options.ts'
 import { type Batch, type BatchKind, batchOf, makeBatch, MemoryLog } from './memory-log.ts'
@@ -62,7 +62,7 @@ export const defaultOptions: MemberOptions = {
   machine: { Raft, Configurations }
 }
 
-export class Member implements RaftPort {
+export class Member implements RaftIo {
   readonly self: MemberId
   options: MemberOptions
   log = new MemoryLog()
@@ -89,7 +89,7 @@ export class Member implements RaftPort {
     this.raft = this.start(this.log.startOffset)
   }
 
-  start (highWatermark: Offset, amnesia?: 'maybe' | 'surely'): Raft {
+  start (highWatermark: Offset, logLoss?: 'maybe' | 'surely'): Raft {
     const { timing, limits, machine } = this.options
     const entries = [
       this.base,
@@ -103,14 +103,14 @@ export class Member implements RaftPort {
     return new machine.Raft({
       self: this.self,
       log: this.log,
-      port: this,
+      io: this,
       configurations,
       term: Math.max(this.saved.term, this.log.lastTerm) as Term,
       vote: this.log.lastTerm > this.saved.term ? noMember : this.saved.vote,
       highWatermark: single ? this.log.durableEnd : highWatermark,
       timing,
       limits,
-      amnesia
+      logLoss
     })
   }
 
@@ -128,7 +128,7 @@ export class Member implements RaftPort {
     this.saving = { term, vote }
   }
 
-  edition (): undefined {
+  compactionGeneration (): undefined {
     return undefined
   }
   accepts (): boolean {
@@ -137,7 +137,7 @@ export class Member implements RaftPort {
   maySeal (): boolean {
     return this.options.seals === true
   }
-  isAmnesiaNoted (): boolean {
+  isLogLossMarked (): boolean {
     return false
   }
   stray (offset: Offset): void {
@@ -306,10 +306,10 @@ export class Member implements RaftPort {
 
   /**
    * Comes back with what is on disk.
-   * @param lost  with `amnesia`: what the disk had not really kept, from there on
+   * @param lost  with `logLoss`: what the disk had not really kept, from there on
    */
   restart (
-    options: { readonly amnesia?: 'maybe' | 'surely', readonly lost?: Offset, readonly highWatermark?: Offset } = {}
+    options: { readonly logLoss?: 'maybe' | 'surely', readonly lost?: Offset, readonly highWatermark?: Offset } = {}
   ): void {
     const { log } = this
     this.crashed = false
@@ -319,7 +319,7 @@ export class Member implements RaftPort {
     log.cutTo(Math.min(log.durableEnd, options.lost ?? log.durableEnd) as Offset)
     log.writable = true
     log.full = false
-    this.raft = this.start(options.highWatermark ?? log.startOffset, options.amnesia)
+    this.raft = this.start(options.highWatermark ?? log.startOffset, options.logLoss)
   }
 
   /**

@@ -1,4 +1,4 @@
-/** Leadership transfer and ReadIndex (3.10 and 6.4 of Ongaro's thesis), sleeping groups, and voters with amnesia. */
+/** Leadership transfer and ReadIndex (3.10 and 6.4 of Ongaro's thesis), sleeping groups, and voters with log loss. */
 import t from 'tap'
 import type { MemberId, Offset, Term } from '../../../src/base/ids.ts'
 import { isJoint } from '../../../src/replication/raft/configuration.ts'
@@ -299,7 +299,7 @@ t.test('the leader of a group that sleeps restarts, and nobody tells the others:
   group.run(40)
   t.ok(group.leader)
   const lost = asleep()
-  lost.at(1).restart({ amnesia: 'surely', lost: 0 as Offset })
+  lost.at(1).restart({ logLoss: 'surely', lost: 0 as Offset })
   lost.run(60)
   t.ok(lost.leader !== undefined && lost.leader.self !== 1, 'also when it cannot lead itself')
   t.equal(lost.at(1).raft.leader, lost.leader!.self)
@@ -350,12 +350,12 @@ function vote (group: Group, from: number, to: number): unknown {
   return group.at(to).sent.splice(0)
 }
 
-function withAmnesia (how: 'maybe' | 'surely', lost = 1): { group: Group, member: Member } {
+function withLogLoss (how: 'maybe' | 'surely', lost = 1): { group: Group, member: Member } {
   const group = led()
   for (const text of ['b', 'c']) group.at(1).propose(text)
   group.settle()
   group.at(2).crash()
-  group.at(2).restart({ amnesia: how, lost: lost as Offset })
+  group.at(2).restart({ logLoss: how, lost: lost as Offset })
   return { group, member: group.at(2) }
 }
 
@@ -371,7 +371,7 @@ function ledWithout3 (): Group {
 
 t.test('a voter that may have forgotten votes for nobody, and does not try to lead', async t => {
   for (const how of ['maybe', 'surely'] as const) {
-    const { group, member } = withAmnesia(how)
+    const { group, member } = withLogLoss(how)
     t.match(vote(group, 1, 2), [{ kind: 'pre-voted', granted: false }])
     member.raft.step({
       kind: 'vote',
@@ -390,16 +390,16 @@ t.test('a voter that may have forgotten votes for nobody, and does not try to le
 })
 
 t.test('it votes again once it holds everything that was committed, on disk', async t => {
-  const { group, member } = withAmnesia('surely')
+  const { group, member } = withLogLoss('surely')
   group.run(4, message => message.kind !== 'append-entries' || message.batches.length === 0 || message.to !== 2)
-  t.ok(member.raft.amnesia)
+  t.ok(member.raft.hasLogLoss)
   group.run(6)
   t.equal(member.log.durableEnd, 3)
-  t.notOk(member.raft.amnesia)
+  t.notOk(member.raft.hasLogLoss)
 })
 
 t.test('what a new leader calls committed is not the whole of it before it has committed itself', async t => {
-  const { group, member } = withAmnesia('surely')
+  const { group, member } = withLogLoss('surely')
   group.at(1).restart()
   group.at(1).raft.campaign()
   group.settle(message => without(2)(message) && !(message.kind === 'append-entries' && message.batches.length > 0))
@@ -409,23 +409,23 @@ t.test('what a new leader calls committed is not the whole of it before it has c
     group.tick(1)
     group.settle(message => without(3)(message) && !(message.kind === 'append-entries' && message.batches.length > 0))
   }
-  t.ok(member.raft.amnesia, "everything below the leader's mark is here, and that says nothing")
+  t.ok(member.raft.hasLogLoss, "everything below the leader's mark is here, and that says nothing")
   group.run(20)
-  t.notOk(member.raft.amnesia)
+  t.notOk(member.raft.hasLogLoss)
 })
 
 t.test('an idle group: it may vote again when the leader says that all is committed', async t => {
-  const { group, member } = withAmnesia('surely', 3)
+  const { group, member } = withLogLoss('surely', 3)
   group.run(60)
-  t.notOk(member.raft.amnesia)
+  t.notOk(member.raft.hasLogLoss)
   t.same(sleepers(group), [1, 2, 3])
 })
 
-t.test('if a majority without amnesia cannot decide, a voter with amnesia votes for the longest log in it', async t => {
+t.test('if a majority without log loss cannot decide, a voter with log loss votes for the longest log in it', async t => {
   const group = ledWithout3()
   for (const one of [1, 2, 3]) group.at(one).crash()
   group.at(1).restart()
-  group.at(2).restart({ amnesia: 'maybe', lost: 1 as Offset })
+  group.at(2).restart({ logLoss: 'maybe', lost: 1 as Offset })
   group.at(3).restart()
   // What was committed is on member 1 alone, which hears nobody else who may vote for it.
   const apart = (message: RaftMessage): boolean => !(message.from === 3 && message.to === 1)
@@ -439,7 +439,7 @@ t.test('if a majority without amnesia cannot decide, a voter with amnesia votes 
   t.same([...new Set(leaders)], [undefined, 1])
   group.run(80)
   t.equal(group.at(1).raft.role, 'leader')
-  t.notOk(group.at(2).raft.amnesia)
+  t.notOk(group.at(2).raft.hasLogLoss)
 })
 
 t.test('a majority needs the vote of one that may have forgotten, by a change that it has forgotten too', async t => {
@@ -450,21 +450,21 @@ t.test('a majority needs the vote of one that may have forgotten, by a change th
   group.at(3).crash()
   group.at(1).crash()
   group.at(1).restart()
-  group.at(3).restart({ amnesia: 'maybe', lost: 1 as Offset })
+  group.at(3).restart({ logLoss: 'maybe', lost: 1 as Offset })
   t.notOk(isJoint(group.at(3).raft.configurations.current))
   group.run(200)
   t.ok([1, 2].includes(group.leader!.self))
-  t.notOk(group.at(3).raft.amnesia)
+  t.notOk(group.at(3).raft.hasLogLoss)
 })
 
-t.test('waiting does not end the amnesia of a partitioned voter', async t => {
+t.test('waiting does not end the log loss of a partitioned voter', async t => {
   const group = ledWithout3()
   group.at(2).crash()
   group.at(1).crash()
-  group.at(2).restart({ amnesia: 'maybe', lost: 1 as Offset })
+  group.at(2).restart({ logLoss: 'maybe', lost: 1 as Offset })
   for (let i = 0; i < 500; i++) group.at(2).raft.tick()
-  t.ok(group.at(2).raft.amnesia)
-  // Its doubt begins to end now, in time for who holds what was committed.
+  t.ok(group.at(2).raft.hasLogLoss)
+  // Its log loss begins to end now, in time for who holds what was committed.
   group.run(60)
   t.equal(group.leader, undefined)
   group.at(1).restart()
@@ -472,15 +472,15 @@ t.test('waiting does not end the amnesia of a partitioned voter', async t => {
   t.equal(group.at(1).raft.role, 'leader')
 })
 
-t.test('if all voters have amnesia, they continue after some timeouts, except one that has certainly lost entries', async t => {
+t.test('if all voters have log loss, they continue after some timeouts, except one that has certainly lost entries', async t => {
   const group = led()
-  for (const one of [1, 2, 3]) group.at(one).restart({ amnesia: 'maybe' })
+  for (const one of [1, 2, 3]) group.at(one).restart({ logLoss: 'maybe' })
   group.run(60)
   t.equal(group.leader, undefined)
   group.run(120)
   t.ok(group.leader)
   const lost = led()
-  for (const one of [1, 2, 3]) lost.at(one).restart({ amnesia: 'surely' })
+  for (const one of [1, 2, 3]) lost.at(one).restart({ logLoss: 'surely' })
   lost.run(400)
   t.equal(lost.leader, undefined)
 })
@@ -498,21 +498,21 @@ t.test('3.10: asked again and again it ends all the same, and batches are taken 
   t.equal(group.at(1).raft.role, 'leader')
 })
 
-t.test('a voter whose amnesia only timed out does not lead while one with a longer log campaigns', async t => {
+t.test('a voter whose log loss only timed out does not lead while one with a longer log campaigns', async t => {
   const group = new Group([1, 2, 3])
   group.elect(1)
   for (const text of ['a', 'b']) group.at(1).propose(text)
   group.settle(without(3))
   t.equal(group.at(1).raft.highWatermark, 2, 'with what 2 is about to lose')
   group.at(1).restart()
-  group.at(2).restart({ amnesia: 'maybe', lost: 1 as Offset })
-  // 1 and 3, which have forgotten nothing, do not reach each other; and what 1 asks does not arrive just when the doubt
+  group.at(2).restart({ logLoss: 'maybe', lost: 1 as Offset })
+  // 1 and 3, which have forgotten nothing, do not reach each other; and what 1 asks does not arrive just when the wait
   // ends.
   const reaches = ({ from, to }: RaftMessage): boolean => from + to !== 4
   group.run(90, reaches)
-  t.ok(group.at(2).raft.amnesia)
+  t.ok(group.at(2).raft.hasLogLoss)
   group.run(60, message => reaches(message) && message.from !== 1)
-  t.notOk(group.at(2).raft.amnesia)
+  t.notOk(group.at(2).raft.hasLogLoss)
   t.equal(group.leader, undefined)
   group.run(40, reaches)
   t.equal(group.leader?.self, 1, 'it gets this vote')
@@ -525,7 +525,7 @@ t.test('it leads in the end if the voter with the longer log falls silent', asyn
   for (const text of ['a', 'b']) group.at(1).propose(text)
   group.settle(without(3))
   group.at(1).restart()
-  group.at(2).restart({ amnesia: 'maybe', lost: 1 as Offset })
+  group.at(2).restart({ logLoss: 'maybe', lost: 1 as Offset })
   group.run(60, ({ from, to }) => from + to !== 4)
   group.at(1).crash()
   group.run(1000)

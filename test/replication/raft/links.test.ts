@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { MemberId } from '../../../src/base/ids.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
-import type { RaftLinks } from '../../../src/replication/raft/ports.ts'
+import type { RaftLinks } from '../../../src/replication/raft/io.ts'
 import { ThreadLinks } from '../../../src/replication/replica/pacing/thread-links.ts'
 import { Group, textsOf, unlimitedLinks } from './kit.ts'
 

@@ -418,7 +418,7 @@ function newcomer (target: readonly number[]): Group {
   for (let i = 0; i < 200; i++) group.at(1).propose('x')
   group.settle()
   group.add(2, votersOnly([]))
-  group.at(2).restart({ amnesia: 'surely' })
+  group.at(2).restart({ logLoss: 'surely' })
   group.at(1).raft.leading!.setTarget({ voters: ids(...target), learners: [] })
   return group
 }
@@ -448,7 +448,7 @@ t.test('a learner that may not vote yet is not promoted, because the group would
       const group = newcomer(target)
       for (let ticks = 0; ticks < 500 && !isJointNow(group); ticks++) tickUnderLoad(group)
       t.ok(isJointNow(group), 'also under load it comes to that')
-      t.notOk(group.at(2).raft.amnesia, 'and not before it votes')
+      t.notOk(group.at(2).raft.hasLogLoss, 'and not before it votes')
       group.bag = []
       if (accident === 'link') {
         for (let ticks = 0; ticks < 30; ticks++) {
@@ -469,14 +469,14 @@ t.test('a learner that may not vote yet is not promoted, because the group would
   }
 })
 
-t.test('a learner is not promoted before the end of its amnesia is durable', async t => {
+t.test('a learner is not promoted before the end of its log loss is durable', async t => {
   const group = newcomer([1, 2])
   const two = group.at(2)
-  two.isAmnesiaNoted = () => true
+  two.isLogLossMarked = () => true
   group.run(100)
-  t.notOk(two.raft.amnesia)
+  t.notOk(two.raft.hasLogLoss)
   t.equal(currentOf(group, 1), 'voters 1 learners 2')
-  two.isAmnesiaNoted = () => false
+  two.isLogLossMarked = () => false
   group.run(100)
   t.equal(currentOf(group, 1), 'voters 1,2', 'though nothing is written: the leader asks')
 })
@@ -487,7 +487,7 @@ t.test('an added replica that has lost its log and knows no member contacts thos
     group.at(1).propose('a')
     group.settle()
     group.add(4, votersOnly([]))
-    group.at(4).restart({ amnesia: 'surely' })
+    group.at(4).restart({ logLoss: 'surely' })
     setTarget(group, [1, 2, 4])
     group.run(60)
     if (leads === 4) {
@@ -496,12 +496,12 @@ t.test('an added replica that has lost its log and knows no member contacts thos
     }
     t.equal(group.leader!.self, leads)
     t.ok([1, 2, 4].every(member => group.at(member).raft.quiescent), 'all sleep')
-    group.at(4).restart({ amnesia: 'surely', lost: 0 as Offset })
+    group.at(4).restart({ logLoss: 'surely', lost: 0 as Offset })
     group.at(4).raft.intendedMembers = ids(1, 2, 4)
     group.run(300)
     t.ok(group.leader)
     t.same(textsOf(group.at(4)), ['a'], 'it has everything again')
-    t.notOk(group.at(4).raft.amnesia)
+    t.notOk(group.at(4).raft.hasLogLoss)
   }
 })
 

@@ -2,7 +2,7 @@
 import { assert } from '../../../src/base/assert.ts'
 import type { Offset, Term } from '../../../src/base/ids.ts'
 import type { Configuration } from '../../../src/replication/raft/configuration.ts'
-import type { Entries, RaftLog } from '../../../src/replication/raft/ports.ts'
+import type { Entries, RaftLog } from '../../../src/replication/raft/io.ts'
 
 export type BatchKind = 'data' | 'leader-change' | 'configuration'
 

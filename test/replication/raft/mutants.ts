@@ -73,8 +73,8 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   'a vote leaves before it is durable': {
     changes: change(
       'hard-state.ts',
-      'if (!this.#unsaved) return this.#port.send(message)',
-      'return this.#port.send(message)'
+      'if (!this.#unsaved) return this.#io.send(message)',
+      'return this.#io.send(message)'
     ),
     scenario: 'two candidates',
     budget: { crash: 1 },

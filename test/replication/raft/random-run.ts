@@ -18,7 +18,7 @@ interface Shape {
   readonly failing: boolean
   /** Disks that fail are mostly full, and stay so for long. */
   readonly full: boolean
-  readonly amnesia: boolean
+  readonly logLoss: boolean
   readonly crashes: number
   readonly loss: number
   readonly double: number
@@ -38,18 +38,18 @@ export class Run {
     const likely = (probability: number): boolean => this.random.next() < probability
     // One voter that has lost its memory is borne by three or more; and who may forget is never the only one that
     // remembers.
-    const amnesia = likely(0.2)
+    const logLoss = likely(0.2)
     this.shape = {
-      changing: !amnesia && likely(0.5),
+      changing: !logLoss && likely(0.5),
       retaining: likely(0.5),
       failing: likely(0.5),
       full: likely(0.35),
-      amnesia,
+      logLoss,
       crashes: likely(0.6) ? 0.015 : 0,
       loss: likely(0.6) ? 0.05 : 0,
       double: likely(0.5) ? 0.1 : 0
     }
-    const count = amnesia ? 3 + Math.floor(this.random.next() * 3) : 2 + Math.floor(this.random.next() * 4)
+    const count = logLoss ? 3 + Math.floor(this.random.next() * 3) : 2 + Math.floor(this.random.next() * 4)
     const voters = this.shape.changing ? 1 + Math.floor(this.random.next() * Math.min(3, count)) : count
     this.group = new Group(Array.from({ length: count }, (_, index) => index + 1), {
       configuration: {
@@ -149,19 +149,19 @@ export class Run {
   restart (member: Member): void {
     const { log } = member
     this.marks.delete(member)
-    const mayForget = this.shape.amnesia && member.self === 2 && log.batches.length > 0
+    const mayForget = this.shape.logLoss && member.self === 2 && log.batches.length > 0
     if (mayForget) {
       // What was sent to its earlier life does not reach it: its connections are new.
       this.group.bag = this.group.bag.filter(({ from, to }) => from !== 2 && to !== 2)
       member.restart({
-        amnesia: 'surely',
+        logLoss: 'surely',
         lost: this.pick([
           log.startOffset,
           ...log.batches.filter(({ end }) => end <= log.durableEnd).map(({ end }) => end)
         ])
       })
       this.count('forgot')
-    } else member.restart({ ...(member.raft.amnesia ? { amnesia: 'surely' } : {}) })
+    } else member.restart({ ...(member.raft.hasLogLoss ? { logLoss: 'surely' } : {}) })
     if (this.random.next() < 0.5) member.log.memoryStart = member.log.endOffset
     for (const other of this.group.members.values()) if (!other.crashed) other.raft.peerStatus(member.self, true)
   }
@@ -185,7 +185,7 @@ export class Run {
   /** @returns what is wrong */
   check (): string | undefined {
     const { group, shape, marks } = this
-    const after = check([...group.members.values()].map(see), this.memory, shape.changing || shape.amnesia)
+    const after = check([...group.members.values()].map(see), this.memory, shape.changing || shape.logLoss)
     if (typeof after === 'string') return after
     this.memory = after
     for (const member of group.members.values()) {
@@ -195,7 +195,7 @@ export class Run {
       if (raft.leading?.hasInherited === true) this.count('steps with an inherited log')
       const mark = marks.get(member) ?? 0
       if (raft.highWatermark < mark) return `the high watermark of ${member.self}, which runs, went back`
-      if (raft.highWatermark > mark && raft.role === 'leader' && !shape.amnesia && !this.isOnQuorum(member)) {
+      if (raft.highWatermark > mark && raft.role === 'leader' && !shape.logLoss && !this.isOnQuorum(member)) {
         return `${member.self} committed what no quorum has on disk`
       }
       marks.set(member, raft.highWatermark)

@@ -1,5 +1,5 @@
 /** Checks that a group converges from any state once all members run, disks work and messages arrive. */
-import { backstopTicks } from '../../../src/replication/raft/heartbeat-pace.ts'
+import { backstopTicks } from '../../../src/replication/raft/heartbeat-timer.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import type { Group } from './kit.ts'
 
@@ -71,7 +71,7 @@ function unrest (group: Group): string | undefined {
       return `${id} has another log`
     }
     if (raft.highWatermark !== end) return `${id} does not know what is committed`
-    if (!raft.established || raft.amnesia) return `${id} serves no reads, or has amnesia`
+    if (!raft.established || raft.hasLogLoss) return `${id} serves no reads, or has log loss`
     if (!raft.quiescent) return `${id} does not sleep`
   }
 }

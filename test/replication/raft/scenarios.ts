@@ -306,7 +306,7 @@ export const scenarios: Readonly<Record<string, (machine: Machine) => Scenario>>
     for (const text of ['b', 'c']) group.at(1).propose(text)
     group.settle(message => message.to !== 3)
     const memory = check([...group.members.values()].map(see), nothing, true) as Memory
-    group.at(2).restart({ amnesia: 'surely', lost: 1 as Offset })
+    group.at(2).restart({ logLoss: 'surely', lost: 1 as Offset })
     group.at(1).restart({ highWatermark: 1 as Offset })
     group.at(1).raft.campaign()
     group.settle(message => message.to !== 2 && !(message.kind === 'append-entries' && message.batches.length > 0))

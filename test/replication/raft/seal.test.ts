@@ -134,12 +134,12 @@ for (const links of [undefined, unlimitedLinks]) {
       t.same([group.leader!.self, kindsOf(group.at(3))], [3, 'data'])
     })
 
-    t.test('a member recovers from amnesia under an idle successor that cannot sleep', async t => {
+    t.test('a member recovers from log loss under an idle successor that cannot sleep', async t => {
       const group = inherited()
-      group.at(3).restart({ amnesia: 'surely', lost: 0 as Offset })
+      group.at(3).restart({ logLoss: 'surely', lost: 0 as Offset })
       group.at(2).raft.leading!.readIndex()
       group.settle()
-      t.same([group.at(3).raft.amnesia, group.at(3).raft.established], [false, true])
+      t.same([group.at(3).raft.hasLogLoss, group.at(3).raft.established], [false, true])
     })
 
     t.test('a membership change waits for an entry of the successor', async t => {

@@ -9,7 +9,7 @@
  */
 import type { MemberId, Offset } from '../../../src/base/ids.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
-import type { RaftLinks } from '../../../src/replication/raft/ports.ts'
+import type { RaftLinks } from '../../../src/replication/raft/io.ts'
 import { Group, type GroupOptions, type Member, unlimitedLinks } from './kit.ts'
 
 const [one, two, three] = [1, 2, 3] as [MemberId, MemberId, MemberId]
@@ -23,8 +23,8 @@ function describeMessage ({ from, to, kind, ...fields }: RaftMessage): string {
 }
 
 function describeMember ({ raft }: Member): string {
-  const { self, role, leader, term, quiescent, established, highWatermark, amnesia, leading } = raft
-  const flags = Object.entries({ asleep: quiescent, established, amnesia, stuck: leading?.isStuck(8) })
+  const { self, role, leader, term, quiescent, established, highWatermark, hasLogLoss, leading } = raft
+  const flags = Object.entries({ asleep: quiescent, established, amnesia: hasLogLoss, stuck: leading?.isStuck(8) })
   const inSync = leading?.progress.values().filter(({ standing }) => standing.isInSync).map(({ member }) => member)
   return [
     `${self} is ${role}${role === 'follower' ? ` of ${leader}` : ''} in ${term} hw ${highWatermark}`,
@@ -105,7 +105,7 @@ function losses (links: Partial<RaftLinks> | undefined): Timeline {
   line.arrives = all
   line.step('the links work', 20)
   line.step('member 2 restarts without its last entry', 30, group => {
-    group.at(2).restart({ amnesia: 'surely', lost: group.at(2).log.batches.at(-1)!.base })
+    group.at(2).restart({ logLoss: 'surely', lost: group.at(2).log.batches.at(-1)!.base })
   })
   return line
 }

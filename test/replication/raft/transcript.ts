@@ -256,7 +256,7 @@ export class Transcript {
       case 'restart': {
         const lost = values.get('lost')
         member!.restart({
-          amnesia: values.get('amnesia') as 'maybe' | 'surely',
+          logLoss: values.get('amnesia') as 'maybe' | 'surely',
           lost: (lost === undefined ? member!.log.durableEnd : Number(lost)) as Offset
         })
         return

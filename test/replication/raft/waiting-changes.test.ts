@@ -100,7 +100,7 @@ for (const [name, options] of Object.entries({ 'own timers': {}, links: { links:
     moveTo(group, [1, 3])
     group.run(4, withoutThird)
     group.at(1).restart()
-    group.at(3).restart({ amnesia: 'surely' })
+    group.at(3).restart({ logLoss: 'surely' })
     group.elect(1)
     moveTo(group, [1, 3])
     group.run(40)

@@ -1,9 +1,9 @@
-/** The exact waits of a voter with amnesia, and of a leader between two heartbeats. */
+/** The exact waits of a voter with log loss, and of a leader between two heartbeats. */
 import t from 'tap'
 import type { MemberId, Offset, Term } from '../../../src/base/ids.ts'
-import { Amnesia } from '../../../src/replication/raft/amnesia.ts'
+import { LogLossGuard } from '../../../src/replication/raft/log-loss.ts'
 import { votersOnly } from '../../../src/replication/raft/configuration.ts'
-import { backstopTicks, HeartbeatPace } from '../../../src/replication/raft/heartbeat-pace.ts'
+import { backstopTicks, HeartbeatTimer } from '../../../src/replication/raft/heartbeat-timer.ts'
 
 const logOf = (endOffset: number) => ({ lastTerm: 1 as Term, endOffset: endOffset as Offset })
 const ids = (members: readonly number[]): MemberId[] => members as MemberId[]
@@ -18,18 +18,19 @@ interface Heard {
 }
 
 /** Returns how many windows pass while `holds` does, if member 1 of three voters hears the same in each. */
-function windowsWhile (amnesia: Amnesia, holds: () => boolean, { heard, candidates = [], ...known }: Heard): number {
+function windowsWhile (guard: LogLossGuard, holds: () => boolean, { heard, candidates = [], ...known }: Heard): number {
   const configuration = { ...votersOnly(ids([1, 2, 3])), learners: ids(known.learners ?? []) }
   for (let ticks = 0; ticks < 70 * windowTicks; ticks++) {
     if (!holds()) return ticks / windowTicks
-    for (const member of ids(heard)) amnesia.heard(member)
-    candidates.forEach((end, index) => amnesia.heardCandidate(index + 2 as MemberId, logOf(end), end > 5))
-    amnesia.tick(configuration, ids(known.intended ?? []), logOf(5))
+    for (const member of ids(heard)) guard.heard(member)
+    candidates.forEach((end, index) => guard.heardCandidate(index + 2 as MemberId, logOf(end), end > 5))
+    guard.tick(configuration, ids(known.intended ?? []), logOf(5))
   }
   return Infinity
 }
 
-const doubting = (how: 'maybe' | 'surely' = 'maybe'): Amnesia => new Amnesia(how, 1 as MemberId, windowTicks / 2)
+const guardOf = (how: 'maybe' | 'surely' = 'maybe'): LogLossGuard =>
+  new LogLossGuard(how, 1 as MemberId, windowTicks / 2)
 
 t.test('a suspected loss ends after 5 windows with all voters or 60 with a majority, and a sure one never', async t => {
   const cases: Array<[Heard, number]> = [
@@ -43,60 +44,60 @@ t.test('a suspected loss ends after 5 windows with all voters or 60 with a major
     [{ heard: [2, 3], candidates: [5, 6] }, Infinity]
   ]
   for (const [heard, windows] of cases) {
-    const found = [doubting(), doubting('surely')].map(one => windowsWhile(one, () => one.lasts, heard))
+    const found = [guardOf(), guardOf('surely')].map(one => windowsWhile(one, () => one.lasts, heard))
     t.same(found, [windows, Infinity], JSON.stringify(heard))
   }
-  t.same([doubting().isSure, doubting('surely').isSure], [false, true])
+  t.same([guardOf().isSure, guardOf('surely').isSure], [false, true])
 })
 
 t.test('after 5 windows of campaigns it prefers the longest log, and a leader restarts the wait', async t => {
-  const amnesia = doubting()
+  const guard = guardOf()
   const campaigns = { heard: [2, 3], candidates: [6, 7] }
-  t.equal(windowsWhile(amnesia, () => !amnesia.prefers(logOf(7)), campaigns), 5)
-  t.notOk(amnesia.prefers(logOf(6)))
-  amnesia.heardLeader()
-  t.notOk(amnesia.prefers(logOf(7)))
-  t.equal(windowsWhile(amnesia, () => amnesia.lasts, { heard: [2, 3] }), 5)
+  t.equal(windowsWhile(guard, () => !guard.prefers(logOf(7)), campaigns), 5)
+  t.notOk(guard.prefers(logOf(6)))
+  guard.heardLeader()
+  t.notOk(guard.prefers(logOf(7)))
+  t.equal(windowsWhile(guard, () => guard.lasts, { heard: [2, 3] }), 5)
 })
 
 t.test('it yields to a longer log for 5 windows, until it has followed a leader', async t => {
-  const amnesia = doubting()
-  windowsWhile(amnesia, () => amnesia.lasts, { heard: [2, 3] })
+  const guard = guardOf()
+  windowsWhile(guard, () => guard.lasts, { heard: [2, 3] })
   const yieldsAfter = (isAhead: boolean): number => {
-    amnesia.heardCandidate(2 as MemberId, logOf(9), isAhead)
-    return windowsWhile(amnesia, () => amnesia.yields, { heard: [] })
+    guard.heardCandidate(2 as MemberId, logOf(9), isAhead)
+    return windowsWhile(guard, () => guard.yields, { heard: [] })
   }
   t.same([yieldsAfter(false), yieldsAfter(true)], [0, 5])
-  amnesia.heardLeader()
+  guard.heardLeader()
   t.equal(yieldsAfter(true), 0)
 })
 
 const timing = { heartbeatTicks: 2, electionTicks: 10, checkQuorum: true }
 
 /** Returns the ticks between the heartbeats that a follower needs. */
-function gaps (pace: HeartbeatPace, count: number, isWaiting: boolean, mark = 0): string[] {
+function gaps (timer: HeartbeatTimer, count: number, isWaiting: boolean, mark = 0): string[] {
   return Array.from({ length: count }, () => {
     let need
     let ticks = 0
-    for (; need === undefined && ticks < 100; ticks++) need = pace.step(1, timing, isWaiting, mark as Offset)
-    pace.sentHeartbeat(mark as Offset)
+    for (; need === undefined && ticks < 100; ticks++) need = timer.step(1, timing, isWaiting, mark as Offset)
+    timer.sentHeartbeat(mark as Offset)
     return `${need} ${ticks}`
   })
 }
 
 t.test('retries back off up to the regular heartbeat, and begin again after progress', async t => {
-  const pace = new HeartbeatPace()
-  t.same(gaps(pace, 1, false), ['due 20'])
-  t.same(gaps(pace, 6, true), ['retry 3', 'retry 5', 'retry 9', 'retry 17', 'due 20', 'due 20'])
-  pace.progressed()
-  pace.sentHeartbeat(0 as Offset)
-  t.same(gaps(pace, 1, true), ['retry 3'], 'a heartbeat that was no retry does not count')
+  const timer = new HeartbeatTimer()
+  t.same(gaps(timer, 1, false), ['due 20'])
+  t.same(gaps(timer, 6, true), ['retry 3', 'retry 5', 'retry 9', 'retry 17', 'due 20', 'due 20'])
+  timer.progressed()
+  timer.sentHeartbeat(0 as Offset)
+  t.same(gaps(timer, 1, true), ['retry 3'], 'a heartbeat that was no retry does not count')
   t.equal(backstopTicks(timing), 100)
 })
 
 t.test('a high watermark gets one step in which an append may carry it', async t => {
-  const pace = new HeartbeatPace()
-  t.same(gaps(pace, 2, false, 5), ['retry 2', 'due 20'])
-  pace.sentAppend(6 as Offset)
-  t.same(gaps(pace, 1, false, 6), ['due 20'])
+  const timer = new HeartbeatTimer()
+  t.same(gaps(timer, 2, false, 5), ['retry 2', 'due 20'])
+  timer.sentAppend(6 as Offset)
+  t.same(gaps(timer, 1, false, 6), ['due 20'])
 })

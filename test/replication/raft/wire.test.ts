@@ -91,9 +91,9 @@ t.test('what is out of range is no message', async t => {
   rejected(view => view.setInt32(44, -1, true), message)
 })
 
-t.test('an append carries its edition under a code of its own', async t => {
+t.test('an append carries its generation under a code of its own', async t => {
   const plain = oneOfEachKind().find(({ kind }) => kind === 'append-entries') as AppendEntries
-  t.equal(written(plain).bytes[0], 5, 'older brokers read an append without an edition')
+  t.equal(written(plain).bytes[0], 5, 'older brokers read an append without a generation')
   for (const id of [2 ** 40, -7]) {
     const message = { ...plain, edition: { purgeTo: 2 ** 40 as Offset, id } }
     const { bytes, view, end } = written(message, 3)

@@ -127,7 +127,7 @@ t.test('a restarted replica that finds no leader stops waiting for one', async t
 for (const isInternal of [false, true]) {
   t.test(`nothing is read without credit, which goes first to ${isInternal ? 'internal logs' : 'commits'}`, async t => {
     const { cluster, leader, late, other, link, comeBack } = await withAbsent({ isInternal })
-    const occupy = (): void => link.claim({
+    const occupy = (): void => link.request({
       rank: 2 * Urgency.ordinary,
       bytesMax: 1 << 20,
       lags: false,

@@ -30,7 +30,7 @@ t.test('with a different flush mode on each member, a power loss of any one lose
   const modes = ['always', 'interval', 'os'] as const
   const cluster = new ValuesCluster({
     configOf: member => ({ flush: modes[member - 1]! }),
-    amnesia: ({ member, starts }) => member > 1 && starts > 1 ? 'maybe' : undefined
+    logLoss: ({ member, starts }) => member > 1 && starts > 1 ? 'maybe' : undefined
   })
   for (const leader of cluster.nodes.values()) {
     for (const victim of cluster.nodes.values()) {
@@ -41,7 +41,7 @@ t.test('with a different flush mode on each member, a power loss of any one lose
       await cluster.append(5)
       victim.crash(true)
       victim.start()
-      await cluster.until(() => victim.isUp && !victim.replica.amnesia, 'it votes again')
+      await cluster.until(() => victim.isUp && !victim.replica.hasLogLoss, 'it votes again')
       await cluster.append(1)
       t.same(cluster.check(), [], `${leader.member} led, and ${victim.member} lost power`)
     }

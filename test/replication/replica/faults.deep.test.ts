@@ -263,18 +263,18 @@ t.test('a sync that fails behind `interval` takes back what was acknowledged: su
   one.crash(false)
   one.start()
   await cluster.until(() => one.isUp, 'its process was killed, and is there again')
-  t.ok(one.replica.amnesia, 'it still knows')
+  t.ok(one.replica.hasLogLoss, 'it still knows')
   await cluster.run(2000)
   t.equal(cluster.leader, undefined)
   leader.start()
   await cluster.elected()
   await cluster.append(1)
-  await cluster.until(() => !one.replica.amnesia, 'it holds it again')
+  await cluster.until(() => !one.replica.hasLogLoss, 'it holds it again')
   await cluster.run(100)
   one.crash(false)
   one.start()
   await cluster.until(() => one.isUp, 'a third time')
-  t.notOk(one.replica.amnesia, 'and knows that too')
+  t.notOk(one.replica.hasLogLoss, 'and knows that too')
   t.same(cluster.check(), [])
   await cluster.close()
 })
@@ -282,7 +282,7 @@ t.test('a sync that fails behind `interval` takes back what was acknowledged: su
 t.test("if a majority has lost committed entries, the replica that still has them adopts the majority's log", async t => {
   const cluster = new ValuesCluster({
     config: { flush: 'os' as const },
-    amnesia: ({ starts }: { readonly starts: number }) => starts > 1 ? 'maybe' as const : undefined
+    logLoss: ({ starts }: { readonly starts: number }) => starts > 1 ? 'maybe' as const : undefined
   })
   await cluster.append(10)
   await cluster.until(() => cluster.isEven, 'all have it')
@@ -307,14 +307,14 @@ t.test("if a majority has lost committed entries, the replica that still has the
   cluster.links.apart.clear()
   await cluster.until(() => cluster.isEven, 'it holds what they do')
   t.match(kept.crashes.map(({ message }) => message), [/committed here/])
-  await cluster.until(() => !kept.replica.amnesia, 'and is a voter like any other')
+  await cluster.until(() => !kept.replica.hasLogLoss, 'and is a voter like any other')
   await cluster.close()
 })
 
 t.test('a replica that has lost its log does not lead by its initial configuration', async t => {
   const cluster = new ValuesCluster({
     initial: [1],
-    amnesia: ({ member, starts }) => member === 1 && starts > 1 ? 'surely' : undefined
+    logLoss: ({ member, starts }) => member === 1 && starts > 1 ? 'surely' : undefined
   })
   await cluster.append(3)
   for (const member of [2, 3]) cluster.add(member).start()
@@ -348,7 +348,7 @@ t.test('a replica that may have lost a membership change waits, and leads alone 
     initial: [1],
     config: { flush: 'os' as const },
     intendedMembers: [1, 2, 3] as MemberId[],
-    amnesia: ({ starts }: { readonly starts: number }) => starts > 1 ? 'maybe' as const : undefined
+    logLoss: ({ starts }: { readonly starts: number }) => starts > 1 ? 'maybe' as const : undefined
   }
   const cluster = new ValuesCluster(options)
   await cluster.append(3)

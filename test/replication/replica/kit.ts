@@ -13,7 +13,7 @@ import { borrowingDisk } from '../../../src/storage/disk/borrowing-disk.ts'
 import { HardStateStore, readVotedGroups } from '../../../src/storage/disk/hard-state-store.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../../src/storage/log/log.ts'
 import type { ProducerStates } from '../../../src/storage/log/recovery/state-snapshots.ts'
-import { AmnesiaNotes } from '../../../src/replication/replica/amnesia-notes.ts'
+import { LogLossMarkers } from '../../../src/replication/replica/log-loss-markers.ts'
 import { readBurstMs, ReadThrottle } from '../../../src/storage/log/reading/read-throttle.ts'
 import { createBuckets, SharedBuckets } from '../../../src/runtime/threads/shared-buckets.ts'
 import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
@@ -23,7 +23,7 @@ import type { PeersMessage } from '../../../src/replication/replica/link-message
 import { entriesReader } from '../../../src/replication/replica/entries.ts'
 import type { QuotaOf } from '../../../src/replication/replica/catch-up/throttle.ts'
 import { Replica, type ReplicaTiming } from '../../../src/replication/replica/replica.ts'
-import { ThreadGathering } from '../../../src/replication/replica/pacing/thread-gathering.ts'
+import { ThreadLinger } from '../../../src/replication/replica/pacing/thread-linger.ts'
 import type { ThreadLinks } from '../../../src/replication/replica/pacing/thread-links.ts'
 import { Votes } from '../../../src/replication/replica/votes.ts'
 import { type Configuration, votersOnly } from '../../../src/replication/raft/configuration.ts'
@@ -69,13 +69,13 @@ export interface ClusterOptions {
   readonly seals?: boolean
   readonly links?: ThreadLinks
   /** Whether leaders may hold batches back. That needs `links`. */
-  readonly gathers?: boolean
+  readonly lingers?: boolean
   readonly isUnfit?: (member: MemberId) => boolean
-  readonly amnesia?: (node: { readonly member: number, readonly starts: number }) => 'maybe' | 'surely' | undefined
+  readonly logLoss?: (node: { readonly member: number, readonly starts: number }) => 'maybe' | 'surely' | undefined
 }
 
 /** What an owner's actor is made of. */
-export interface Parts<State extends DerivedState> {
+export interface Dependencies<State extends DerivedState> {
   readonly replica: Replica
   readonly state: State
   readonly node: Node<State>
@@ -85,7 +85,7 @@ export interface Parts<State extends DerivedState> {
 
 export interface Owner<State extends DerivedState> {
   state(): State
-  actor(parts: Parts<State>): Actor
+  actor(dependencies: Dependencies<State>): Actor
 }
 
 /** Makes the actor check its invariants, or else its replica's, after every message. A failure is among the crashes. */
@@ -185,7 +185,7 @@ export class Node<State extends DerivedState = DerivedState> {
         if (this.starts === own && this.running) this.crashes.push(error)
       })
     }
-    const gathering = new ThreadGathering(scheduler.clock, (periodMs, callback) => scheduler.every(periodMs, callback))
+    const linger = new ThreadLinger(scheduler.clock, (periodMs, callback) => scheduler.every(periodMs, callback))
     const pool = new BlockPool(options.poolBytes ?? 1 << 20, options.blockBytes ?? 4096, () => system.turn)
     const { throttle } = options
     const creditTo = this.creditTo = linkCredits({
@@ -232,17 +232,17 @@ export class Node<State extends DerivedState = DerivedState> {
       const state = owner.state()
       const replicaState = new ReplicaState(this.cluster.initial, state)
       const config = { ...defaultLogConfig, ...options.config, ...options.configOf?.(this.member) }
-      const notes = new AmnesiaNotes(disk, directory, error => {
+      const markers = new LogLossMarkers(disk, directory, error => {
         this.crashes.push(error as Error)
       })
-      if (await notes.isDiverged()) {
-        await notes.write('surely')
+      if (await markers.isDiverged()) {
+        await markers.write('surely')
         await disk.removeFolder(directory)
-        await notes.removeDiverged()
+        await markers.removeDiverged()
       }
       const isLost = (await disk.list(directory)).length === 0 &&
         (await readVotedGroups(disk, '/data/meta')).has(group)
-      if (isLost && this.cluster.initial.voters.length > 1) await notes.write('surely')
+      if (isLost && this.cluster.initial.voters.length > 1) await markers.write('surely')
       const handedOver = (handover as { snapshot?: ProducerStates } | undefined)?.snapshot
       const replay = { ...replicaState.replay(), handedOver }
       const opened = await Log.open({
@@ -258,12 +258,12 @@ export class Node<State extends DerivedState = DerivedState> {
         clock: scheduler.clock,
         config,
         bootId: `boot ${this.#boot}`,
-        onLoss: async () => await notes.write('maybe'),
+        onLoss: async () => await markers.write('maybe'),
         visibleStartIn,
         keptFrom: () => replicaState.keptFrom
       }, replay)
       if (opened.state === 'damaged') throw new Error(opened.damage.reason)
-      const loss = await notes.read()
+      const loss = await markers.read()
       const replica = new Replica({
         log: opened.log,
         state: replicaState,
@@ -289,7 +289,7 @@ export class Node<State extends DerivedState = DerivedState> {
         quotaOf: options.quotaOf,
         creditTo,
         links: options.links,
-        gathering: options.gathers === true ? gathering : undefined,
+        linger: options.lingers === true ? linger : undefined,
         isUnfit: member => options.isUnfit?.(member) === true,
         isInternal: options.isInternal === true,
         wasAway: own > 1,
@@ -297,11 +297,11 @@ export class Node<State extends DerivedState = DerivedState> {
         onBehind: isBehind => {
           if (this.starts === own) this.isBehind = isBehind
         },
-        amnesia: options.amnesia?.(this) ?? loss,
+        logLoss: options.logLoss?.(this) ?? loss,
         alwaysSynced: config.flush === 'always',
-        notes,
+        markers,
         acceptsLoss: options.acceptsLoss,
-        noted: loss !== undefined,
+        isMarked: loss !== undefined,
         onElection: () => {
           this.elections++
         },

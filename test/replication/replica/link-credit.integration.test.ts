@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { MemberId } from '../../../src/base/ids.ts'
 import {
-  type Claim,
+  type LoanRequest,
   type LinkCredit,
   linkCredits,
   type Loan
@@ -26,7 +26,7 @@ function threadsOf (scheduler: VirtualScheduler, length: number, frozen = new Se
     })(2 as MemberId))
 }
 
-const claimOf = (granted: Claim['granted'], rest: Partial<Claim> = {}): Claim => ({
+const requestOf = (granted: LoanRequest['granted'], rest: Partial<LoanRequest> = {}): LoanRequest => ({
   rank: 1,
   bytesMax: 1 << 20,
   lags: false,
@@ -57,7 +57,7 @@ for (
     const { rate, leaders, threads, partitions, roundTripMs, syncMs, batchBytes, queueMsMax } = { ...usual, ...shape }
     const scheduler = new VirtualScheduler()
     let [freeAt, queueMs, arrivedBytes] = [0, 0, 0]
-    const copy = (link: LinkCredit): void => link.claim(claimOf(loan => scheduler.later(1, () => {
+    const copy = (link: LinkCredit): void => link.request(requestOf(loan => scheduler.later(1, () => {
       const bytes = Math.ceil(loan.allowedBytes / batchBytes) * batchBytes
       link.sent(loan, bytes)
       freeAt = Math.max(freeAt, link.now) + 1000 * bytes / rate
@@ -87,14 +87,14 @@ for (
   })
 }
 
-t.test('claims are served by rank on all threads, and one that its quota holds blocks no other rank', async t => {
+t.test('requests are served by rank on all threads, and one that its quota holds blocks no other rank', async t => {
   const scheduler = new VirtualScheduler()
   const links = threadsOf(scheduler, 3)
   const order: number[] = []
   let isSpent = true
   for (const [index, rank] of [9, 5, 4, 0, 2, 3, 1].entries()) {
     const link = links[index % 3]!
-    link.claim(claimOf(loan => {
+    link.request(requestOf(loan => {
       order.push(rank)
       scheduler.later(25, () => link.repay(loan))
     }, { rank, isHeld: () => rank === 0 && isSpent }))
@@ -111,7 +111,7 @@ t.test('credit returns from a partition that never repays it, and from a thread 
   const frozen = new Set<number>()
   const links = threadsOf(scheduler, 2, frozen)
   const loans: Loan[] = []
-  for (const thread of [0, 0, 0, 1]) links[thread]!.claim(claimOf(loan => loans.push(loan)))
+  for (const thread of [0, 0, 0, 1]) links[thread]!.request(requestOf(loan => loans.push(loan)))
   await scheduler.advance(1500)
   t.equal(loans.length, 1)
   await scheduler.advance(1500)

@@ -7,7 +7,7 @@ import { seededRandom } from '../../../src/base/prng.ts'
 import { LogEntries } from '../../../src/replication/replica/log-entries.ts'
 import { type StateMachine, StateMachineHost } from '../../../src/replication/replica/state-machine.ts'
 import type { Actor } from '../../../src/runtime/actor.ts'
-import { Cluster, type Parts } from './kit.ts'
+import { Cluster, type Dependencies } from './kit.ts'
 
 t.setTimeout(600_000)
 
@@ -34,7 +34,7 @@ class Counts implements StateMachine<Entry> {
   }
 }
 
-function owner ({ replica, state }: Parts<LogEntries<Entry, Counts>>): Actor {
+function owner ({ replica, state }: Dependencies<LogEntries<Entry, Counts>>): Actor {
   if (state.appliedEnd < replica.log.firstOffset) throw new Error('no snapshot covers the removed segments')
   const host = new StateMachineHost({
     replica,

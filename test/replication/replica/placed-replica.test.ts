@@ -6,7 +6,7 @@ import { PlacedReplica, type PlacedOwner } from '../../../src/replication/replic
 import type { LeaderElected } from '../../../src/replication/replica/placement-messages.ts'
 import { type StateMachine, StateMachineHost } from '../../../src/replication/replica/state-machine.ts'
 import type { Message, Outbox, Request } from '../../../src/runtime/actor.ts'
-import { clientId, Cluster, controllerId, type Node, type Parts } from './kit.ts'
+import { clientId, Cluster, controllerId, type Node, type Dependencies } from './kit.ts'
 
 const id = { topicId: '000102030405060708090a0b0c0d0e0f' as TopicId, partition: 0 as PartitionIndex }
 
@@ -36,7 +36,7 @@ class Placed implements PlacedOwner {
   readonly #host: StateMachineHost<string, Words>
   readonly #placed: PlacedReplica
 
-  constructor ({ replica, state }: Parts<State>) {
+  constructor ({ replica, state }: Dependencies<State>) {
     this.#host = new StateMachineHost({ replica, entries: state, led: () => {}, deposed: () => {} })
     this.#placed = new PlacedReplica({
       ...id,

@@ -16,10 +16,10 @@ t.test('a large snapshot waits until the previous one is measured, and a small o
   t.same([first.endStep(), first.endStep()], [true, false])
   await until(() => second.take())
   second.close()
-  t.equal(kit.memory.claimedBytes, 0)
+  t.equal(kit.memory.allocatedBytes, 0)
 })
 
-t.test('clients can claim between snapshots, but cannot keep one out for good', async t => {
+t.test('clients can allocate between snapshots, but cannot keep one out for good', async t => {
   const kit = new MemoryKit()
   kit.measure(448 * mib)
   const turnOf = (): SnapshotTurn => new SnapshotTurn(kit.memory, () => 16 * mib)
@@ -27,7 +27,7 @@ t.test('clients can claim between snapshots, but cannot keep one out for good', 
   first.take()
   first.endStep()
   t.notOk(second.take())
-  t.ok(kit.memory.tryClaim(mib, 'other', 'client'))
+  t.ok(kit.memory.tryAllocate(mib, 'other', 'client'))
   first.close()
   t.equal(kit.memory.waiting, 0)
   for (let tries = 1; tries < triesMax; tries++) second.take()

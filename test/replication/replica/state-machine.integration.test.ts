@@ -12,7 +12,7 @@ import {
   type StateMachineOptions
 } from '../../../src/replication/replica/state-machine.ts'
 import type { Actor, Outbox } from '../../../src/runtime/actor.ts'
-import { Cluster, type ClusterOptions, directory, type Node, type Parts } from './kit.ts'
+import { Cluster, type ClusterOptions, directory, type Node, type Dependencies } from './kit.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
@@ -48,7 +48,7 @@ class Owner implements Actor {
   readonly host: StateMachineHost<[string, number], Sums>
   readonly log: string[]
 
-  constructor ({ replica, state }: Parts<State>, log: string[], wishes: Wishes) {
+  constructor ({ replica, state }: Dependencies<State>, log: string[], wishes: Wishes) {
     this.log = log
     this.host = new StateMachineHost({
       replica,
@@ -79,7 +79,7 @@ class Sum {
 
   constructor (wishes: Wishes = {}, { config, ...options }: ClusterOptions = {}) {
     this.cluster = new Cluster<State>(
-      { state: () => new LogEntries(new Sums()), actor: parts => new Owner(parts, this.events, wishes) },
+      { state: () => new LogEntries(new Sums()), actor: dependencies => new Owner(dependencies, this.events, wishes) },
       { ...options, config: { segmentBytesMax: 2000, ...config } }
     )
   }

@@ -10,7 +10,7 @@ import type { Replica, ReplicaMessage, ReplicaOwner } from '../../../src/replica
 import { baseOffsetOf, batchHeaderBytes, isControl, recordCountOf } from '../../../src/protocol/record/record-batch.ts'
 import { buildBatch, readRecords } from '../../../src/protocol/record/records.ts'
 import type { Actor, Outbox } from '../../../src/runtime/actor.ts'
-import { Cluster, type ClusterOptions, type Node, type Parts } from './kit.ts'
+import { Cluster, type ClusterOptions, type Node, type Dependencies } from './kit.ts'
 
 interface Value {
   readonly offset: number
@@ -59,7 +59,7 @@ class ValuesOwner implements Actor, ReplicaOwner {
   #written = false
   #endSeen: Offset
 
-  constructor ({ replica, state }: Parts<Values>, cluster: ValuesCluster) {
+  constructor ({ replica, state }: Dependencies<Values>, cluster: ValuesCluster) {
     this.#replica = replica
     this.#state = state
     this.#cluster = cluster
@@ -123,7 +123,7 @@ export class ValuesCluster extends Cluster<Values> {
   problems: string[] = []
 
   constructor (options: ClusterOptions = {}) {
-    super({ state: () => new Values(), actor: parts => new ValuesOwner(parts, this) }, options)
+    super({ state: () => new Values(), actor: dependencies => new ValuesOwner(dependencies, this) }, options)
   }
 
   watch ({ self, role, term, highWatermark }: Replica, { values }: Values): void {

@@ -79,7 +79,7 @@ async function openFiles (t: Test, path: 'copy' | 'sendfile', filesMax = 128) {
       highWatermark: batches.length as Offset,
       hot: true,
       visibleOnly: true,
-      landmark: undefined,
+      indexHint: undefined,
       aborted: [],
       continues: false,
       fillerTerm: undefined,

@@ -4,8 +4,8 @@ import {
   createMetrics,
   errorIndex,
   metricList,
-  MetricRow,
-  metricRows,
+  ThreadCounters,
+  countersByThread,
   metrics
 } from '../../../src/runtime/metrics/metrics.ts'
 
@@ -20,15 +20,15 @@ t.test('no two metrics share a word or a name', async t => {
   t.equal(metricList.length, Object.keys(metrics).length)
 })
 
-t.test('rows are apart, counts add up', async t => {
+t.test('the counters of threads are apart, counts add up', async t => {
   const shared = createMetrics(3)
-  const [main, first, second] = metricRows(shared) as [MetricRow, MetricRow, MetricRow]
+  const [main, first, second] = countersByThread(shared) as [ThreadCounters, ThreadCounters, ThreadCounters]
   first.add(metrics.bytesIn, 10)
   first.add(metrics.bytesIn, 5)
   second.add(metrics.requests, 1, apiIndex(10026))
   second.add(metrics.errors, 2, errorIndex('storage'))
   second.set(metrics.connections, 7)
-  t.equal(new MetricRow(shared, 1).at(metrics.bytesIn), 15)
+  t.equal(new ThreadCounters(shared, 1).at(metrics.bytesIn), 15)
   t.equal(main.at(metrics.bytesIn) + second.at(metrics.bytesIn), 0)
   t.equal(second.at(metrics.requests, apiIndex(10026)), 1)
   t.equal(second.at(metrics.errors, errorIndex('storage')), 2)
@@ -38,14 +38,14 @@ t.test('rows are apart, counts add up', async t => {
 })
 
 t.test('a histogram puts a value at its bound into that bucket', async t => {
-  const row = new MetricRow(createMetrics(1), 0)
+  const counters = new ThreadCounters(createMetrics(1), 0)
   const { bounds } = metrics.groupCommitBytes
-  for (const value of [1024, 4096, 4097, 5_000_000]) row.observe(metrics.groupCommitBytes, value)
-  t.equal(row.at(metrics.groupCommitBytes, 0), 1)
-  t.equal(row.at(metrics.groupCommitBytes, 1), 1)
-  t.equal(row.at(metrics.groupCommitBytes, 2), 1)
-  t.equal(row.at(metrics.groupCommitBytes, bounds.length), 1)
-  t.equal(row.at(metrics.groupCommitBytes, bounds.length + 1), 5_009_217)
+  for (const value of [1024, 4096, 4097, 5_000_000]) counters.observe(metrics.groupCommitBytes, value)
+  t.equal(counters.at(metrics.groupCommitBytes, 0), 1)
+  t.equal(counters.at(metrics.groupCommitBytes, 1), 1)
+  t.equal(counters.at(metrics.groupCommitBytes, 2), 1)
+  t.equal(counters.at(metrics.groupCommitBytes, bounds.length), 1)
+  t.equal(counters.at(metrics.groupCommitBytes, bounds.length + 1), 5_009_217)
 })
 
 t.test('API keys outside both ranges share a word', async t => {

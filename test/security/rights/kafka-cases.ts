@@ -16,8 +16,8 @@ export const topicsWith = <Partition>({ listed }: Pick<Facts, 'listed'>, ...part
 
 const names = ({ listed }: Facts): string[] => listed.map(({ name }) => name)
 const has = (operations: number, operation: Operation): boolean => operations > 0 && (operations & 1 << operation) !== 0
-const isNamed = (rows: ReadonlyArray<{ readonly name: string | null }>, name: string): boolean =>
-  rows.some(row => row.name === name)
+const isNamed = (entries: ReadonlyArray<{ readonly name: string | null }>, name: string): boolean =>
+  entries.some(entry => entry.name === name)
 
 const newName = ({ inside }: Scene, trial: number): Target => ({
   name: `${inside.name}-new${trial}`,

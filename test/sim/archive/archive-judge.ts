@@ -2,17 +2,17 @@
  * Judges the replicas and the store against each partition's {@link History}.
  *
  * - ArchivedIsReadable: every visible batch above the start is in a replica's log, or in an intact object of a
- *   committed row that this replica has.
+ *   committed extent that this replica has.
  * - StartIsJustified: the start moves only as retention, DeleteRecords or the end of a generation demands.
- * - RemovedIsDead: no removed object belongs to a live row, or to another cluster. Only a sole replica with a full
+ * - RemovedIsDead: no removed object belongs to a live extent, or to another cluster. Only a sole replica with a full
  *   disk may remove what is due before the start's entry is committed, because the archive may be what fills that disk.
- * - GraceIsKept: an object of a committed row stays for the agreed grace after its deletion is committed.
+ * - GraceIsKept: an object of a committed extent stays for the agreed grace after its deletion is committed.
  */
 import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
 import { ColdSearches } from '../../../src/actors/partition/archive/cold-searches.ts'
 import type { BrokerConfig } from '../../../src/config/config.ts'
 import { generationOf } from '../../../src/config/tiering.ts'
-import { type ArchiveRow, endInName } from '../../../src/protocol/domain/archive.ts'
+import { type ArchiveExtent, endInName } from '../../../src/protocol/domain/archive.ts'
 import type { Log } from '../../../src/storage/log/log.ts'
 import { Replica } from '../../../src/replication/replica/replica.ts'
 import { beginningMs } from '../broker-clock.ts'
@@ -45,7 +45,7 @@ export class ArchiveJudge implements Invariant {
   readonly #world: World
   readonly #mayLoseCommits: boolean
   readonly #logs = new WeakMap<Log, { view: ReplicaView, start: number, end: number }>()
-  /** The objects that any committed row has needed. */
+  /** The objects that any committed extent has needed. */
   readonly #committedObjects = new Set<string>()
   #defaults: Partial<BrokerConfig>
 
@@ -146,7 +146,7 @@ export class ArchiveJudge implements Invariant {
       const { retentionMs, retentionBytes } = history.topic
       const hasOtherCause = retentionBytes < Infinity || offset <= history.deletionEnd
       const byAge = retentionMs === Infinity ? 'no' : hasOtherCause ? 'perhaps' : 'yes'
-      history.starts.push({ offset, wallMs: this.wallMs, endsRow: length > 0 && entry.followsFiles !== true, byAge })
+      history.starts.push({ offset, wallMs: this.wallMs, endsExtent: length > 0 && entry.followsFiles !== true, byAge })
       this.count(offset <= history.deletionEnd ? 'deleted-rows' : 'expired-rows', length)
     }
   }
@@ -161,16 +161,18 @@ export class ArchiveJudge implements Invariant {
     if (offset >= 0 && isCold(group, offset)) this.count('cold-searches')
   }
 
-  #uploadCommitted (history: History, { row, generation }: Upload): void {
-    const { group, topic, rows } = history
+  #uploadCommitted (history: History, { row: extent, generation }: Upload): void {
+    const { group, topic, rows: extents } = history
     this.count('uploads')
-    if (row.start === rows.at(-1)?.start) this.count('extended-rows')
+    if (extent.start === extents.at(-1)?.start) this.count('extended-rows')
     if (generation < topic.generation) return
-    for (const { name } of this.copies.objectsOf({ rows: [row], start: 0 })) this.#committedObjects.add(name)
-    const stored = this.copies.batchesOf(row)
-    const lost = visibleIn(group, Math.max(row.start, this.#noteRemovedEnd(history)), row.end)
+    for (const { name } of this.copies.objectsOf({ rows: [extent], start: 0 })) this.#committedObjects.add(name)
+    const stored = this.copies.batchesOf(extent)
+    const lost = visibleIn(group, Math.max(extent.start, this.#noteRemovedEnd(history)), extent.end)
       .find(({ base, crc }) => entryAt(stored, base)?.crc !== crc)
-    if (lost !== undefined) this.#world.violate('ArchivedIsReadable', `${group.name}: ${row.index} lacks ${lost.base}`)
+    if (lost !== undefined) {
+      this.#world.violate('ArchivedIsReadable', `${group.name}: ${extent.index} lacks ${lost.base}`)
+    }
   }
 
   #topicSeen (id: string, name: string, config: Readonly<Record<string, string>>): void {
@@ -234,14 +236,14 @@ export class ArchiveJudge implements Invariant {
     if (startBefore >= 0 && start > startBefore) this.count('local-deletions')
     this.copies.checkLastCopy(history, wanted[0]!.base)
     const committedEnd = history.rows.at(-1)?.end ?? 0
-    const stored = rowsOf(replica).flatMap(row => this.copies.batchesOf(row))
+    const stored = extentsOf(replica).flatMap(extent => this.copies.batchesOf(extent))
     const lost = wanted.find(({ base, end, crc }) => end > committedEnd || entryAt(stored, base)?.crc !== crc)
     if (lost === undefined) return
     this.#world.violate(
       'ArchivedIsReadable',
       `${group.name}: broker ${broker} starts its log at ${start}, and cannot read ${lost.base} from the archive; its ` +
         `rows are [${
-          rowsOf(replica).map(row => `${row.start}-${row.end}`)
+          extentsOf(replica).map(extent => `${extent.start}-${extent.end}`)
         }], and the committed ones end at ${committedEnd}`
     )
   }
@@ -269,5 +271,5 @@ const folderOf = ({ name }: GroupView): string => name.slice(name.indexOf('/') +
 const isCold = ({ replicas }: GroupView, offset: number): boolean =>
   replicas.values().every(({ log, incarnation }) => !incarnation!.alive || offset < log.logStartOffset)
 
-const rowsOf = ({ state }: Replica): readonly ArchiveRow[] =>
+const extentsOf = ({ state }: Replica): readonly ArchiveExtent[] =>
   partitionStateIn(state.snapshot()).archive?.known.rows ?? []

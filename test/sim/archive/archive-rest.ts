@@ -1,6 +1,6 @@
 /**
- * ArchiveComesToRest: after the faults and the last write, all messages are uploaded, files, rows and objects obey their
- * limits, and neither the store nor the logs get anything more.
+ * ArchiveComesToRest: after the faults and the last write, all messages are uploaded, files, extents and objects obey
+ * their limits, and neither the store nor the logs get anything more.
  *
  * An object may remain if a listing has omitted it, or if it arrived after the start had passed it.
  */
@@ -10,14 +10,14 @@ import { offsetOfName } from '../../../src/storage/log/segments/segment.ts'
 import type { ReplicaView } from '../group-view.ts'
 import { visibleIn } from '../offset-view.ts'
 import type { ArchiveJudge } from './archive-judge.ts'
-import { secondClearingMs } from './archive-pace.ts'
+import { secondClearingMs } from './archive-tuning.ts'
 import { placeOf } from './bucket.ts'
 import type { History } from './history.ts'
 import { runningReplicas, type TieredTopic } from './tiered-topic.ts'
 
 const restMsMax = 30_000
 /** Deletions wait after a jump of the clock. */
-const clockDoubtMs = 150_000
+const clockJumpMs = 150_000
 /** Longer than a segment stays open, and than the pause before a retry. */
 const quietMs = 2500
 const stepMs = 500
@@ -26,7 +26,7 @@ const stepMs = 500
 export function awaitRest (topic: TieredTopic): void {
   const { stage: { world, partitions, nemesis }, judge } = topic
   const hasJumped = nemesis.counts.has('clock-ahead') || nemesis.counts.has('clock-behind')
-  const untilMs = world.nowMs + restMsMax + (hasJumped ? clockDoubtMs : 0)
+  const untilMs = world.nowMs + restMsMax + (hasJumped ? clockJumpMs : 0)
   const histories = partitions.map(index => topic.historyOf(index))
   for (let [ends, grownMs] = ['', 0];; world.run(world.nowMs + stepMs)) {
     resumeRemoval(judge)
@@ -49,14 +49,14 @@ function resumeRemoval ({ bucket: { objects }, histories }: ArchiveJudge): void 
   }
 }
 
-function excessOf (topic: TieredTopic, { group, rows, topic: facts }: History): string | undefined {
+function excessOf (topic: TieredTopic, { group, rows: extents, topic: facts }: History): string | undefined {
   // A segment without messages stays open unless a limit demands its removal, and only closed ones are uploaded.
   const closedEnd = runningReplicas(group).find(({ role }) => role === 'leader')?.log.closedEnd ?? Infinity
-  const waiting = visibleIn(group, Math.max(rows.at(-1)?.end ?? 0, group.removedEnd), Infinity)
+  const waiting = visibleIn(group, Math.max(extents.at(-1)?.end ?? 0, group.removedEnd), Infinity)
     .find(({ base, marker }) => marker === undefined || base < closedEnd)
   if (waiting !== undefined) return `${group.name}: the batch at ${waiting.base} is not uploaded`
-  if (rows.length > 0 && (facts.retentionMs < Infinity || sizeOf(rows.slice(1)) >= facts.retentionBytes)) {
-    return `${group.name}: the row ${JSON.stringify(rows[0])} has not expired`
+  if (extents.length > 0 && (facts.retentionMs < Infinity || sizeOf(extents.slice(1)) >= facts.retentionBytes)) {
+    return `${group.name}: the row ${JSON.stringify(extents[0])} has not expired`
   }
   const replica = runningReplicas(group).find(replica => keepsTooMuch(topic, replica))
   return replica && `${group.name}: broker ${replica.broker} keeps files, and starts at ${replica.log.logStartOffset}`
@@ -82,7 +82,7 @@ function leftoverOf ({ bucket, histories, grace }: ArchiveJudge): string | undef
     const isDue = generation < topic.generation
       ? object.modifiedMs < topic.endedMs[generation]! + secondClearingMs
       : starts.filter(start => grace.endsFor(start))
-        .some(({ offset, wallMs, endsRow }) => endsRow && endInName(file) <= offset && object.modifiedMs < wallMs)
+        .some(({ offset, wallMs, endsExtent }) => endsExtent && endInName(file) <= offset && object.modifiedMs < wallMs)
     if (isDue) return `${name} is not removed`
   }
   return undefined

@@ -8,7 +8,7 @@
  *
  * For 6 s, clients write plain, transactional and delayed messages, rewind at both isolation levels, and search by
  * time. A share group begins in the archive. An operator enables tiering late, pauses and disables it, deletes records,
- * and recreates a topic. The soak counts the uploads, local deletions, cold reads, expired rows and removed objects.
+ * and recreates a topic. The soak counts the uploads, local deletions, cold reads, expired extents and removed objects.
  *
  * `ColdEqualsLocal` and the other invariants of responses judge the reads. The scenarios in
  * `test/sim/scenarios/archive.ts` replay faults that were reported against other brokers.
@@ -34,8 +34,8 @@ export interface ArchiveShape {
   readonly requestMs: number
   readonly chunkBytes: number
   readonly uploadBytes: number
-  /** Whether a small archive already extends its last row. */
-  readonly extendsRows: boolean
+  /** Whether a small archive already extends its last extent. */
+  readonly extendsExtents: boolean
   /** Those that the topic is created with. If they leave tiering off, the operator turns it on later. */
   readonly settings: Settings
   /** The mean pause of the writer and of the readers. */
@@ -109,7 +109,7 @@ export function archiveShapeOf (world: World): Shape {
         requestMs: 800,
         chunkBytes: pick(300, 1000),
         uploadBytes: pick(1500, 1 << 20),
-        extendsRows: oneIn(2),
+        extendsExtents: oneIn(2),
         settings: {
           'remote.storage.enable': !oneIn(4),
           'segment.ms': pick(400, 1500),

@@ -1,5 +1,5 @@
 /** The store that the brokers share for their archive. Each reaches it through a `FaultyStore`, and may be told lies. */
-import { notesFolder } from '../../../src/storage/objects/archive-notes.ts'
+import { manifestsFolder } from '../../../src/storage/objects/archive-manifests.ts'
 import { BackupError } from '../../../src/storage/objects/backup-error.ts'
 import type { Store } from '../../../src/storage/objects/store.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
@@ -27,7 +27,7 @@ export interface ObjectPlace {
 /** Returns undefined for the store's other objects. */
 export function placeOf (name: string): ObjectPlace | undefined {
   const [, cluster, topicId, generation, partition, file] = /^(.+)\/([0-9a-f]{32})-(\d+)\/(\d+)\/(.+)$/.exec(name) ?? []
-  if (file === undefined || name.includes(`/${notesFolder}`)) return undefined
+  if (file === undefined || name.includes(`/${manifestsFolder}`)) return undefined
   return { cluster: cluster!, topicId: topicId!, generation: Number(generation), partition: Number(partition), file }
 }
 

@@ -4,7 +4,7 @@
  * - LastCopyStays: if the store has lost a chunk, each of its batches that a replica still has stays in some log until
  *   the store has it again, or the agreed retention ends.
  */
-import type { ArchiveIndex, ArchiveRow } from '../../../src/protocol/domain/archive.ts'
+import type { ArchiveIndex, ArchiveExtent } from '../../../src/protocol/domain/archive.ts'
 import { sha256Of } from '../../../src/storage/objects/objects.ts'
 import { entriesIn } from '../entries.ts'
 import type { Entry } from '../group-view.ts'
@@ -13,17 +13,17 @@ import type { World } from '../world.ts'
 import type { Bucket } from './bucket.ts'
 import type { History } from './history.ts'
 
-/** A file may go this long after a look has found its objects. No broker can know of a loss in between. */
-export const lookMs = 600
+/** A file may go this long after an existence check. No broker can know of a loss in between. */
+export const existenceCheckMs = 600
 
 /** A chunk or an index, by the last part of its name. */
-export interface RowObject {
+export interface ExtentObject {
   readonly name: string
   readonly start: number
   readonly end: number
 }
 
-interface Loss extends RowObject {
+interface Loss extends ExtentObject {
   readonly history: History
   readonly bytes: Uint8Array
   readonly atMs: number
@@ -46,22 +46,22 @@ export class Copies {
     this.#bucket = bucket
   }
 
-  /** The lost object, while a live row needs it and the store lacks it. */
+  /** The lost object, while a live extent needs it and the store lacks it. */
   get missing (): Readonly<Loss> | undefined {
     const loss = this.#loss
     if (loss === undefined || this.#stored(loss.name) !== undefined) return undefined
     return this.objectsOf(loss.history).some(({ name }) => name === loss.name) ? loss : undefined
   }
 
-  /** Returns the objects that the live rows need. */
-  objectsOf ({ rows, start }: Pick<History, 'rows' | 'start'>): RowObject[] {
-    return rows.flatMap(row => [{ ...row, name: row.index }, ...this.#indexOf(row)?.chunks ?? []])
+  /** Returns the objects that the live extents need. */
+  objectsOf ({ rows: extents, start }: Pick<History, 'rows' | 'start'>): ExtentObject[] {
+    return extents.flatMap(extent => [{ ...extent, name: extent.index }, ...this.#indexOf(extent)?.chunks ?? []])
       .filter(({ end }) => end > start)
   }
 
   /** Returns the batches in a row's intact chunks. The lost object counts, since no broker is to blame for it. */
-  batchesOf (row: ArchiveRow): Entry[] {
-    return this.#indexOf(row)?.chunks.flatMap(({ name, sha256 }) => {
+  batchesOf (extent: ArchiveExtent): Entry[] {
+    return this.#indexOf(extent)?.chunks.flatMap(({ name, sha256 }) => {
       const bytes = this.#bytesOf(name)
       if (bytes === undefined) return []
       if (!this.#batches.has(bytes)) {
@@ -72,7 +72,7 @@ export class Copies {
     }) ?? []
   }
 
-  lose (history: History, object: RowObject): void {
+  lose (history: History, object: ExtentObject): void {
     const bytes = this.#stored(object.name)!
     this.#loss = { ...object, history, bytes, atMs: this.#world.nowMs, keptFrom: localStartOf(history) }
     this.#bucket.objects.delete(this.#bucket.names.get(object.name)!)
@@ -90,7 +90,7 @@ export class Copies {
     const loss = this.#loss
     if (loss?.history !== history || !loss.name.endsWith('.log') || this.missing === undefined) return
     const localStart = localStartOf(history)
-    if (this.#world.nowMs < loss.atMs + lookMs) loss.keptFrom = localStart
+    if (this.#world.nowMs < loss.atMs + existenceCheckMs) loss.keptFrom = localStart
     const [gone] = visibleIn(history.group, Math.max(start, loss.start, loss.keptFrom), Math.min(loss.end, localStart))
     if (gone === undefined) return
     const what = `the batch at ${gone.base} has left the last log, although the store has lost ${loss.name}`
@@ -106,7 +106,7 @@ export class Copies {
   }
 
   /** Returns undefined if the index is missing or damaged. */
-  #indexOf ({ index }: ArchiveRow): ArchiveIndex | undefined {
+  #indexOf ({ index }: ArchiveExtent): ArchiveIndex | undefined {
     const bytes = this.#bytesOf(index)
     if (bytes !== undefined && !this.#indexes.has(bytes)) this.#indexes.set(bytes, parseIndex(bytes))
     return bytes && this.#indexes.get(bytes)

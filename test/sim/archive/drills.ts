@@ -16,7 +16,7 @@ import { entryAt, indexAt, type ReplicaView } from '../group-view.ts'
 import { ShareTeam } from '../groups/share-team.ts'
 import { visibleEndOf, visibleIn } from '../offset-view.ts'
 import { dataDir, type SimBroker } from '../sim-broker.ts'
-import { cacheSlots, secondClearingMs } from './archive-pace.ts'
+import { cacheSlots, secondClearingMs } from './archive-tuning.ts'
 import { type Hold, placeOf } from './bucket.ts'
 import { uploadOf } from './history.ts'
 import { nextOf, runningReplicas, type TieredTopic } from './tiered-topic.ts'
@@ -104,7 +104,7 @@ async function uploadWhileCut (topic: TieredTopic, end: 'from' | 'to') {
   hold.release()
   const appended = () =>
     replicaOn(topic, leader).entries.filter(entry => entry.base >= base).map(uploadOf).find(Boolean)
-  await topic.until('the leader has appended the row', () => appended() !== undefined)
+  await topic.until('the leader has appended the extent', () => appended() !== undefined)
   const { index } = appended()!.row
   await topic.stage.sleep(retainedMs)
   const reconnect = topic.stage.strike('isolated', leader)
@@ -112,7 +112,7 @@ async function uploadWhileCut (topic: TieredTopic, end: 'from' | 'to') {
   topic.losesRaft = undefined
   reconnect()
   await topic.untilCold()
-  return topic.history.rows.some(row => row.index === index)
+  return topic.history.rows.some(extent => extent.index === index)
 }
 
 export async function uncommittedUpload (topic: TieredTopic): Promise<void> {
@@ -120,7 +120,7 @@ export async function uncommittedUpload (topic: TieredTopic): Promise<void> {
 }
 
 export async function unknownCommit (topic: TieredTopic): Promise<void> {
-  expect(topic, await uploadWhileCut(topic, 'to'), 'the next leader serves the row of the deposed one')
+  expect(topic, await uploadWhileCut(topic, 'to'), 'the next leader serves the extent of the deposed one')
 }
 
 export async function outdatedLeader (topic: TieredTopic): Promise<void> {
@@ -179,8 +179,8 @@ export async function entryInsideSegment (topic: TieredTopic): Promise<void> {
   await topic.until('the message is uploaded', () => topic.history.rows.at(-1)!.end === topic.end)
   restart()
   await topic.until('the follower has closed a segment', () => replicaOn(topic, late).log.closedEnd >= topic.end)
-  const endsAtRow = replicaOn(topic, late).log.segments.some(({ base }) => base === topic.end)
-  expect(topic, !endsAtRow, 'that segment ends after the row')
+  const endsAtExtent = replicaOn(topic, late).log.segments.some(({ base }) => base === topic.end)
+  expect(topic, !endsAtExtent, 'that segment ends after the extent')
   await topic.enable()
 }
 
@@ -239,7 +239,8 @@ export async function powerCuts (topic: TieredTopic): Promise<void> {
     hold.release()
     await topic.admin.pause(3)
     stage.strike('crash', broker)()
-    // A snapshot covers the segments before their upload ends, so only the entry has their row when they are deleted.
+    // A snapshot covers the segments before their upload ends, so only the entry has their extent when they are
+    // deleted.
     const stalled = await stallUpload(topic)
     await stage.sleep(retainedMs)
     const before = stage.world.noted('start-moved', broker.number)
@@ -293,7 +294,7 @@ export async function folderPutBack (topic: TieredTopic): Promise<void> {
   broker.start()
   await topic.readAll(0, removedEnd)
   topic.admin.client.patienceMs = Infinity
-  expect(topic, await topic.offsetAt(offsetQuery.earliest) === 0, 'the older rows are back')
+  expect(topic, await topic.offsetAt(offsetQuery.earliest) === 0, 'the older extents are back')
   expect(topic, (await topic.fetch(0))?.errorCode === ErrorCode.KAFKA_STORAGE_ERROR, 'a removed object fails loudly')
   expect(topic, await topic.deleteBefore(removedEnd), 'the start can pass it')
 }
@@ -317,13 +318,13 @@ export async function manyLeaders (topic: TieredTopic): Promise<void> {
 export const expiryDuring = (fault: string) => async (topic: TieredTopic): Promise<void> => {
   const { stage, history } = topic
   await archive(topic)
-  expect(topic, history.rows.length > 0, 'there are rows')
+  expect(topic, history.rows.length > 0, 'there are extents')
   const end = stage.strike(fault, stage.leader)
   await topic.write(6)
   const expiredEnd = topic.end
   const isExpired = (): boolean => runningReplicas(history.group).every(({ log }) => log.firstOffset >= expiredEnd)
   while (!isExpired()) await topic.write(1).then(() => stage.sleep(1000))
-  expect(topic, history.rows.length === 0, 'the rows have expired')
+  expect(topic, history.rows.length === 0, 'the extents have expired')
   end()
 }
 
@@ -349,7 +350,7 @@ export async function startInsideBatch (topic: TieredTopic): Promise<void> {
   await topic.stage.sleep(history.topic.retentionMs / 2)
   await archive(topic)
   await searchAround(async () => {
-    await topic.until('the rows expire', () => history.start >= end)
+    await topic.until('the extents expire', () => history.start >= end)
     return visibleIn(history.group, end, Infinity)[0]!.base
   })
 }

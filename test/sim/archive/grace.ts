@@ -3,7 +3,7 @@ import type { BrokerConfig } from '../../../src/config/config.ts'
 import { bucketUrl } from './bucket.ts'
 import type { History, Start } from './history.ts'
 
-/** Notes count whole milliseconds. */
+/** Manifests count whole milliseconds. */
 const roundingMs = 5
 
 export class Grace {

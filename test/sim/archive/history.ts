@@ -1,6 +1,6 @@
 /** What the archive of one partition should hold, by plain rules over its committed log and the committed metadata. */
 import { sizeOf } from '../../../src/storage/objects/objects.ts'
-import type { ArchiveRow } from '../../../src/protocol/domain/archive.ts'
+import type { ArchiveExtent } from '../../../src/protocol/domain/archive.ts'
 import { controlRecordOf } from '../../../src/protocol/record/control-record.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import { maxTimestampOf } from '../../../src/protocol/record/record-batch.ts'
@@ -22,7 +22,7 @@ export interface TopicFacts {
 
 export interface Upload {
   readonly generation: number
-  readonly row: ArchiveRow
+  readonly row: ArchiveExtent
   /** The start that the entry sets. */
   readonly offset: number
 }
@@ -31,7 +31,7 @@ export interface Start {
   readonly offset: number
   /** The date of its commit. */
   readonly wallMs: number
-  readonly endsRow: boolean
+  readonly endsExtent: boolean
   /** Whether `retention.ms` has caused it. */
   readonly byAge: 'yes' | 'no' | 'perhaps'
 }
@@ -82,16 +82,16 @@ export class History {
     return committedStartOf(this.group)
   }
 
-  /** The committed rows of the present generation that have neither expired nor been replaced. */
-  get rows (): ArchiveRow[] {
+  /** The committed extents of the present generation that have neither expired nor been replaced. */
+  get rows (): ArchiveExtent[] {
     const { start } = this
-    let rows: ArchiveRow[] = []
-    for (const { generation, row } of this.uploads) {
-      const end = rows.at(-1)?.end ?? 0
-      if (generation < this.topic.generation || row.end <= end) continue
-      rows = [...rows.filter(other => other.start < row.start), row]
+    let extents: ArchiveExtent[] = []
+    for (const { generation, row: extent } of this.uploads) {
+      const end = extents.at(-1)?.end ?? 0
+      if (generation < this.topic.generation || extent.end <= end) continue
+      extents = [...extents.filter(other => other.start < extent.start), extent]
     }
-    return rows.filter(({ end }) => end > start)
+    return extents.filter(({ end }) => end > start)
   }
 
   /** Returns the offset below which messages may be gone by this true date. */
@@ -108,7 +108,7 @@ export class History {
       )
     )
     const fitting = committed.findLast(entry => (bytes += entry.bytes) >= retentionBytes)
-    const dropped = this.uploads.filter(upload => upload.generation < generation).map(({ row }) => row.end)
+    const dropped = this.uploads.filter(upload => upload.generation < generation).map(({ row: extent }) => extent.end)
     const ends = [young?.base ?? committedEnd, fitting?.base ?? 0, this.deletionEnd, ...dropped]
     return (this.#justified = Math.max(this.#justified, ...ends))
   }

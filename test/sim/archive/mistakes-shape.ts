@@ -51,7 +51,7 @@ export function mistakesShapeOf (world: World): Shape {
         requestMs: 800,
         chunkBytes: pick(300, 1000),
         uploadBytes: 1 << 20,
-        extendsRows: oneIn(2),
+        extendsExtents: oneIn(2),
         settings: {
           'remote.storage.enable': true,
           'segment.ms': 400,

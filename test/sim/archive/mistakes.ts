@@ -9,7 +9,7 @@ import type { BrokerConfig } from '../../../src/config/config.ts'
 import { describeLogDirs } from '../../../src/protocol/apis/describe-log-dirs.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { type AccessFault, bucketUrl, folderUrl } from './bucket.ts'
-import { lookMs } from './copies.ts'
+import { existenceCheckMs } from './copies.ts'
 import { leaveOpen } from './drills.ts'
 import { runningReplicas, type TieredTopic } from './tiered-topic.ts'
 
@@ -93,7 +93,7 @@ const loseObject = (ending: '.log' | '.json', isLocal: boolean): Make => async t
   const objects = judge.copies.objectsOf(history).filter(({ name }) => name.endsWith(ending))
   const object = client.pick(...objects.filter(object => !isLocal || object.end > end))
   if (object !== undefined) judge.copies.lose(history, object)
-  if (isLocal) await topic.stage.sleep(lookMs).then(() => topic.enable())
+  if (isLocal) await topic.stage.sleep(existenceCheckMs).then(() => topic.enable())
   return () => recoverObject(topic)
 }
 

@@ -195,7 +195,7 @@ export class TieredTopic {
   async replace (lost: SimBroker): Promise<void> {
     const { stage } = this
     const successor = stage.brokers.at(-1)!
-    await this.until('no replica has amnesia', () => stage.brokers.every(broker => stage.watch.isWhole(broker)))
+    await this.until('no replica has log loss', () => stage.brokers.every(broker => stage.watch.isWhole(broker)))
     stage.strike('kill', lost)
     successor.configure({ nodeId: `b${lost.number}` })
     successor.start()

@@ -5,7 +5,7 @@ import { RunningCluster } from '../../../src/backup/cluster/running-cluster.ts'
 import { Pruning } from '../../../src/backup/copy/prune.ts'
 import { createBackup } from '../../../src/backup/create.ts'
 import { manifestsFolder } from '../../../src/backup/names.ts'
-import type { ClusterPort } from '../../../src/backup/source.ts'
+import type { ClusterIo } from '../../../src/backup/source.ts'
 import type { RandomSource } from '../../../src/base/prng.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { noteBackup } from '../../../src/protocol/apis/note-backup.ts'
@@ -45,7 +45,7 @@ export interface BackupRunOptions extends Omit<FaultyStoreOptions, 'before'> {
   readonly onManifest: (name: string) => void
 }
 
-export class BackupRun implements ClusterPort {
+export class BackupRun implements ClusterIo {
   readonly clock: BrokerClock
   readonly random: RandomSource
   readonly #options: BackupRunOptions
@@ -126,7 +126,7 @@ export class BackupRun implements ClusterPort {
     const { manifest, note } = await createBackup({
       source: new RunningCluster(this, { onRepeat }),
       store,
-      port: this,
+      io: this,
       full
     })
     // Like the SDK, this turns to another broker if one is down.

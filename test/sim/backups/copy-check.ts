@@ -12,7 +12,7 @@ import type { MemoryStore } from '../../backup/memory-store.ts'
 import { committedRecords, differenceOf, markersOf, originalsOf, tableOf, typeOf } from '../compaction-view.ts'
 import { entriesIn } from '../entries.ts'
 import { type Entry, entryAt, type GroupView } from '../group-view.ts'
-import { PlainRows } from '../pending-view.ts'
+import { PlainSlots } from '../pending-view.ts'
 import type { Count } from './pipeline.ts'
 
 export const folderOf = ({ topicId, partition }: PartitionCopy): string => `${topicId}-${partition}`
@@ -73,11 +73,11 @@ function wrongTable ({ copy, group, count }: CopyFacts, stored: readonly Entry[]
 
 function lostBody ({ copy, group, count }: CopyFacts, stored: readonly Entry[]): string | undefined {
   const places = new Map<number, number>()
-  const pending = new PlainRows(({ type, id, entry }) => {
+  const pending = new PlainSlots(({ type, id, entry }) => {
     if (type === ControlType.put || type === ControlType.relocated) places.set(id, entry.base)
   })
   pending.follow(group, copy.end)
-  count('bodies-checked', pending.rows.size)
-  const lost = pending.rows.keys().find(id => entryAt(stored, places.get(id)!)?.hidden === undefined)
+  count('bodies-checked', pending.slots.size)
+  const lost = pending.slots.keys().find(id => entryAt(stored, places.get(id)!)?.hidden === undefined)
   return lost === undefined ? undefined : `it lacks the body of message ${lost}, at ${places.get(lost)}`
 }

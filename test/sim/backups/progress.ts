@@ -7,7 +7,7 @@ import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { jobFinish, jobPut, jobReserve, jobTubes } from '../../../src/protocol/apis/jobs.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { to } from '../clients/job-calls.ts'
-import { PlainRows } from '../pending-view.ts'
+import { PlainSlots } from '../pending-view.ts'
 import { type Caller, outputTopic } from '../clients/caller.ts'
 import type { Connect, Pipeline, RestoredCluster } from './pipeline.ts'
 
@@ -72,10 +72,10 @@ export class Worker implements Pipeline {
     const waiting = await this.#drain(queue)
     const output = new Set(await connect('worker').readAll(1))
     const stored = new Set<number>()
-    const atCut = new PlainRows(({ id }) => stored.add(id))
+    const atCut = new PlainSlots(({ id }) => stored.add(id))
     if (jobs !== undefined) atCut.follow(jobs, jobs.restoredEnd)
     for (const id of stored.intersection(this.#bodies)) {
-      const isWaiting = atCut.rows.has(id)
+      const isWaiting = atCut.slots.has(id)
       count(isWaiting ? 'waiting-jobs-checked' : 'finished-jobs-checked')
       if (isWaiting && waiting.get(id) !== this.#bodies.get(id)) violate('BodyThere', `job ${id} is lost or changed`)
       if (!isWaiting && !output.has(`job ${id}`)) violate('ProgressBehindData', `job ${id} is deleted without output`)

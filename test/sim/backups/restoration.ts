@@ -9,7 +9,7 @@ import { ClientNetwork } from '../client-network.ts'
 import { SimClient } from '../clients/sim-client.ts'
 import type { Violate } from '../invariant.ts'
 import { Nemesis } from '../nemesis.ts'
-import { pace } from '../pace.ts'
+import { tune } from '../tuning.ts'
 import { PeerNetwork } from '../peer-network.ts'
 import { dataDir, SimBroker } from '../sim-broker.ts'
 import type { Shape } from '../swarm.ts'
@@ -87,7 +87,7 @@ export class Restoration {
 
   /** @throws Violation */
   run (): World {
-    const restorePace = pace(this.#world, this.#brokers, this.#shape)
+    const restoreTuning = tune(this.#world, this.#brokers, this.#shape)
     this.#watch.begin()
     try {
       this.#found()
@@ -95,7 +95,7 @@ export class Restoration {
       return this.#world
     } finally {
       this.#watch.end()
-      restorePace()
+      restoreTuning()
     }
   }
 

@@ -42,16 +42,16 @@ export function salvage ({ world, brokers, watch, store, isPartial }: SalvageOpt
   }
   const lostMs = world.nowMs
   const survivors = isPartial ? shuffled().slice(0, brokers.length >> 1) : brokers
-  const port = { clock: new BrokerClock(world, world.nowMs), random, sleep: async () => {} }
+  const io = { clock: new BrokerClock(world, world.nowMs), random, sleep: async () => {} }
   let manifest!: Manifest
   world.complete('the survivors are salvaged', stepMsMax, async () => {
     for (const { number, disk } of survivors) {
       world.note('salvage', number, () => '')
       const survivor = await Survivor.open(dataDir, { disk, lock: false })
-      await uploadSurvivor(survivor, store, () => {}, port)
+      await uploadSurvivor(survivor, store, () => {}, io)
       await survivor.close()
     }
-    manifest = (await finishSalvage(store, undefined, text => world.note('warn', 0, () => text), port)).manifest
+    manifest = (await finishSalvage(store, undefined, text => world.note('warn', 0, () => text), io)).manifest
   })
   for (const copy of manifest.partitions) {
     const group = watch.groupIn(folderOf(copy)) ?? watch.groupOf(brokers[0]!, folderOf(copy))

@@ -51,19 +51,21 @@ export function fetchOffsets (
   const request = { requireStable: true, groups: [{ groupId, topics: [{ name: client.topic, partitionIndexes }] }] }
   coordinator.ask(offsetFetch, offsetFetchVersion, () => request, ({ groups }) => groups[0]!.errorCode, response => {
     const reply = response?.groups[0]
-    const rows = reply?.errorCode === ErrorCode.NONE ? reply.topics[0]!.partitions : []
+    const entries = reply?.errorCode === ErrorCode.NONE ? reply.topics[0]!.partitions : []
     client.world.note(
       'fetched',
       0,
       () =>
         `${client.name}: ${
-          rows.map(({ index, committedOffset, errorCode }) =>
+          entries.map(({ index, committedOffset, errorCode }) =>
             `${index} ${errorCode === 0 ? committedOffset : `error ${errorCode}`}`
           ).join(', ')
         } of ${groupId}`
     )
-    const isKnown = rows.length > 0 && rows.every(({ errorCode }) => errorCode === ErrorCode.NONE)
-    done(isKnown ? new Map(rows.map(({ index, committedOffset }) => [index, Math.max(0, committedOffset)])) : undefined)
+    const isKnown = entries.length > 0 && entries.every(({ errorCode }) => errorCode === ErrorCode.NONE)
+    done(
+      isKnown ? new Map(entries.map(({ index, committedOffset }) => [index, Math.max(0, committedOffset)])) : undefined
+    )
   })
 }
 

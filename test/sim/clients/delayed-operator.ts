@@ -1,6 +1,6 @@
 /**
- * Asks for the state of delayed messages, cancels them and gives them other times, by their ids and by their own ids;
- * and lists them.
+ * Asks for the state of delayed messages, cancels them and gives them other times, by their ids and by their
+ * idempotency keys; and lists them.
  */
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
@@ -78,10 +78,10 @@ export class DelayedOperator {
       this.#onResponse(partition, requested, response?.topics[0]?.partitions[0], sentMs, kind === 4 || kind === 5)
     }
     const topics = <T>(
-      rows: readonly T[]
+      entries: readonly T[]
     ): [{ name: string, partitions: [{ index: number, messages: readonly T[] }] }] => [{
       name: client.topic,
-      partitions: [{ index: partition, messages: rows }]
+      partitions: [{ index: partition, messages: entries }]
     }]
     if (kind < 4) client.call(leader, delayedQuery, 0, { topics: topics(names) }, done)
     else if (kind < 6) client.call(leader, delayedCancel, 0, { topics: topics(names) }, done)
@@ -130,7 +130,7 @@ export class DelayedOperator {
         if (cancels) this.#mayBeCancelled(partition, message)
         continue
       }
-      // By an own id that belongs to nobody: it was free, which says nothing of whom it belonged to.
+      // By an idempotency key that belongs to nobody: it was free, which says nothing of whom it belonged to.
       if (state === PendingStatus.unknown && !requested.some(one => one === message)) continue
       tell(invariant =>
         invariant.delayedResponse?.({
@@ -146,8 +146,8 @@ export class DelayedOperator {
   }
 
   /**
-   * What was cancelled is a message whose producer was not told its offset yet, and which has the own id of one that
-   * was asked for.
+   * What was cancelled is a message whose producer was not told its offset yet, and which has the idempotency key of
+   * one that was asked for.
    */
   #tookOwnId (partition: number, requested: readonly DelayedMessage[]): void {
     const { messages, tell } = this.#options
@@ -160,7 +160,7 @@ export class DelayedOperator {
     }
   }
 
-  /** It was named by its own id, perhaps, which may be another one's by now. */
+  /** It was named by its idempotency key, perhaps, which may be another one's by now. */
   #mayBeCancelled (partition: number, requested: DelayedMessage): void {
     const { messages, tell } = this.#options
     const place = messages.placeOf(partition)

@@ -48,7 +48,7 @@ const codecs = [Codec.none, Codec.none, Codec.none, Codec.gzip, Codec.lz4]
 /** All clocks show about this when the world begins. */
 export const beginningMs = 1_700_000_000_000
 const dayMs = 86_400_000
-/** Own ids that several messages want: some of them are refused. */
+/** Idempotency keys that several messages want: some of them are refused. */
 const sharedIds = 4
 
 export class DelayedProducer {

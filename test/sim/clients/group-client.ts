@@ -81,7 +81,7 @@ export class GroupClient {
           rejected: false
         }))
         for (const commit of commits) this.tell(invariant => invariant.commits?.(commit))
-        const rows = commits.map(({ partition, offset }) => ({
+        const entries = commits.map(({ partition, offset }) => ({
           index: partition,
           committedOffset: offset,
           committedMetadata: ''
@@ -90,7 +90,7 @@ export class GroupClient {
           groupId: group,
           generationIdOrMemberEpoch: generation,
           memberId,
-          topics: [{ name: client.topic, partitions: rows }]
+          topics: [{ name: client.topic, partitions: entries }]
         }
       },
       ({ topics }) => topics[0]!.partitions[0]!.errorCode,

@@ -31,8 +31,8 @@ const briefPatienceMs = 500
 const drainMs = 20_000
 const lookMs = 50
 /** A broker doubts a jump of its clock for a minute, and then looks for schedules that are ahead once a minute. */
-const doubtMs = 125_000
-/** After the minute of doubt, results expire this much later. The default of half an hour would outlast the run. */
+const jumpWaitMs = 125_000
+/** After the jump's minute, results expire this much later. The default of half an hour would outlast the run. */
 export const deletionWaitMs = 60_000
 
 export class Workflows {
@@ -120,9 +120,9 @@ export class Workflows {
   /** Lets the brokers finish what is left, and then has the invariants judge. */
   drain (): void {
     const { brokers } = this.#options
-    const isDoubted = brokers.some(({ clock: { errors } }) => errors.maxMs - errors.minMs > 60_000)
+    const hasJumped = brokers.some(({ clock: { errors } }) => errors.maxMs - errors.minMs > 60_000)
     this.#flows.drain()
-    this.#look(this.#admins[0].world.nowMs + drainMs + (isDoubted ? doubtMs : 0))
+    this.#look(this.#admins[0].world.nowMs + drainMs + (hasJumped ? jumpWaitMs : 0))
   }
 
   get #groups (): [messages: GroupView, jobs: GroupView] {
@@ -134,8 +134,8 @@ export class Workflows {
     const [client] = this.#admins
     const groups = this.#groups
     const dateMs = Math.min(...brokers.map(({ clock }) => clock.wallMs()))
-    const undone = undoneIn(watch.rowsOf(groups[0]), flowTubes, dateMs) ??
-      undoneIn(watch.rowsOf(groups[1]), flowTubes, dateMs)
+    const undone = undoneIn(watch.slotsOf(groups[0]), flowTubes, dateMs) ??
+      undoneIn(watch.slotsOf(groups[1]), flowTubes, dateMs)
     if (undone !== undefined && client.world.nowMs < untilMs) {
       client.later(lookMs * (0.5 + client.random.next()), () => this.#look(untilMs))
       return

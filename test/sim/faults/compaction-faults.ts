@@ -1,4 +1,4 @@
-/** What holds up compaction at one broker. `compaction-pace.ts` carries it out. */
+/** What holds up compaction at one broker. `compaction-tuning.ts` carries it out. */
 import type { FaultKind } from './fault-kind.ts'
 
 export const compactionFaults: readonly FaultKind[] = [

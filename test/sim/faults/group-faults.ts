@@ -1,4 +1,4 @@
-/** A fault that `groups/group-pace.ts` carries out. */
+/** A fault that `groups/group-tuning.ts` carries out. */
 import type { FaultKind } from './fault-kind.ts'
 
 export const groupFaults: readonly FaultKind[] = [

@@ -129,7 +129,7 @@ export class ClassicMember implements Owner {
 
   /** Deals out the partitions in turn, and holds back those that another member claims. */
   #assign ({ members }: ResponseToRead<typeof joinGroup>): Array<{ memberId: string, assignment: Uint8Array }> {
-    const claims = members.map(({ metadata }) => parseSubscription(metadata)!.owned.flatMap(row => row.partitions))
+    const claims = members.map(({ metadata }) => parseSubscription(metadata)!.owned.flatMap(entry => entry.partitions))
     return members.map(({ memberId }, index) => {
       const peer = this.#peers.get(memberId)!
       peer.#isOvertaken ||= peer.#mayJoinLate && !peer.owned.isSubsetOf(new Set(claims[index]))

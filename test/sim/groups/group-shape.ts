@@ -9,7 +9,7 @@
  * next fetch or on a second connection. Seeds add compaction, transactions, delayed messages, DeleteRecords, retention,
  * a new partition, a reset, changes of order, an operator's skips, or a power loss that takes accepted records.
  *
- * Most seeds send bursts of one key into a window of 6 to 24 rows, so that keys are parked. Up to three *broken* keys
+ * Most seeds send bursts of one key into a window of 6 to 24 slots, so that keys are parked. Up to three *broken* keys
  * keep failing after the faults, until all other keys are finished. The soak counts what happened to parked keys, and a
  * third of the seeds of `--backups` restore a group that parks one.
  *
@@ -151,7 +151,7 @@ export function groupShapeOf (world: World, mayBeAlone = true): Shape {
     ...apart ? [] : pick([], ['lost-raft-messages']),
     ...feature === 'compaction' ? ['late-cleaner'] : []
   ]
-  // A window renumbers its rows only after 64 records.
+  // A window renumbers its slots only after 64 records.
   const isBulky = apart && pick(true, false, false, false)
   const hasTransactions = feature === 'transactions' || (feature !== 'none' && pick(true, false, false, false))
   const hasBursts = pick(true, true, false)

@@ -18,9 +18,9 @@ export function countParking (stage: Stage): () => void {
   }
   return undoAll(
     override(Window.prototype, 'park', park =>
-      function (this: Window, rows) {
-        count('parked', rows.length)
-        park.call(this, rows)
+      function (this: Window, slots) {
+        count('parked', slots.length)
+        park.call(this, slots)
       }),
     override(Window.prototype, 'unpark', unpark =>
       function (this: Window, keys) {

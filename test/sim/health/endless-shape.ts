@@ -14,7 +14,7 @@
  * Like Kafka's clients, all of them keep asking one broker for metadata until its connection ends or it omits itself.
  * The files in `test/sim/health` watch the cluster for 45 s, or 150 s in one seed of ten.
  *
- * The shape syncs every write. Its endless faults begin only when no replica has amnesia. A fifth of its seeds have
+ * The shape syncs every write. Its endless faults begin only when no replica has log loss. A fifth of its seeds have
  * wrong clocks, and a fifth have moves; `--clocks` and `--moves` run only those.
  *
  * With `--clocks`, the wall clocks of a minority are a month ahead or behind: from the cluster's founding, from a

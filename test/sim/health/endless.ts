@@ -2,7 +2,7 @@
  * Chooses a healthy core that holds a majority of every Raft group, and gives the other brokers faults that never end.
  *
  * CoreServes: once the endless faults have begun, every errand ends within 15 s and one request timeout.
- * ClaimWithdrawn: after that time, no broker names itself as the leader of a term that had ended by then.
+ * ReportWithdrawn: after that time, no broker names itself as the leader of a term that had ended by then.
  * LeadersRest: after that time, no group changes its leader twice. One change may bring back a preferred leader.
  * Moves of replicas are exempt, a killed leader may succeed itself, and a disk that regains space may be trusted and
  * fill again once a minute.
@@ -238,7 +238,7 @@ export class Endless {
           if (group === undefined || leaderId !== broker.number) continue
           const terms = group.leaders.keys().take(this.#leadersBefore.get(group) ?? 0)
           if (terms.every(term => term <= leaderEpoch)) continue
-          this.#violate('ClaimWithdrawn', `broker ${leaderId} still claims ${group.name} in term ${leaderEpoch}`)
+          this.#violate('ReportWithdrawn', `broker ${leaderId} still claims ${group.name} in term ${leaderEpoch}`)
         }
       }
     }

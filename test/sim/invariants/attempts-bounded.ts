@@ -2,13 +2,13 @@
  * Each reservation spends one attempt. It is refunded only if the worker postpones the job or never got it. A job that
  * the leader takes back is buried exactly if it has had its tube's number of attempts.
  */
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import { outcomeOf } from '../flow-view.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 import type { JobHeld } from '../job-observations.ts'
-import type { PlainRow } from '../pending-view.ts'
+import type { PlainSlot } from '../pending-view.ts'
 import type { AttemptEnded, Verdict } from '../workflow-observations.ts'
 
 export class AttemptsBounded implements Invariant {
@@ -33,43 +33,43 @@ export class AttemptsBounded implements Invariant {
   }
 
   stepped (group: GroupView, { entry, entries }: TimedStep): void {
-    for (const { id, row, after } of entries) {
-      if (after?.state === RowState.limits) this.#attemptsMax.set(after.tube, after.optional.attemptsMax)
-      if (row === undefined || after === undefined || row.tube === '') continue
-      const problem = row.state === RowState.reserved
-        ? this.#problemOfEnd(id, row, after)
-        : this.#problemOf(id, row, after)
+    for (const { id, slot, after } of entries) {
+      if (after?.state === SlotState.limits) this.#attemptsMax.set(after.tube, after.optional.attemptsMax)
+      if (slot === undefined || after === undefined || slot.tube === '') continue
+      const problem = slot.state === SlotState.reserved
+        ? this.#problemOfEnd(id, slot, after)
+        : this.#problemOf(id, slot, after)
       if (problem === undefined) continue
-      const attempts = `${row.attempts} attempts become ${after.attempts}`
+      const attempts = `${slot.attempts} attempts become ${after.attempts}`
       this.#violate('AttemptsBounded', `${group.name}: at offset ${entry.base}, job ${id} ${problem}; ${attempts}`)
     }
   }
 
-  #problemOf (id: number, row: PlainRow, after: PlainRow): string | undefined {
-    if (after.state === RowState.done) return undefined
-    const isReserved = after.state === RowState.reserved
+  #problemOf (id: number, slot: PlainSlot, after: PlainSlot): string | undefined {
+    if (after.state === SlotState.done) return undefined
+    const isReserved = after.state === SlotState.reserved
     if (isReserved) this.#held.delete(id)
-    const isKicked = row.state === RowState.buried && after.state === RowState.job
-    const right = isKicked ? 0 : row.attempts + Number(isReserved)
-    return after.attempts === right ? undefined : `goes from state ${row.state} to ${after.state}`
+    const isKicked = slot.state === SlotState.buried && after.state === SlotState.job
+    const right = isKicked ? 0 : slot.attempts + Number(isReserved)
+    return after.attempts === right ? undefined : `goes from state ${slot.state} to ${after.state}`
   }
 
-  #problemOfEnd (id: number, row: PlainRow, after: PlainRow): string | undefined {
-    const isBuried = after.state === RowState.buried || outcomeOf(after) === 'failed'
-    if (after.state !== RowState.job && !isBuried) return undefined
-    const refund = after.state === RowState.done ? 0 : row.attempts - after.attempts
-    // The row keeps the token only if its worker has ended the reservation.
-    if (after.token === row.token) {
-      const verdict = this.#verdicts.get(`${id}/${row.token}`)
+  #problemOfEnd (id: number, slot: PlainSlot, after: PlainSlot): string | undefined {
+    const isBuried = after.state === SlotState.buried || outcomeOf(after) === 'failed'
+    if (after.state !== SlotState.job && !isBuried) return undefined
+    const refund = after.state === SlotState.done ? 0 : slot.attempts - after.attempts
+    // The slot keeps the token only if its worker has ended the reservation.
+    if (after.token === slot.token) {
+      const verdict = this.#verdicts.get(`${id}/${slot.token}`)
       const isRight = refund === Number(verdict === 'postpone') &&
         (verdict === undefined || isBuried === (verdict === 'bury'))
       return isRight ? undefined : `gets state ${after.state} for the verdict ${verdict}`
     }
     if (refund !== 0) {
-      return refund === 1 && !isBuried && this.#held.get(id) !== row.token ? undefined : 'is refunded without a reason'
+      return refund === 1 && !isBuried && this.#held.get(id) !== slot.token ? undefined : 'is refunded without a reason'
     }
-    const attemptsMax = this.#attemptsMax.get(row.tube) ?? Infinity
-    if (isBuried === row.attempts >= attemptsMax) return undefined
+    const attemptsMax = this.#attemptsMax.get(slot.tube) ?? Infinity
+    if (isBuried === slot.attempts >= attemptsMax) return undefined
     return `is taken back and ${isBuried ? 'buried' : 'not buried'}, with a limit of ${attemptsMax}`
   }
 }

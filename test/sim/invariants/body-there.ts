@@ -3,7 +3,7 @@
  * was restarted passes once more through times at which messages were pending that have ended since, and whose files
  * are gone: it is looked at from its log's end on.
  */
-import { placeToRead } from '../../../src/actors/partition/pending/row-bodies.ts'
+import { placeToRead } from '../../../src/actors/partition/pending/slot-bodies.ts'
 import { isBody } from '../../../src/storage/pending/body.ts'
 import { unpack } from '../../../src/storage/pending/packs.ts'
 import type { PendingStore } from '../../../src/storage/pending/store.ts'
@@ -30,7 +30,7 @@ export class BodyThere implements Invariant {
   ): void {
     // A replica that begins its log anew gives all files up, and then hears of it: only leaders read bodies.
     if (log.rejection === 'truncating') return
-    const { rows, end } = store
+    const { slots, end } = store
     const known = this.#ends.get(log)
     if (known === undefined) this.#ends.set(log, log.logEndOffset)
     if (end < (known ?? log.logEndOffset)) return
@@ -40,9 +40,9 @@ export class BodyThere implements Invariant {
     // What was there stays there as long as no file goes.
     const from = seen?.first === first ? seen.end : 0
     const files = new Map<number, Uint8Array>()
-    for (let row = 0; row < rows.end; row++) {
-      if (rows.state(row) === 0 || rows.id(row) < from) continue
-      const { segment, position, bytes, packed } = placeToRead(rows, row)
+    for (let slot = 0; slot < slots.end; slot++) {
+      if (slots.state(slot) === 0 || slots.id(slot) < from) continue
+      const { segment, position, bytes, packed } = placeToRead(slots, slot)
       // As for any read, the log first writes its deferred groups. If that fails, it reopens instead of reading.
       try {
         filesOf(log).deferred!.flushForRead()
@@ -57,7 +57,7 @@ export class BodyThere implements Invariant {
         return this.#violate(
           'BodyThere',
           `${group.name}: broker ${broker} cannot read the body of message ${
-            rows.id(row)
+            slots.id(slot)
           } at ${position} of segment ${segment}`
         )
       }

@@ -23,13 +23,13 @@ export class CancelledAtOnce implements Invariant {
     this.#violate('CancelledAtOnce', `cancellation ${sequence} wrongly reports ${isCancelled ? 'an' : 'no'} effect`)
   }
 
-  stepped (_group: GroupView, { entries, rows }: TimedStep): void {
-    const receipts = entries.filter(({ row, after }) => row === undefined && after?.ownId.startsWith('cancel-job '))
+  stepped (_group: GroupView, { entries, slots }: TimedStep): void {
+    const receipts = entries.filter(({ slot, after }) => slot === undefined && after?.ownId.startsWith('cancel-job '))
     if (receipts.length === 0) return
     for (const { token } of receipts) this.#committed.add(token)
-    for (const { id, row } of entries) {
-      if (row === undefined) continue
-      const reached = [rows.get(id), ...childrenOf(rows, id), runsAnyway(row) ? undefined : parentOf(rows, row)]
+    for (const { id, slot } of entries) {
+      if (slot === undefined) continue
+      const reached = [slots.get(id), ...childrenOf(slots, id), runsAnyway(slot) ? undefined : parentOf(slots, slot)]
       if (reached.some(isUnfinished)) this.#violate('CancelledAtOnce', `job ${id} is cancelled without its relatives`)
     }
   }

@@ -1,9 +1,9 @@
 /**
  * A parent is reserved only when all its children are done, and none of them is cancelled unless the flow's policy is
  * `run`. Under that policy the child of an unfinished parent is never buried, so that no kick can revive it. A
- * job of a flow keeps its row while its parent or one of its children is unfinished.
+ * job of a flow keeps its slot while its parent or one of its children is unfinished.
  */
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import { blocksParent, isUnfinished, runsAnyway } from '../flow-view.ts'
 import type { GroupView } from '../group-view.ts'
@@ -28,30 +28,30 @@ export class ChildrenFirst implements Invariant {
 
   stepped (group: GroupView, step: TimedStep): void {
     for (const one of step.entries) {
-      const problem = one.row?.tube === '' ? undefined : this.#problemOf(one, step)
+      const problem = one.slot?.tube === '' ? undefined : this.#problemOf(one, step)
       if (problem === undefined) continue
       this.#violate('ChildrenFirst', `${group.name}: at offset ${step.entry.base}, job ${one.id} ${problem}`)
     }
   }
 
-  #problemOf ({ id, row, after }: Counted, { rows }: TimedStep): string | undefined {
-    const parent = (row ?? after)?.optional.parent
+  #problemOf ({ id, slot, after }: Counted, { slots }: TimedStep): string | undefined {
+    const parent = (slot ?? after)?.optional.parent
     const children = this.#children.get(id) ?? []
-    if (row === undefined) {
+    if (slot === undefined) {
       if (parent === undefined) return undefined
       this.#children.set(parent, [...this.#children.get(parent) ?? [], id])
-      return rows.has(parent) ? undefined : `is put without its parent ${parent}`
+      return slots.has(parent) ? undefined : `is put without its parent ${parent}`
     }
     if (after === undefined) {
-      const needs = [parent ?? -1, ...children].find(other => isUnfinished(rows.get(other)))
+      const needs = [parent ?? -1, ...children].find(other => isUnfinished(slots.get(other)))
       return needs === undefined ? undefined : `is removed while job ${needs} of its flow is unfinished`
     }
     if (after.optional.parent !== parent) return `loses its parent ${parent}`
-    if (after.state === RowState.buried && runsAnyway(after) && isUnfinished(rows.get(parent ?? -1))) {
+    if (after.state === SlotState.buried && runsAnyway(after) && isUnfinished(slots.get(parent ?? -1))) {
       return 'is buried under `run`'
     }
-    if (after.state !== RowState.reserved) return undefined
-    const child = children.find(child => !rows.has(child) || blocksParent(rows.get(child)!))
+    if (after.state !== SlotState.reserved) return undefined
+    const child = children.find(child => !slots.has(child) || blocksParent(slots.get(child)!))
     return child === undefined ? undefined : `is reserved before its child ${child} has completed`
   }
 }

@@ -6,7 +6,7 @@ import type { Invariant, Violate } from '../invariant.ts'
 export class CopyEnds implements Invariant {
   readonly #violate: Violate
   /** By term, the `purgeTo` that its leader had reached all along. It is NaN if there is no such offset. */
-  readonly #editions = new WeakMap<GroupView, Map<number, number>>()
+  readonly #generations = new WeakMap<GroupView, Map<number, number>>()
   /** The term in which a replica's log was last seen empty. */
   readonly #emptyIn = new WeakMap<ReplicaView, number>()
 
@@ -22,29 +22,31 @@ export class CopyEnds implements Invariant {
     if (replica.entries.length === 0) this.#emptyIn.set(replica, replica.term)
     if (group.cleanTo === 0 || replica.role !== 'leader' || before.role === 'leader') return
     const purgeTo = replica.entries.map(compactionOf).findLast(entry => entry !== undefined)?.purgeTo ?? 0
-    this.#editionsOf(group).set(replica.term, replica.log.compaction.cleaned.cleanEnd >= purgeTo ? purgeTo : NaN)
+    this.#generationsOf(group).set(replica.term, replica.log.compaction.cleaned.cleanEnd >= purgeTo ? purgeTo : NaN)
   }
 
   appended (group: GroupView, { role, term }: ReplicaView, entry: Entry): void {
     const purgeTo = role === 'leader' ? compactionOf(entry)?.purgeTo : undefined
-    if (purgeTo !== undefined && purgeTo !== this.#editionsOf(group).get(term)) this.#editionsOf(group).set(term, NaN)
+    if (purgeTo !== undefined && purgeTo !== this.#generationsOf(group).get(term)) {
+      this.#generationsOf(group).set(term, NaN)
+    }
   }
 
   copyRestarted (group: GroupView, replica: ReplicaView): void {
     const from = this.#emptyIn.get(replica) ?? 0
-    const editions = [...group.leaders.keys()].filter(term => term >= from).map(term =>
-      this.#editionsOf(group).get(term) ?? NaN
+    const generations = [...group.leaders.keys()].filter(term => term >= from).map(term =>
+      this.#generationsOf(group).get(term) ?? NaN
     )
-    if (!editions.every(edition => edition === editions[0])) return
+    if (!generations.every(generation => generation === generations[0])) return
     this.#violate(
       'CopyEnds',
       `${group.name}: broker ${replica.broker} starts its copy over, but all leaders since term ${from} were clean ` +
-        `up to ${editions[0]}`
+        `up to ${generations[0]}`
     )
   }
 
-  #editionsOf (group: GroupView): Map<number, number> {
-    if (!this.#editions.has(group)) this.#editions.set(group, new Map())
-    return this.#editions.get(group)!
+  #generationsOf (group: GroupView): Map<number, number> {
+    if (!this.#generations.has(group)) this.#generations.set(group, new Map())
+    return this.#generations.get(group)!
   }
 }

@@ -13,7 +13,7 @@ interface Known {
   readonly behind: Map<string, number>
   /** Committed entries that were looked at. */
   seen: number
-  /** Rows that ended with a message that stands, and where that ends. */
+  /** Slots that ended with a message that stands, and where that ends. */
   readonly delivered: Array<{ readonly id: number, readonly end: number }>
 }
 
@@ -22,7 +22,7 @@ export class JoinedOrNothing implements Invariant {
   readonly #known = new WeakMap<GroupView, Known>()
   /** Joined entries at the end of a log. */
   readonly #last = new WeakMap<ReplicaView, Entry>()
-  /** How many of the delivered rows a store was asked about. */
+  /** How many of the delivered slots a store was asked about. */
   readonly #requested = new WeakMap<PendingStore, number>()
 
   constructor (violate: Violate) {
@@ -71,7 +71,7 @@ export class JoinedOrNothing implements Invariant {
     let requested = this.#requested.get(store) ?? 0
     for (; requested < delivered.length && delivered[requested]!.end <= store.end; requested++) {
       const { id, end } = delivered[requested]!
-      if (store.rows.find(id) !== -1) {
+      if (store.slots.find(id) !== -1) {
         this.#violate(
           'JoinedOrNothing',
           `${group.name}: broker ${broker} has message ${id} among the pending ones, which was delivered below ${end}`

@@ -4,13 +4,13 @@
  *
  * It goes by what the workers have asked for, and not by the stored flag.
  */
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { baseTimestampOf } from '../../../src/protocol/record/record-batch.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import { isUnfinished, outcomeOf, parentOf } from '../flow-view.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
-import type { PlainRow } from '../pending-view.ts'
+import type { PlainSlot } from '../pending-view.ts'
 import type { AttemptEnded } from '../workflow-observations.ts'
 
 export class KeysStayHeld implements Invariant {
@@ -21,7 +21,7 @@ export class KeysStayHeld implements Invariant {
   /** The holds that workers have asked for, by job and token. */
   readonly #requested = new Set<string>()
   /** By job. */
-  readonly #holds = new Map<number, { readonly row: PlainRow, readonly term: number }>()
+  readonly #holds = new Map<number, { readonly slot: PlainSlot, readonly term: number }>()
   /** By job and token. */
   readonly #acknowledgedMs = new Map<string, number>()
 
@@ -43,39 +43,44 @@ export class KeysStayHeld implements Invariant {
   }
 
   stepped (group: GroupView, step: TimedStep): void {
-    for (const { id, row, after } of step.entries) {
-      if (row === undefined || row.tube === '') continue
-      if (after?.state !== RowState.job || after.due !== row.due) this.#holds.delete(id)
-      if (row.state !== RowState.reserved) {
-        if (after?.state === RowState.reserved) this.#checkReserved(group, step, id, after)
-      } else if (after?.state === RowState.job && this.#requested.has(`${id}/${after.token}`)) {
-        // The row keeps the token only if its worker has ended the reservation.
-        this.#holds.set(id, { row: after, term: step.entry.term })
+    for (const { id, slot, after } of step.entries) {
+      if (slot === undefined || slot.tube === '') continue
+      if (after?.state !== SlotState.job || after.due !== slot.due) this.#holds.delete(id)
+      if (slot.state !== SlotState.reserved) {
+        if (after?.state === SlotState.reserved) this.#checkReserved(group, step, id, after)
+      } else if (after?.state === SlotState.job && this.#requested.has(`${id}/${after.token}`)) {
+        // The slot keeps the token only if its worker has ended the reservation.
+        this.#holds.set(id, { slot: after, term: step.entry.term })
       }
     }
   }
 
-  #checkReserved (group: GroupView, { entry, rows }: TimedStep, id: number, { tube, token, optional }: PlainRow): void {
-    for (const [holder, { row, term }] of this.#holds) {
+  #checkReserved (
+    group: GroupView,
+    { entry, slots }: TimedStep,
+    id: number,
+    { tube, token, optional }: PlainSlot
+  ): void {
+    for (const [holder, { slot, term }] of this.#holds) {
       // It may have been due by a clock that was put back since.
       const dateMs = Math.max(
         baseTimestampOf(entry.hidden!, 0),
         this.#promises.putBackFromMs(group.leaders.get(entry.term)!)
       )
-      if (row.tube !== tube || row.optional.key !== optional.key || row.due <= dateMs) continue
-      if (isBoundToEnd(holder, row, rows)) continue
-      const acknowledgedMs = this.#acknowledgedMs.get(`${holder}/${row.token}`) ?? Infinity
+      if (slot.tube !== tube || slot.optional.key !== optional.key || slot.due <= dateMs) continue
+      if (isBoundToEnd(holder, slot, slots)) continue
+      const acknowledgedMs = this.#acknowledgedMs.get(`${holder}/${slot.token}`) ?? Infinity
       if (term === entry.term && (this.#claimedMs.get(token) ?? 0) < acknowledgedMs) continue
-      this.#violate('KeysStayHeld', `job ${id} is reserved ${row.due - dateMs} ms before job ${holder} frees its key`)
+      this.#violate('KeysStayHeld', `job ${id} is reserved ${slot.due - dateMs} ms before job ${holder} frees its key`)
     }
   }
 }
 
 /** A job stops being delayed as soon as it is replaced or its flow is cancelled. Its own entry follows later. */
-function isBoundToEnd (id: number, row: PlainRow, rows: TimedStep['rows']): boolean {
-  const { debounceId } = row.optional
-  if (debounceId === undefined) return outcomeOf(parentOf(rows, row)) === 'cancelled'
-  return rows.entries().some(([otherId, other]) =>
-    otherId > id && isUnfinished(other) && other.tube === row.tube && other.optional.debounceId === debounceId
+function isBoundToEnd (id: number, slot: PlainSlot, slots: TimedStep['slots']): boolean {
+  const { debounceId } = slot.optional
+  if (debounceId === undefined) return outcomeOf(parentOf(slots, slot)) === 'cancelled'
+  return slots.entries().some(([otherId, other]) =>
+    otherId > id && isUnfinished(other) && other.tube === slot.tube && other.optional.debounceId === debounceId
   )
 }

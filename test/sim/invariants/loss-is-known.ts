@@ -1,4 +1,4 @@
-/** A replica whose log has lost entries that it had called durable starts with amnesia, and so does not vote. */
+/** A replica whose log has lost entries that it had called durable starts with log loss, and so does not vote. */
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
@@ -16,10 +16,10 @@ export class LossIsKnown implements Invariant {
     this.#promised.set(replica, this.#promised.get(before) ?? Math.min(before.durableEnd, before.cutFrom))
   }
 
-  started (group: GroupView, replica: ReplicaView, hasAmnesia: boolean): void {
+  started (group: GroupView, replica: ReplicaView, hasLogLoss: boolean): void {
     const end = this.#promised.get(replica) ?? 0
     this.#promised.delete(replica)
-    if (hasAmnesia || replica.logEnd >= end) return
+    if (hasLogLoss || replica.logEnd >= end) return
     this.#violate(
       'LossIsKnown',
       `${group.name}: broker ${replica.broker} has lost offsets ${replica.logEnd} to ${end - 1}, and may vote`

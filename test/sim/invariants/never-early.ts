@@ -1,15 +1,15 @@
 /** A message is delivered when it is due by the clock of the leader that delivers it, not a millisecond before. */
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import { baseTimestampOf } from '../../../src/protocol/record/record-batch.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
-import { PlainRows } from '../pending-view.ts'
+import { PlainSlots } from '../pending-view.ts'
 
 export class NeverEarly implements Invariant {
   readonly #violate: Violate
   readonly #promises: Promises
-  readonly #rows = new WeakMap<GroupView, PlainRows>()
+  readonly #slots = new WeakMap<GroupView, PlainSlots>()
 
   constructor (violate: Violate, promises: Promises) {
     this.#violate = violate
@@ -17,23 +17,23 @@ export class NeverEarly implements Invariant {
   }
 
   moved (group: GroupView): void {
-    let rows = this.#rows.get(group)
-    if (rows === undefined) {
-      this.#rows.set(
+    let slots = this.#slots.get(group)
+    if (slots === undefined) {
+      this.#slots.set(
         group,
-        rows = new PlainRows(({ type, id, entry, row }) => {
+        slots = new PlainSlots(({ type, id, entry, slot }) => {
           // A half message is delivered when it is committed.
-          if (type !== ControlType.deliver || row?.state !== RowState.waiting) return
+          if (type !== ControlType.deliver || slot?.state !== SlotState.waiting) return
           // The original cluster's run has judged a restored delivery, by that cluster's clocks.
           if (entry.base < group.restoredEnd) return
-          const early = row.due - baseTimestampOf(entry.hidden!, 0)
+          const early = slot.due - baseTimestampOf(entry.hidden!, 0)
           // It may have been due by a clock that was put back before it was written.
-          if (early > 0 && row.due > this.#promises.putBackFromMs(group.leaders.get(entry.term)!)) {
+          if (early > 0 && slot.due > this.#promises.putBackFromMs(group.leaders.get(entry.term)!)) {
             this.#violate('NeverEarly', `${group.name}: message ${id} was delivered ${early} ms before it was due`)
           }
         })
       )
     }
-    rows.follow(group)
+    slots.follow(group)
   }
 }

@@ -1,6 +1,6 @@
 /**
  * A leader appends no entry for a pending message while another entry for it is not committed. The commit of the first
- * one would free the row for a third party while the second one is still in flight.
+ * one would free the slot for a third party while the second one is still in flight.
  */
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'

@@ -4,17 +4,17 @@
  */
 import type { JobHeld } from '../job-observations.ts'
 import { Changed } from '../../../src/storage/pending/entries.ts'
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
-import { CommittedRows, type Counted } from '../pending-view.ts'
+import { CommittedSlots, type Counted } from '../pending-view.ts'
 
 export class OneHolder implements Invariant {
   readonly #violate: Violate
   readonly #holds = new Map<string, JobHeld[]>()
   readonly #promises: Promises
-  readonly #rows = new CommittedRows((_group, counted) => this.#committed(counted))
+  readonly #slots = new CommittedSlots((_group, counted) => this.#committed(counted))
   /** By job and token. */
   readonly #byToken = new Map<string, JobHeld>()
   /** By job and token, when the reservation was first committed. */
@@ -26,7 +26,7 @@ export class OneHolder implements Invariant {
   }
 
   moved (group: GroupView): void {
-    this.#rows.follow(group)
+    this.#slots.follow(group)
   }
 
   jobHeld (held: JobHeld): void {
@@ -49,15 +49,15 @@ export class OneHolder implements Invariant {
     this.#holds.set(key, [...others, held])
   }
 
-  #committed ({ type, id, state, token, which, row }: Counted): void {
+  #committed ({ type, id, state, token, which, slot }: Counted): void {
     if (type !== ControlType.change || (which & Changed.state) === 0) return
     const nowMs = this.#promises.nowMs()
-    const held = row?.state === RowState.reserved ? this.#byToken.get(`${id}/${row.token}`) : undefined
+    const held = slot?.state === SlotState.reserved ? this.#byToken.get(`${id}/${slot.token}`) : undefined
     if (held !== undefined && held.untilMs > nowMs) {
       const earlyMs = Math.round(held.untilMs - nowMs)
       this.#violate('OneHolder', `${held.place}: job ${id} is taken from ${held.worker} ${earlyMs} ms too early`)
     }
     const reservation = `${id}/${token}`
-    if (state === RowState.reserved && !this.#reservedMs.has(reservation)) this.#reservedMs.set(reservation, nowMs)
+    if (state === SlotState.reserved && !this.#reservedMs.has(reservation)) this.#reservedMs.set(reservation, nowMs)
   }
 }

@@ -1,4 +1,4 @@
-/** While a tube has a job with an own id, no second one is put; and none is left out for one that is gone. */
+/** While a tube has a job with an idempotency key, no second one is put; and none is left out for one that is gone. */
 import type { JobDeleted, JobsEnded, OwnJobStored } from '../job-observations.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

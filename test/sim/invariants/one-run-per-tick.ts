@@ -6,13 +6,13 @@
  * The ticks are computed here by arithmetic, because the clients' cron expressions only step through seconds.
  */
 import { type Timing, timingOfRule } from '../../../src/protocol/domain/schedules/timing.ts'
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 import { messagesOf } from '../message-view.ts'
-import { type Counted, dateOf, type PlainRow } from '../pending-view.ts'
+import { type Counted, dateOf, type PlainSlot } from '../pending-view.ts'
 import type { ScheduleSet } from '../workflow-observations.ts'
 
 const aheadMsMax = 3 * 3_600_000
@@ -44,8 +44,8 @@ interface LastJob {
 
 /** One schedule in one step. */
 interface Move {
-  readonly row: PlainRow
-  readonly after: PlainRow
+  readonly slot: PlainSlot
+  readonly after: PlainSlot
   readonly runs: readonly Run[]
   readonly step: TimedStep
   /** The latest date that the leader may have decided by. */
@@ -74,9 +74,9 @@ export class OneRunPerTick implements Invariant {
   stepped (group: GroupView, step: TimedStep): void {
     let runs = runsOf(step)
     for (const one of step.entries) {
-      if ((one.row ?? one.after)?.tube !== '') this.#followJob(one)
-      if ((one.row ?? one.after)?.optional.rule === undefined) continue
-      const name = (one.row ?? one.after)!.optional.name!
+      if ((one.slot ?? one.after)?.tube !== '') this.#followJob(one)
+      if ((one.slot ?? one.after)?.optional.rule === undefined) continue
+      const name = (one.slot ?? one.after)!.optional.name!
       const own = runs.filter(run => run.name === name)
       runs = runs.filter(run => run.name !== name)
       const dateMs = Math.max(dateOf(step.entry), this.#promises.putBackFromMs(group.leaders.get(step.entry.term)!))
@@ -98,49 +98,53 @@ export class OneRunPerTick implements Invariant {
   #followJob ({ id, after }: Counted): void {
     const job = this.#jobs.get(id)
     if (job === undefined) return
-    const isActive = after?.state === RowState.job || after?.state === RowState.reserved
+    const isActive = after?.state === SlotState.job || after?.state === SlotState.reserved
     if (job.isActive && !isActive) job.inactiveMs = this.#promises.nowMs()
     job.isActive = isActive
   }
 
-  #problemOf (history: History, { type, row, after }: Counted, rest: Omit<Move, 'row' | 'after'>): string | undefined {
-    if (row?.optional.rule !== after?.optional.rule) {
-      if (row !== undefined) history.timings.at(-1)!.untilMs = this.#promises.nowMs()
+  #problemOf (
+    history: History,
+    { type, slot, after }: Counted,
+    rest: Omit<Move, 'slot' | 'after'>
+  ): string | undefined {
+    if (slot?.optional.rule !== after?.optional.rule) {
+      if (slot !== undefined) history.timings.at(-1)!.untilMs = this.#promises.nowMs()
       if (after !== undefined) history.timings.push({ timing: timingOf(after), untilMs: Infinity })
     }
     if (after === undefined) {
       history.lastJob = undefined
       return allowRepeats(history)
     }
-    if (type !== ControlType.change) return problemOfSetting(row, after, rest)
-    const move = { ...rest, row: row!, after }
-    if (row!.optional.isPaused !== after.optional.isPaused) return problemOfPause(history, move)
-    if (after.due === row!.due) return this.#problemOfStandstill(history, move)
-    if (row!.optional.isPaused === 1) return 'ticks during its pause'
+    if (type !== ControlType.change) return problemOfSetting(slot, after, rest)
+    const move = { ...rest, slot: slot!, after }
+    if (slot!.optional.isPaused !== after.optional.isPaused) return problemOfPause(history, move)
+    if (after.due === slot!.due) return this.#problemOfStandstill(history, move)
+    if (slot!.optional.isPaused === 1) return 'ticks during its pause'
     if (isCorrection(move)) return undefined
-    if (after.due > row!.due) return this.#problemOfTicks(history, move)
-    return wasAhead(row!, after) && move.runs.length === 0
+    if (after.due > slot!.due) return this.#problemOfTicks(history, move)
+    return wasAhead(slot!, after) && move.runs.length === 0
       ? allowRepeats(history)
-      : `goes from ${row!.due} to ${after.due}`
+      : `goes from ${slot!.due} to ${after.due}`
   }
 
   /** Only a trigger runs without moving on, at a time that is no tick. */
-  #problemOfStandstill (history: History, { row, after, runs: [run, second] }: Move): string | undefined {
-    if (row.optional.droppedTicks !== after.optional.droppedTicks) return 'drops a tick without moving on'
+  #problemOfStandstill (history: History, { slot, after, runs: [run, second] }: Move): string | undefined {
+    if (slot.optional.droppedTicks !== after.optional.droppedTicks) return 'drops a tick without moving on'
     if (run === undefined) return undefined
-    if (second !== undefined || isTick(timingOf(row), run.tickMs)) return `runs ${run.tickMs} without moving on`
+    if (second !== undefined || isTick(timingOf(slot), run.tickMs)) return `runs ${run.tickMs} without moving on`
     history.ran.set(run.tickMs, { mayRepeat: true })
     if (run.job !== -1) this.#jobs.set(run.job, history.lastJob = { isActive: true, inactiveMs: Infinity })
     return undefined
   }
 
   #problemOfTicks (history: History, move: Move): string | undefined {
-    const { row, after, runs, dateMs } = move
-    const timing = timingOf(row)
-    const ticks = ticksBetween(row, after)
-    if (ticks === undefined) return `goes from ${localOf(row)} to ${localOf(after)}, which is no later tick`
+    const { slot, after, runs, dateMs } = move
+    const timing = timingOf(slot)
+    const ticks = ticksBetween(slot, after)
+    if (ticks === undefined) return `goes from ${localOf(slot)} to ${localOf(after)}, which is no later tick`
     if (ticks.at(-1)! > dateMs) return `passes ${ticks.at(-1)} at ${dateMs} already`
-    const dropped = (after.optional.droppedTicks ?? 0) - (row.optional.droppedTicks ?? 0)
+    const dropped = (after.optional.droppedTicks ?? 0) - (slot.optional.droppedTicks ?? 0)
     if (ticks.length < countedTicksMax && dropped !== ticks.length - runs.length) {
       return `passes ${ticks.length} ticks, runs ${runs.length} and counts ${dropped} as dropped`
     }
@@ -148,9 +152,9 @@ export class OneRunPerTick implements Invariant {
     const owesMerged = timing.missed === 'once' && runs.length === 0 && !keepsMerged
     const isOwed = (tickMs: number): boolean =>
       dateMs - tickMs < timing.windowMs || (owesMerged && tickMs === ticks.at(-1))
-    const { backlogMs = 0, freshMs = 0 } = timing.overlap === 'skip' ? row.optional : {}
+    const { backlogMs = 0, freshMs = 0 } = timing.overlap === 'skip' ? slot.optional : {}
     const mayOverlap = (tickMs: number): boolean =>
-      row.due <= backlogMs ? tickMs > backlogMs && tickMs < freshMs : this.#mayOverlap(history, move)
+      slot.due <= backlogMs ? tickMs > backlogMs && tickMs < freshMs : this.#mayOverlap(history, move)
     const lost = ticks.find(tickMs => isOwed(tickMs) && !runs.some(run => run.tickMs === tickMs) && !mayOverlap(tickMs))
     if (lost !== undefined && !history.ran.has(lost)) return `drops ${lost}`
     for (const run of runs) {
@@ -161,19 +165,19 @@ export class OneRunPerTick implements Invariant {
   }
 
   /** Whether the leader may have found the last run unfinished, without an outage before. */
-  #mayOverlap ({ lastJob }: History, { row, step }: Move): boolean {
-    if (timingOf(row).overlap !== 'skip' || lastJob === undefined) return false
-    const isLate = dateOf(step.entry) - row.due > periodOf(timingOf(row)) + outageMsMin + slackMs
+  #mayOverlap ({ lastJob }: History, { slot, step }: Move): boolean {
+    if (timingOf(slot).overlap !== 'skip' || lastJob === undefined) return false
+    const isLate = dateOf(step.entry) - slot.due > periodOf(timingOf(slot)) + outageMsMin + slackMs
     if (isLate && this.#promises.soundFromMs() + slackMs < step.appendedMs) return false
     return lastJob.isActive || step.appendedMs < Math.max(lastJob.inactiveMs, this.#promises.soundFromMs()) + slackMs
   }
 
-  #run (history: History, { tickMs, job }: Run, { row, after, step }: Move): string | undefined {
-    const { windowMs, missed, overlap } = timingOf(row)
+  #run (history: History, { tickMs, job }: Run, { slot, after, step }: Move): string | undefined {
+    const { windowMs, missed, overlap } = timingOf(slot)
     if (history.ran.get(tickMs)?.mayRepeat === false) return 'which has run before'
     history.ran.set(tickMs, { mayRepeat: false })
-    const { backlogMs = 0 } = row.optional
-    const judgedMs = row.due <= backlogMs ? Math.min(backlogMs, dateOf(step.entry)) : dateOf(step.entry)
+    const { backlogMs = 0 } = slot.optional
+    const judgedMs = slot.due <= backlogMs ? Math.min(backlogMs, dateOf(step.entry)) : dateOf(step.entry)
     const isLongMissed = judgedMs - (missed === 'skip' ? tickMs : after.due) > windowMs + slackMs
     if (isLongMissed && this.#promises.soundFromMs() < step.appendedMs) return `against the policy ${missed}`
     if (job === -1) return undefined
@@ -188,22 +192,22 @@ function allowRepeats ({ ran }: History): undefined {
   return undefined
 }
 
-function problemOfPause (history: History, { row, after, runs }: Move): string | undefined {
-  const dropped = (after.optional.droppedTicks ?? 0) - (row.optional.droppedTicks ?? 0)
+function problemOfPause (history: History, { slot, after, runs }: Move): string | undefined {
+  const dropped = (after.optional.droppedTicks ?? 0) - (slot.optional.droppedTicks ?? 0)
   if (runs.length > 0) return 'runs when it is paused or resumed'
-  if (row.optional.isPaused === 1 && dropped > 0) return 'counts the ticks of its pause as dropped'
-  if (after.due >= row.due) return undefined
-  return wasAhead(row, after) ? allowRepeats(history) : `goes from ${row.due} to ${after.due}`
+  if (slot.optional.isPaused === 1 && dropped > 0) return 'counts the ticks of its pause as dropped'
+  if (after.due >= slot.due) return undefined
+  return wasAhead(slot, after) ? allowRepeats(history) : `goes from ${slot.due} to ${after.due}`
 }
 
-/** Whether a schedule that was set or resumed in doubt starts anew, from a date that has come. */
-const isCorrection = ({ row, after, runs, dateMs }: Move): boolean =>
-  row.optional.beganMs !== undefined && runs.length === 0 &&
-  row.optional.droppedTicks === after.optional.droppedTicks &&
+/** Whether a schedule that was set or resumed during a clock jump starts anew, from a date that has come. */
+const isCorrection = ({ slot, after, runs, dateMs }: Move): boolean =>
+  slot.optional.beganMs !== undefined && runs.length === 0 &&
+  slot.optional.droppedTicks === after.optional.droppedTicks &&
   isTick(timingOf(after), after.due) && after.due <= tickAfter(timingOf(after), dateMs)
 
-const wasAhead = (row: PlainRow, after: PlainRow): boolean =>
-  row.optional.sinceMs! > after.due - periodOf(timingOf(after)) + aheadMsMax
+const wasAhead = (slot: PlainSlot, after: PlainSlot): boolean =>
+  slot.optional.sinceMs! > after.due - periodOf(timingOf(after)) + aheadMsMax
 
 function runsOf ({ data, entries }: TimedStep): Run[] {
   const messages = (data === undefined || data.producerId >= 0 ? [] : messagesOf(data))
@@ -214,52 +218,54 @@ function runsOf ({ data, entries }: TimedStep): Run[] {
       job: -1
     }))
   const jobs = entries
-    .filter(({ type, row, ownId }) => type === ControlType.put && row === undefined && ownId.includes('@'))
+    .filter(({ type, slot, ownId }) => type === ControlType.put && slot === undefined && ownId.includes('@'))
     .map(({ id, ownId }) => ({ name: ownId.split('@')[0]!, tickMs: Number(ownId.split('@')[1]), job: id }))
   return [...messages, ...jobs]
 }
 
 function problemOfSetting (
-  row: PlainRow | undefined,
-  after: PlainRow,
+  slot: PlainSlot | undefined,
+  after: PlainSlot,
   { dateMs, step }: Pick<Move, 'dateMs' | 'step'>
 ): string | undefined {
   const entryMs = dateOf(step.entry)
   const timing = timingOf(after)
   const ticksOf = ({ cron, timeZone, everyMs, offsetMs }: Timing): string => [cron, timeZone, everyMs, offsetMs].join()
-  if (row !== undefined && row.optional.isPaused !== after.optional.isPaused) return 'is set again, and loses its pause'
-  if (row !== undefined && ticksOf(timingOf(row)) === ticksOf(timing)) {
-    return localOf(row) === localOf(after)
+  if (slot !== undefined && slot.optional.isPaused !== after.optional.isPaused) {
+    return 'is set again, and loses its pause'
+  }
+  if (slot !== undefined && ticksOf(timingOf(slot)) === ticksOf(timing)) {
+    return localOf(slot) === localOf(after)
       ? undefined
-      : `is set again, and moves from ${localOf(row)} to ${localOf(after)}`
+      : `is set again, and moves from ${localOf(slot)} to ${localOf(after)}`
   }
-  const keepsTicks = row !== undefined && (row.optional.isPaused !== 1 || timingOf(row).overlap === 'wait')
+  const keepsTicks = slot !== undefined && (slot.optional.isPaused !== 1 || timingOf(slot).overlap === 'wait')
   // A leader with a later clock may have left `sinceMs`, so the tick must be overdue by the entry's date too.
-  if (keepsTicks && row.due <= Math.min(after.optional.sinceMs!, entryMs)) {
-    const isKept = after.due >= row.due && after.due <= dateMs &&
-      (after.due === row.due || isTick(timingOf(row), after.due))
-    return isKept ? undefined : `is set at ${dateMs}, and loses its overdue tick ${row.due}`
+  if (keepsTicks && slot.due <= Math.min(after.optional.sinceMs!, entryMs)) {
+    const isKept = after.due >= slot.due && after.due <= dateMs &&
+      (after.due === slot.due || isTick(timingOf(slot), after.due))
+    return isKept ? undefined : `is set at ${dateMs}, and loses its overdue tick ${slot.due}`
   }
-  const sinceMs = row?.optional.sinceMs ?? 0
+  const sinceMs = slot?.optional.sinceMs ?? 0
   const isRight = isTick(timing, after.due) && after.due > sinceMs &&
     after.due <= tickAfter(timing, Math.max(dateMs, sinceMs))
   return isRight ? undefined : `is set at ${dateMs}, after ${sinceMs}, and starts with ${after.due}`
 }
 
 /** Returns the ticks that a schedule passes, or undefined if it does not arrive at a later one. */
-function ticksBetween (row: PlainRow, after: PlainRow): number[] | undefined {
-  const timing = timingOf(row)
+function ticksBetween (slot: PlainSlot, after: PlainSlot): number[] | undefined {
+  const timing = timingOf(slot)
   // A leader whose zone is behind the stored one has the same local time later.
   const isLocal = timing.cron !== '' && timing.cron.split(' ')[2] !== '*'
-  const lagMs = isLocal ? Math.max(0, (row.optional.utcOffsetMs ?? 0) - (after.optional.utcOffsetMs ?? 0)) : 0
-  const ticks = [row.due]
-  let tickMs = tickAfter(timing, Math.max(row.due + lagMs, row.optional.sinceMs ?? 0))
+  const lagMs = isLocal ? Math.max(0, (slot.optional.utcOffsetMs ?? 0) - (after.optional.utcOffsetMs ?? 0)) : 0
+  const ticks = [slot.due]
+  let tickMs = tickAfter(timing, Math.max(slot.due + lagMs, slot.optional.sinceMs ?? 0))
   for (; tickMs < after.due; tickMs += periodOf(timing)) ticks.push(tickMs)
   return tickMs === after.due ? ticks : undefined
 }
 
-const timingOf = ({ optional }: PlainRow): Timing => timingOfRule(optional.rule!)
-const localOf = ({ due, optional }: PlainRow): string => `${due} at UTC offset ${optional.utcOffsetMs ?? 0}`
+const timingOf = ({ optional }: PlainSlot): Timing => timingOfRule(optional.rule!)
+const localOf = ({ due, optional }: PlainSlot): string => `${due} at UTC offset ${optional.utcOffsetMs ?? 0}`
 const periodOf = ({ cron, everyMs }: Timing): number => cron === '' ? everyMs : 1000 * Number(/\d+/.exec(cron)![0])
 const isTick = (timing: Timing, ms: number): boolean => (ms - timing.offsetMs) % periodOf(timing) === 0
 const tickAfter = (timing: Timing, ms: number): number =>

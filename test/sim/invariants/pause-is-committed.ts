@@ -1,11 +1,11 @@
 /** A pause of a tube is acknowledged only when an entry with its length is committed. */
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import { baseTimestampOf } from '../../../src/protocol/record/record-batch.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 import type { TubePaused } from '../job-observations.ts'
-import { CommittedRows, type Counted } from '../pending-view.ts'
+import { CommittedSlots, type Counted } from '../pending-view.ts'
 
 /** The batch gets its timestamp a moment after the pause got its end. */
 const toleranceMs = 40
@@ -13,7 +13,7 @@ const toleranceMs = 40
 export class PauseIsCommitted implements Invariant {
   readonly #violate: Violate
   readonly #promises: Promises
-  readonly #rows = new CommittedRows((_group, counted) => this.#note(counted))
+  readonly #slots = new CommittedSlots((_group, counted) => this.#note(counted))
   readonly #committed: Array<{ readonly tube: string, readonly pauseMs: number, readonly atMs: number }> = []
 
   constructor (violate: Violate, promises: Promises) {
@@ -22,7 +22,7 @@ export class PauseIsCommitted implements Invariant {
   }
 
   moved (group: GroupView): void {
-    this.#rows.follow(group)
+    this.#slots.follow(group)
   }
 
   tubePaused ({ tube, pauseMs, requestedMs }: TubePaused): void {
@@ -32,9 +32,9 @@ export class PauseIsCommitted implements Invariant {
   }
 
   #note (counted: Counted): void {
-    const { type, due, entry, row } = counted
-    const pause = type === ControlType.put ? counted : type === ControlType.change ? row : undefined
-    if (pause?.state !== RowState.pause) return
+    const { type, due, entry, slot } = counted
+    const pause = type === ControlType.put ? counted : type === ControlType.change ? slot : undefined
+    if (pause?.state !== SlotState.pause) return
     const pauseMs = due - baseTimestampOf(entry.hidden!, 0)
     this.#committed.push({ tube: pause.tube, pauseMs, atMs: this.#promises.nowMs() })
   }

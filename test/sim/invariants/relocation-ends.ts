@@ -1,5 +1,5 @@
 /** Pending messages are written again only to give room back: no more bytes than others have appended. */
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import { hiddenTypeOf } from '../../../src/protocol/record/hidden-batch.ts'
 import type { Entry, GroupView } from '../group-view.ts'
@@ -9,7 +9,7 @@ import { entriesOf } from '../pending-view.ts'
 /** Schedules are set with entries of the same type. */
 const isRelocation = (entry: Entry): boolean =>
   entry.hidden !== undefined && hiddenTypeOf(entry.hidden, 0) === ControlType.relocated &&
-  entriesOf(entry, entry.base).some(({ state }) => state !== RowState.schedule)
+  entriesOf(entry, entry.base).some(({ state }) => state !== SlotState.schedule)
 
 interface Sums {
   /** Committed entries that were counted. */

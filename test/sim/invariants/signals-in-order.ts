@@ -4,12 +4,12 @@
  * message from its producer, and from the log only the order. It runs at the end, when all transactions are decided.
  */
 import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import type { Entry, GroupView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
 import { messagesOf, type SeenMessage } from '../message-view.ts'
-import { type Counted, dateOf, PlainRows, type Step } from '../pending-view.ts'
+import { type Counted, dateOf, PlainSlots, type Step } from '../pending-view.ts'
 import type { Conditional, ConditionalBatch, WorkflowsEnded } from '../workflow-observations.ts'
 
 type Fate = 'waiting' | 'held' | 'delivered' | 'cancelled' | 'replaced' | 'expired'
@@ -73,17 +73,17 @@ class Reading {
   }
 
   read (): void {
-    const plain = new PlainRows()
+    const plain = new PlainSlots()
     plain.onStep = step => this.#step(step)
     plain.follow(this.#group)
-    for (const message of this.#messages.values()) this.#compare(message, plain.rows)
+    for (const message of this.#messages.values()) this.#compare(message, plain.slots)
     for (const [key, { baseOffset }] of this.#unseen) {
       if (baseOffset !== undefined) this.#fail(`batch ${key} was acknowledged at ${baseOffset}, and is not in the log`)
     }
   }
 
   #step (step: Step): void {
-    const { entry, data, entries, rows } = step
+    const { entry, data, entries, slots } = step
     if (entry.marker !== undefined) return
     if ((data ?? entry).producerId >= 0) return this.#put(step)
     const seen = data === undefined ? [] : messagesOf(data)
@@ -91,10 +91,10 @@ class Reading {
       if (one.type === ControlType.deliver) this.#deliver(one, seen.shift()!)
       else if (one.type === ControlType.end) this.#end(one)
     }
-    for (const { id, row, after } of entries) {
+    for (const { id, slot, after } of entries) {
       const target = this.#targets.get(id)
-      if (target === undefined || row?.state !== RowState.signal || after?.state === RowState.signal) continue
-      const isUnchanged = this.#releases.has(id) ? rows.get(target.id)?.state === RowState.held : rows.has(target.id)
+      if (target === undefined || slot?.state !== SlotState.signal || after?.state === SlotState.signal) continue
+      const isUnchanged = this.#releases.has(id) ? slots.get(target.id)?.state === SlotState.held : slots.has(target.id)
       if (isUnchanged) this.#fail(`the step at ${entry.base} ends signal ${id} without changing message ${target.id}`)
     }
   }
@@ -155,13 +155,13 @@ class Reading {
     this.#targets.set(offset, target)
   }
 
-  #deliver ({ id, entry, row }: Counted, seen: SeenMessage): void {
+  #deliver ({ id, entry, slot }: Counted, seen: SeenMessage): void {
     const message = this.#messages.get(id)
     if (message?.fate !== 'waiting') {
       return this.#fail(`message ${id} is delivered at ${seen.offset}, though it is ${message?.fate ?? 'aborted'}`)
     }
     const { value, priority } = message.sent
-    if (row?.priority !== (priority ?? -1) + 1) this.#fail(`message ${id} has lost its priority ${priority}`)
+    if (slot?.priority !== (priority ?? -1) + 1) this.#fail(`message ${id} has lost its priority ${priority}`)
     this.#checkRecord(seen.offset, value, seen)
     this.#finish(message, 'delivered', entry)
     this.#signal(seen.offset, message.sent, dateOf(entry))
@@ -190,11 +190,11 @@ class Reading {
     if (header !== undefined) this.#fail(`consumers see the header ${header} at offset ${offset}`)
   }
 
-  #compare ({ id, fate }: Message, rows: Step['rows']): void {
-    const state = rows.get(id)?.state
-    if (state === (fate === 'waiting' || fate === 'held' ? RowState[fate] : undefined)) return
+  #compare ({ id, fate }: Message, slots: Step['slots']): void {
+    const state = slots.get(id)?.state
+    if (state === (fate === 'waiting' || fate === 'held' ? SlotState[fate] : undefined)) return
     this.#fail(
-      `in the end, message ${id} has ${state === undefined ? 'no row' : `state ${state}`}, though it is ${fate}`
+      `in the end, message ${id} has ${state === undefined ? 'no slot' : `state ${state}`}, though it is ${fate}`
     )
   }
 }

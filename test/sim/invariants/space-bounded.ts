@@ -30,7 +30,7 @@ export class SpaceBounded implements Invariant {
   /** Files below the start of the log stay only for the pending messages in them. */
   #keptFiles (replica: ReplicaView): string | undefined {
     const { segments, logStartOffset, config } = replica.log
-    const { count = 0, bytes = 0 } = this.#stores.get(replica)?.rows ?? {}
+    const { count = 0, bytes = 0 } = this.#stores.get(replica)?.slots ?? {}
     const kept = segments.filter((_, index) => (segments[index + 1]?.base ?? Infinity) <= logStartOffset)
     const keptBytes = kept.reduce((sum, { size }) => sum + size, 0)
     const bytesMax = count === 0 ? 0 : 2 * (bytes + count * entryBytesMax) + deadSegmentsMax * config.segmentBytesMax

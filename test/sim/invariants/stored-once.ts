@@ -1,22 +1,22 @@
 /**
  * A batch that is sent again is stored once: it gets the offsets that it got before. And no two pending messages have
- * the same own id.
+ * the same idempotency key.
  */
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import type { PutResponse } from '../delayed-observations.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
-import { type PlainRow, PlainRows } from '../pending-view.ts'
+import { type PlainSlot, PlainSlots } from '../pending-view.ts'
 
 /** A replacement takes its id only when it is resolved. */
-const ownsId = (row: PlainRow | undefined): boolean =>
-  row !== undefined && row.ownId !== '' && row.state !== RowState.signal && row.state !== RowState.open
+const ownsId = (slot: PlainSlot | undefined): boolean =>
+  slot !== undefined && slot.ownId !== '' && slot.state !== SlotState.signal && slot.state !== SlotState.open
 
 export class StoredOnce implements Invariant {
   readonly #violate: Violate
   /** By producer and sequence. */
   readonly #offsets = new Map<string, number>()
-  readonly #rows = new WeakMap<GroupView, PlainRows>()
+  readonly #slots = new WeakMap<GroupView, PlainSlots>()
 
   constructor (violate: Violate) {
     this.#violate = violate
@@ -35,13 +35,13 @@ export class StoredOnce implements Invariant {
   }
 
   moved (group: GroupView): void {
-    let rows = this.#rows.get(group)
-    if (rows === undefined) {
-      const known = rows = new PlainRows(({ id, row: before, after }) => {
+    let slots = this.#slots.get(group)
+    if (slots === undefined) {
+      const known = slots = new PlainSlots(({ id, slot: before, after }) => {
         if (!ownsId(after) || ownsId(before)) return
         const { ownId, tube } = after!
-        for (const [other, row] of known.rows) {
-          if (ownsId(row) && row.ownId === ownId && row.tube === tube) {
+        for (const [other, slot] of known.slots) {
+          if (ownsId(slot) && slot.ownId === ownId && slot.tube === tube) {
             this.#violate(
               'StoredOnce',
               `${group.name}: messages ${other} and ${id} are pending, and have the same own id ${ownId}`
@@ -49,8 +49,8 @@ export class StoredOnce implements Invariant {
           }
         }
       })
-      this.#rows.set(group, rows)
+      this.#slots.set(group, slots)
     }
-    rows.follow(group)
+    slots.follow(group)
   }
 }

@@ -7,17 +7,17 @@
  * The moment of a pick is not in the log. It lies between the claim, or the election, and the append.
  */
 import type { OptionalColumns } from '../../../src/storage/pending/optional-columns.ts'
-import { RowState } from '../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../src/storage/pending/slots.ts'
 import type { TimedStep } from '../committed-steps.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
-import { difference, type PlainRow } from '../pending-view.ts'
+import { difference, type PlainSlot } from '../pending-view.ts'
 
 /** Clocks may be a tenth too fast. */
 const clockRateMax = 1.101
 
 interface Limited {
-  readonly row: PlainRow
+  readonly slot: PlainSlot
   readonly term: number
   isChanged: boolean
   /** The key of each reserved job. */
@@ -42,15 +42,15 @@ export class WithinLimits implements Invariant {
   }
 
   stepped (_group: GroupView, step: TimedStep): void {
-    for (const { id, row, after } of step.entries) {
-      const { tube: name, state } = after ?? row ?? { tube: '' }
+    for (const { id, slot, after } of step.entries) {
+      const { tube: name, state } = after ?? slot ?? { tube: '' }
       const tube = this.#tubes.get(name)
-      if (state === RowState.limits && tube === undefined) {
-        const isChanged = step.rows.values().some(other => other.tube === name && other !== after)
-        this.#tubes.set(name, { row: after!, term: step.entry.term, isChanged, reserved: new Map(), picks: [] })
-      } else if (state === RowState.limits) tube!.isChanged ||= difference(id, after, tube!.row) !== undefined
-      else if (after?.state !== RowState.reserved) {
-        if (tube?.reserved.delete(id) === true && after !== undefined && after.attempts < row!.attempts) {
+      if (state === SlotState.limits && tube === undefined) {
+        const isChanged = step.slots.values().some(other => other.tube === name && other !== after)
+        this.#tubes.set(name, { slot: after!, term: step.entry.term, isChanged, reserved: new Map(), picks: [] })
+      } else if (state === SlotState.limits) tube!.isChanged ||= difference(id, after, tube!.slot) !== undefined
+      else if (after?.state !== SlotState.reserved) {
+        if (tube?.reserved.delete(id) === true && after !== undefined && after.attempts < slot!.attempts) {
           tube.picks.splice(tube.picks.findLastIndex(pick => pick.id === id), 1)
         }
       } else if (tube?.isChanged === false && !tube.reserved.has(id)) {
@@ -63,10 +63,10 @@ export class WithinLimits implements Invariant {
   #problemOfRates (
     tube: Limited,
     id: number,
-    { token, optional: { key } }: PlainRow,
+    { token, optional: { key } }: PlainSlot,
     step: TimedStep
   ): string | undefined {
-    const { rate = 0, perMs = 1, burst = rate, keyRate = 0, keyPerMs = 1, keyBurst = 1 } = tube.row.optional
+    const { rate = 0, perMs = 1, burst = rate, keyRate = 0, keyPerMs = 1, keyBurst = 1 } = tube.slot.optional
     const earliestMs = Math.max(this.#claimedMs.get(token) ?? 0, step.electedMs)
     tube.picks.push({ id, key, earliestMs, term: step.entry.term })
     const ofKey = tube.picks.filter(pick => pick.key === key)
@@ -93,8 +93,8 @@ function problemOfRate (
   return index === -1 ? undefined : `hands out ${index + 1} jobs within ${Math.round(appendedMs - times[index]!)} ms`
 }
 
-function problemOfSlots ({ row, reserved }: Limited, id: number, { key }: OptionalColumns): string | undefined {
-  const { concurrency = Infinity, keyConcurrency = Infinity } = row.optional
+function problemOfSlots ({ slot, reserved }: Limited, id: number, { key }: OptionalColumns): string | undefined {
+  const { concurrency = Infinity, keyConcurrency = Infinity } = slot.optional
   reserved.set(id, key)
   if (reserved.size > concurrency) return `has ${reserved.size} reserved jobs`
   const ofKey = [...reserved.values()].filter(other => other === key).length

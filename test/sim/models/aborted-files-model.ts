@@ -3,7 +3,7 @@
  * goes from memory into files beside closed segments, which may be lost or damaged: readers of committed messages must
  * get what a plain list of the log says.
  */
-import { fileAborted, filingPace } from '../../../src/actors/partition/transactions/aborted-filing.ts'
+import { fileAborted, filingLimits } from '../../../src/actors/partition/transactions/aborted-filing.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
@@ -313,10 +313,10 @@ class AbortedFilesModel {
 
 /** @returns what is wrong, and the last deeds before it; undefined: nothing */
 export async function runAbortedFilesModel (seed: number): Promise<string | undefined> {
-  const { rangesMax } = filingPace
-  filingPace.rangesMax = 5
+  const { rangesMax } = filingLimits
+  filingLimits.rangesMax = 5
   const model = new AbortedFilesModel(seed)
   const problem = await model.run().catch((error: unknown) => String((error as Error).stack ?? error))
-  filingPace.rangesMax = rangesMax
+  filingLimits.rangesMax = rangesMax
   return problem === undefined ? undefined : `${problem}\n    after ${model.deeds.slice(-40).join('; ')}`
 }

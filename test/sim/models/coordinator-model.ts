@@ -290,7 +290,7 @@ class World {
       }
       this.kit.advance(2000)
     }
-    for (const { id, phase } of this.kit.log.table.rows.values()) {
+    for (const { id, phase } of this.kit.log.table.byId.values()) {
       if (phase === 'open' || phase === 'ending') throw new Error(`the transaction of ${id} does not end`)
     }
     const outcomes = new Map<number, Set<string>>()

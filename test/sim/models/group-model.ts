@@ -26,7 +26,7 @@ interface Read {
 class WatchedCluster extends ValuesCluster {
   reads: Read[] = []
   /** What the members said last to a leader of their vote: by leader's run, then by member. */
-  readonly #amnesia = new WeakMap<Replica, Map<MemberId, boolean>>()
+  readonly #logLoss = new WeakMap<Replica, Map<MemberId, boolean>>()
   /** Exclusive: as far as anybody knew. */
   #committedEnd = 0
   readonly #versions = new WeakMap<Replica, number>()
@@ -48,8 +48,8 @@ class WatchedCluster extends ValuesCluster {
       }
     }
     if (message.kind !== 'entries-appended' || message.rejected || !to.isUp || message.term !== to.replica.term) return
-    const words = this.#amnesia.get(to.replica) ?? new Map<MemberId, boolean>()
-    this.#amnesia.set(to.replica, words.set(message.from, message.amnesia))
+    const words = this.#logLoss.get(to.replica) ?? new Map<MemberId, boolean>()
+    this.#logLoss.set(to.replica, words.set(message.from, message.amnesia))
   }
 
   read (node: Node<Values>): void {
@@ -82,7 +82,7 @@ class WatchedCluster extends ValuesCluster {
       !before.voters.includes(voter) && !before.outgoing.includes(voter)
     )
     for (const voter of added) {
-      if (this.#amnesia.get(replica)?.get(voter) !== false) {
+      if (this.#logLoss.get(replica)?.get(voter) !== false) {
         this.problems.push(`${replica.self} makes ${voter} a voter, which has not said that it forgot nothing`)
       }
     }
@@ -144,7 +144,7 @@ class GroupModel {
       this.#did('crash', node)
       node.crash(draws.once(2))
       // One log at a time: what is committed is on the disks of others.
-      if (draws.once(2) && live.length === everybody.length && !live.some(({ replica }) => replica.amnesia)) {
+      if (draws.once(2) && live.length === everybody.length && !live.some(({ replica }) => replica.hasLogLoss)) {
         await this.#loseLog(node)
       }
     } else if (kind < 7) {

@@ -5,8 +5,8 @@
  */
 import { seededRandom } from '../../../src/base/prng.ts'
 import { DataDirectory } from '../../../src/storage/disk/data-directory.ts'
-import { journalPace } from '../../../src/storage/log/journal/thread-journals.ts'
-import { paddingPace } from '../../../src/storage/log/writing/padding.ts'
+import { journalTuning } from '../../../src/storage/log/journal/thread-journals.ts'
+import { paddingTuning } from '../../../src/storage/log/writing/padding.ts'
 import { fromLoop } from '../microtasks.ts'
 import { adjust, undoAll } from '../undo.ts'
 import { Draws } from './draws.ts'
@@ -32,7 +32,7 @@ class JournalModel {
   readonly machine: JournalMachine
   readonly #draws: Draws
   readonly #logs: readonly JournaledLog[]
-  /** In a calm walk, logs keep their tickets for long. */
+  /** In a calm walk, logs keep their dirty markers for long. */
   readonly #calm: number
   #fullUntil = 0
 
@@ -151,18 +151,18 @@ class JournalModel {
 /** @returns what is wrong and the last deeds before it, if anything is, and how many groups the journals took */
 export async function walkJournals (walk: JournalWalk): Promise<{ problem: string | undefined, groups: number }> {
   const draws = new Draws(walk.seed)
-  const undo = adjust(journalPace, {
+  const undo = adjust(journalTuning, {
     fileBytes: 8192,
     groupBytes: 65_536,
     // A file holds two small records, so with a limit of two, only a larger record makes it grow.
     burstRecordsMax: [0, 2, 2, 4][walk.seed % 4]!,
     logsMin: draws.pick([1, 1, 2]),
-    groupsBeforeTicket: 1,
+    groupsBeforeMarker: 1,
     groupsBeforeLeaving: 1,
     idleTicks: draws.pick([2, 50]),
     retryTicks: 1
   })
-  const undoPadding = adjust(paddingPace, { unitBytes: 2048 })
+  const undoPadding = adjust(paddingTuning, { unitBytes: 2048 })
   const model = new JournalModel(walk.seed, draws)
   await fromLoop(() => model.run(walk)).catch((error: unknown) => {
     model.problem = String((error as Error).stack ?? error)

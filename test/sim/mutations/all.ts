@@ -4,7 +4,7 @@ import { acknowledgeDuplicateEarly } from './acknowledge-duplicate-early.ts'
 import { archive } from './archive.ts'
 import { backups } from './backups.ts'
 import { beginBeforeMarkers } from './begin-before-markers.ts'
-import { promoteWithAmnesia, readUnconfirmed, resetWithUncommitted } from './believe-members.ts'
+import { promoteWithLogLoss, readUnconfirmed, resetWithUncommitted } from './believe-members.ts'
 import { changeTwice } from './change-twice.ts'
 import { commitOlderTerm } from './commit-older-term.ts'
 import { commitUnverified } from './commit-unverified.ts'
@@ -51,7 +51,7 @@ import {
 import { trustOldMetadata } from './trust-old-metadata.ts'
 import { voteWithoutPersisting } from './vote-without-persisting.ts'
 import { seals } from './seals.ts'
-import { twins } from './twins.ts'
+import { duplicateBrokers } from './duplicate-brokers.ts'
 import { sessions } from './sessions.ts'
 import { threads } from './threads.ts'
 import { workflows } from './workflows.ts'
@@ -89,7 +89,7 @@ export const mutations: readonly Mutation[] = [
   keepFailedFile,
   loseVoteInRewrite,
   readUnconfirmed,
-  promoteWithAmnesia,
+  promoteWithLogLoss,
   resetWithUncommitted,
   trustOldMetadata,
   forgetSlots,
@@ -117,7 +117,7 @@ export const mutations: readonly Mutation[] = [
   ...diskFailures,
   ...offsets,
   ...seals,
-  ...twins,
+  ...duplicateBrokers,
   ...sessions,
   ...workflows,
   ...backups,

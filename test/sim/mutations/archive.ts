@@ -3,17 +3,17 @@ import { Metadata } from '../../../src/actors/controller/metadata/metadata.ts'
 import { ArchiveList } from '../../../src/actors/partition/archive/archive-list.ts'
 import { Archiver } from '../../../src/actors/partition/archive/archiver.ts'
 import { ColdReads } from '../../../src/actors/partition/archive/cold-reads.ts'
-import { Looks } from '../../../src/actors/partition/archive/looks.ts'
+import { ExistenceChecks } from '../../../src/actors/partition/archive/existence-checks.ts'
 import { Tiering } from '../../../src/actors/partition/archive/tiering.ts'
 import { Deletions } from '../../../src/actors/partition/cleanup/deletions.ts'
 import { ShareGroups } from '../../../src/actors/partition/share/share-groups.ts'
 import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
 import { ArchiveService } from '../../../src/storage/tiering/archive-service.ts'
-import { FolderNote } from '../../../src/storage/tiering/folder-note.ts'
+import { StorePointer } from '../../../src/storage/tiering/store-pointer.ts'
 import { GraceTimer } from '../../../src/actors/common/grace-timer.ts'
 import { GuardedStore, storeLimits } from '../../../src/storage/tiering/guarded-store.ts'
 import { Markers } from '../../../src/storage/tiering/markers.ts'
-import { RowWriter } from '../../../src/storage/tiering/row-writer.ts'
+import { ExtentWriter } from '../../../src/storage/tiering/extent-writer.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { ArchiveGauges } from '../../../src/broker/archive/archive-gauges.ts'
@@ -70,7 +70,7 @@ export const archive: readonly Mutation[] = [
   },
   {
     name: 'reset-without-rows',
-    bug: "the snapshot with which a leader resets a follower's log has no rows",
+    bug: "the snapshot with which a leader resets a follower's log has no extents",
     scenario: 'abort-across-tiers',
     inject: () =>
       override(Replica.prototype, 'receive', receive =>
@@ -96,7 +96,7 @@ export const archive: readonly Mutation[] = [
     inject: () =>
       undoAll(
         override(Markers.prototype, 'checkLatest', () => async () => {}),
-        override(FolderNote.prototype, 'names', () => async () => false),
+        override(StorePointer.prototype, 'names', () => async () => false),
         override(ArchiveService.prototype, 'run', run =>
           function (this: ArchiveService, call) {
             return run.call(this, { ...call, sharers: call.sharers && { ...call.sharers, mayHaveHistory: false } })
@@ -105,9 +105,9 @@ export const archive: readonly Mutation[] = [
   },
   {
     name: 'delete-without-look',
-    bug: 'local files go without a fresh look for their objects',
+    bug: 'local files go without a fresh existence check of their objects',
     scenario: 'lost-chunk-with-local-copy',
-    inject: () => override(Looks.prototype, 'permit', () => end => end)
+    inject: () => override(ExistenceChecks.prototype, 'permit', () => end => end)
   },
   {
     name: 'upload-open-transactions',
@@ -125,8 +125,8 @@ export const archive: readonly Mutation[] = [
     bug: "an index does not list the aborted transactions that cross a chunk's end",
     scenario: 'abort-across-tiers',
     inject: () =>
-      override(RowWriter.prototype, 'putChunk', putChunk =>
-        function (this: RowWriter) {
+      override(ExtentWriter.prototype, 'putChunk', putChunk =>
+        function (this: ExtentWriter) {
           return putChunk.call(this, [])
         })
   },
@@ -158,14 +158,14 @@ export const archive: readonly Mutation[] = [
             }
         )
       return undoAll(
-        overrideWithin(Archiver.prototype, 'hasExpiredRows', seemUnarchived),
+        overrideWithin(Archiver.prototype, 'hasExpiredExtents', seemUnarchived),
         overrideWithin(Archiver.prototype, 'expire', seemUnarchived)
       )
     }
   },
   {
     name: 'expire-by-own-default',
-    bug: "a leader expires rows by its own default retention, whatever the other brokers' are",
+    bug: "a leader expires extents by its own default retention, whatever the other brokers' are",
     scenario: 'one-shorter-default',
     inject: () =>
       override(Metadata.prototype, 'apply', apply =>
@@ -249,8 +249,8 @@ export const archive: readonly Mutation[] = [
           'step',
           () => override(Log.prototype, 'skipHidden', () => at => at as Offset)
         ),
-        override(RowWriter.prototype, 'add', add =>
-          function (this: RowWriter, batches, ...rest) {
+        override(ExtentWriter.prototype, 'add', add =>
+          function (this: ExtentWriter, batches, ...rest) {
             const shown = splitBatches(batches).flatMap(({ bytes }) =>
               isHidden(bytes, 0)
                 ? [
@@ -277,7 +277,7 @@ export const archive: readonly Mutation[] = [
     name: 'share-group-misses-download',
     bug: 'a share group reads a downloaded chunk only after its pause, when the chunk may be evicted',
     scenario: 'share-group-evicts-chunks',
-    inject: () => override(ShareGroups.prototype, 'thawed', () => () => {})
+    inject: () => override(ShareGroups.prototype, 'downloaded', () => () => {})
   },
   {
     name: 'report-repaired-object',

@@ -137,7 +137,7 @@ export const backups: readonly Mutation[] = [
     name: 'restore-identities',
     bug: 'the producers of the original cluster keep their transactional ids in the restored one',
     scenario: 'slow-cut',
-    inject: () => override(RestoredTransactions.prototype, 'withoutOwners', () => row => row)
+    inject: () => override(RestoredTransactions.prototype, 'withoutOwners', () => metadata => metadata)
   },
   {
     name: 'cut-groups-last',

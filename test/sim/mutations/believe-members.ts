@@ -17,7 +17,7 @@ export const readUnconfirmed: Mutation = {
   }
 }
 
-export const promoteWithAmnesia: Mutation = {
+export const promoteWithLogLoss: Mutation = {
   name: 'promote-with-amnesia',
   bug: 'a learner that has lost what it once acknowledged becomes a voter',
   model: 'group',

@@ -1,4 +1,4 @@
-/** Bugs in compaction: in editions, in how far a replica goes, and in what a round leaves. */
+/** Bugs in compaction: in generations, in how far a replica goes, and in what a round leaves. */
 import { CompactionBounds } from '../../../src/actors/partition/cleanup/compaction-bounds.ts'
 import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
 import type { Offset } from '../../../src/base/ids.ts'
@@ -9,7 +9,7 @@ import { LogFiles } from '../../../src/storage/log/log-files.ts'
 import { ReadableLog } from '../../../src/storage/log/readable-log.ts'
 import type { MapRequest } from '../../../src/storage/log/compaction/round.ts'
 import { SegmentCopy } from '../../../src/storage/log/compaction/segment-copy.ts'
-import type { Edition } from '../../../src/replication/raft/messages.ts'
+import type { CompactionGeneration } from '../../../src/replication/raft/messages.ts'
 import { isGap } from '../../../src/protocol/record/gap-batch.ts'
 import { KeyedRecords } from '../../../src/protocol/record/keyed-records.ts'
 import {
@@ -25,17 +25,17 @@ import {
   stamp
 } from '../../../src/protocol/record/record-batch.ts'
 import { frameKept, RecordParts } from '../../../src/protocol/record/record-parts.ts'
-import { Editions } from '../../../src/replication/replica/editions.ts'
+import { CompactionGenerations } from '../../../src/replication/replica/compaction-generations.ts'
 import { Replica } from '../../../src/replication/replica/replica.ts'
 import { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
 import { undoAll } from '../undo.ts'
 import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
 
-function changeEdition (idOf: (edition: Edition, term: number) => number): () => void {
-  return override(Editions.prototype, 'at', truth =>
-    function (this: Editions, offset, term) {
-      const edition = truth.call(this, offset, term)
-      return edition === undefined ? undefined : { ...edition, id: idOf(edition, term) }
+function changeGeneration (idOf: (generation: CompactionGeneration, term: number) => number): () => void {
+  return override(CompactionGenerations.prototype, 'at', truth =>
+    function (this: CompactionGenerations, offset, term) {
+      const generation = truth.call(this, offset, term)
+      return generation === undefined ? undefined : { ...generation, id: idOf(generation, term) }
     })
 }
 
@@ -46,39 +46,43 @@ function changeRequest (change: (request: MapRequest) => Partial<MapRequest>): (
     })
 }
 
-const editions: readonly Mutation[] = [
+const generations: readonly Mutation[] = [
   {
     name: 'mix-editions',
-    bug: 'a follower continues its copy from a log of another edition',
+    bug: 'a follower continues its copy from a log of another generation',
     scenario: 'copy-from-late-leader',
     inject: () =>
-      override(Editions.prototype, 'judge', truth =>
-        function (this: Editions, edition, out) {
-          const verdict = truth.call(this, edition, out)
-          return verdict === 'discard-log' ? 'append' : verdict
-        })
+      override(
+        CompactionGenerations.prototype,
+        'judge',
+        truth =>
+          function (this: CompactionGenerations, generation, out) {
+            const verdict = truth.call(this, generation, out)
+            return verdict === 'discard-log' ? 'append' : verdict
+          }
+      )
   },
   {
     name: 'share-edition-while-behind',
-    bug: 'a leader that has not compacted up to purgeTo claims the edition of those that have',
+    bug: 'a leader that has not compacted up to purgeTo claims the generation of those that have',
     scenario: 'copy-from-late-leader',
-    inject: () => changeEdition(({ purgeTo }) => purgeTo)
+    inject: () => changeGeneration(({ purgeTo }) => purgeTo)
   },
   {
     name: 'edition-without-term',
-    bug: 'all leaders that are behind have the same edition',
+    bug: 'all leaders that are behind have the same generation',
     scenario: 'copy-from-two-late-leaders',
-    inject: () => changeEdition(({ id }) => Math.max(id, -1))
+    inject: () => changeGeneration(({ id }) => Math.max(id, -1))
   },
   {
     name: 'edition-always-of-term',
-    bug: 'every leader has an edition of its own, so each election restarts a copy',
+    bug: 'every leader has a generation of its own, so each election restarts a copy',
     scenario: 'copy-across-elections',
-    inject: () => changeEdition((_edition, term) => -term)
+    inject: () => changeGeneration((_generation, term) => -term)
   },
   {
     name: 'purge-while-behind',
-    bug: 'a leader that is behind purges tombstones, although a copy relies on its edition',
+    bug: 'a leader that is behind purges tombstones, although a copy relies on its generation',
     scenario: 'leader-catches-up',
     inject: () =>
       overrideWithin(
@@ -281,4 +285,4 @@ const rounds: readonly Mutation[] = [
   }
 ]
 
-export const compaction: readonly Mutation[] = [...editions, ...bounds, ...rounds]
+export const compaction: readonly Mutation[] = [...generations, ...bounds, ...rounds]

@@ -223,9 +223,9 @@ const ofShares: readonly Mutation[] = [
         Locks.prototype,
         'acknowledge',
         () => override(Window.prototype, 'set', set =>
-          function (this: Window, row, state) {
+          function (this: Window, slot, state) {
             const { isUnsaved } = this
-            set.call(this, row, state)
+            set.call(this, slot, state)
             if (state.memberId !== null) this.isUnsaved = isUnsaved
           })
       )
@@ -265,8 +265,8 @@ function leaveSkipsUnsaved (): () => void {
     override(StateStore.prototype, 'buildSave', buildSave =>
       function (this: StateStore, window, now) {
         const records = new Map(skipped)
-        for (let row = window.firstRow; row < window.rowEnd; row++) {
-          records.set(window.offsetAt(row), window.stateAt(row))
+        for (let slot = window.firstSlot; slot < window.slotEnd; slot++) {
+          records.set(window.offsetAt(slot), window.stateAt(slot))
         }
         const unfinished = [...records].filter(([, state]) => state !== finished).sort(([a], [b]) => a - b)
         window.isUnsaved = false

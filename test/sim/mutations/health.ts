@@ -1,6 +1,6 @@
 /** Bugs in the handling of brokers that half fail, return with old data, or are busy. */
 import { LeaderBalance } from '../../../src/actors/controller/active/leader-balance.ts'
-import { Pace } from '../../../src/actors/controller/active/pace.ts'
+import { MoveLimiter } from '../../../src/actors/controller/active/move-limiter.ts'
 import { Judge } from '../../../src/actors/controller/fitness/judge.ts'
 import { Publisher } from '../../../src/actors/controller/publisher.ts'
 import { ClockKeeper } from '../../../src/broker/clock/clock-keeper.ts'
@@ -110,8 +110,8 @@ export const health: readonly Mutation[] = [
     scenario: 'repair-beside-stuck-moves',
     inject: () =>
       undoAll(
-        override(Pace.prototype, 'waitOf', () => () => undefined),
-        override(Pace.prototype, 'kindOf', () => () => 'other')
+        override(MoveLimiter.prototype, 'waitOf', () => () => undefined),
+        override(MoveLimiter.prototype, 'kindOf', () => () => 'other')
       )
   },
   {

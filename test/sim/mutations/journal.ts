@@ -1,7 +1,7 @@
 /** Bugs in the sharing of syncs through a journal. */
-import { ticketPath, ticketsOf } from '../../../src/storage/log/journal/journal-format.ts'
+import { dirtyMarkerPath, dirtyMarkersOf } from '../../../src/storage/log/journal/journal-format.ts'
 import { Journal } from '../../../src/storage/log/journal/journal.ts'
-import { journalPace } from '../../../src/storage/log/journal/thread-journals.ts'
+import { journalTuning } from '../../../src/storage/log/journal/thread-journals.ts'
 import { LogFiles } from '../../../src/storage/log/log-files.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { DeferredWrite } from '../../../src/storage/log/writing/deferred-write.ts'
@@ -9,7 +9,7 @@ import { FaultyDisk, OpenFaultyFile } from '../../storage/disk/faulty-disk.ts'
 import { filesOf } from '../models/journaled-log.ts'
 import { type Mutation, override, overrideGetter, overrideWithin } from './mutation.ts'
 
-const keepTicket = (): () => void => override(LogFiles.prototype, 'returnTicket', () => async () => {})
+const keepMarker = (): () => void => override(LogFiles.prototype, 'clearDirty', () => async () => {})
 
 const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
   {
@@ -39,10 +39,12 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
   },
   {
     name: 'skip-replay',
-    bug: 'a log that opens removes its ticket without a replay',
+    bug: 'a log that opens removes its dirty marker without a replay',
     inject: () => override(Log, 'open', truth => async (options, replay) => {
       const { disk, directory } = options
-      for (const ticket of ticketsOf(await disk.list(directory))) await disk.remove(ticketPath(directory, ticket))
+      for (const dirtyMarker of dirtyMarkersOf(await disk.list(directory))) {
+        await disk.remove(dirtyMarkerPath(directory, dirtyMarker))
+      }
       return await truth.call(Log, options, replay)
     })
   },
@@ -52,12 +54,12 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
     inject: () => override(OpenFaultyFile.prototype, 'stat', truth =>
       async function (this: OpenFaultyFile) {
         const stat = await truth.call(this)
-        return this.path.includes('/journal-') ? { ...stat, size: Math.min(stat.size, journalPace.fileBytes) } : stat
+        return this.path.includes('/journal-') ? { ...stat, size: Math.min(stat.size, journalTuning.fileBytes) } : stat
       })
   },
   {
     name: 'delete-named-journal',
-    bug: 'a journal is deleted although a log that has not opened yet has a ticket for it',
+    bug: 'a journal is deleted although a log that has not opened yet has a dirty marker for it',
     inject: () => override(FaultyDisk.prototype, 'list', truth =>
       async function (this: FaultyDisk, path) {
         return path.endsWith('/topics') ? [] : await truth.call(this, path)
@@ -65,37 +67,37 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
   },
   {
     name: 'truncate-with-ticket',
-    bug: 'a log keeps its ticket when it is truncated, so replay brings the removed batches back',
-    inject: () => overrideWithin(LogFiles.prototype, 'truncate', keepTicket)
+    bug: 'a log keeps its dirty marker when it is truncated, so replay brings the removed batches back',
+    inject: () => overrideWithin(LogFiles.prototype, 'truncate', keepMarker)
   },
   {
     name: 'roll-with-ticket',
-    bug: 'a log keeps its ticket in the next segment',
-    inject: () => overrideWithin(LogFiles.prototype, 'roll', keepTicket)
+    bug: 'a log keeps its dirty marker in the next segment',
+    inject: () => overrideWithin(LogFiles.prototype, 'roll', keepMarker)
   },
   {
     name: 'return-ticket-unsynced',
-    bug: 'a log returns its ticket without syncing its segment',
+    bug: 'a log removes its dirty marker without syncing its segment',
     inject: () =>
       overrideWithin(
         LogFiles.prototype,
-        'returnTicket',
+        'clearDirty',
         () => overrideGetter(LogFiles.prototype, 'isSynced', () => () => true)
       )
   },
   {
     name: 'cut-journaled-groups',
-    bug: 'after a failed sync, a log with a ticket is cut back to its synced offset',
+    bug: 'after a failed sync, a log with a dirty marker is cut back to its synced offset',
     seed: 71,
     inject: () => override(Log.prototype, 'handle', truth =>
       function (this: Log, message, out) {
         const files = filesOf(this)
-        const { ticket } = files
+        const { dirtyMarker } = files
         if (!files.isSuspect) return truth.call(this, message, out)
-        files.ticket = undefined
+        files.dirtyMarker = undefined
         files.written = files.synced
         const event = truth.call(this, message, out)
-        files.ticket = ticket
+        files.dirtyMarker = dirtyMarker
         return event
       })
   },
@@ -107,8 +109,8 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
         Journal.prototype,
         'add',
         truth =>
-          function (this: Journal, ticket, parts, bytes, position, endOffset, onRecorded) {
-            return truth.call(this, ticket, parts, bytes, position, endOffset, () => onRecorded(true))
+          function (this: Journal, dirtyMarker, parts, bytes, position, endOffset, onRecorded) {
+            return truth.call(this, dirtyMarker, parts, bytes, position, endOffset, () => onRecorded(true))
           }
       )
   },

@@ -44,17 +44,17 @@ const ofParking: readonly Mutation[] = [
   },
   {
     name: 'overtake-parked-records',
-    bug: 'the first scan gives rows to a parked key',
+    bug: 'the first scan gives slots to a parked key',
     scenario: 'parked-keys',
     inject: () => override(ParkedKeys.prototype, 'append', () => () => false)
   },
   {
     name: 'start-beyond-parked',
-    bug: 'the start offset passes the records of a parked key that has no rows',
+    bug: 'the start offset passes the records of a parked key that has no slots',
     scenario: 'slow-refills',
     inject: () => overrideGetter(Window.prototype, 'start', () =>
       function (this: Window) {
-        return this.rowStart
+        return this.slotStart
       })
   },
   {
@@ -113,10 +113,10 @@ const ofFairness: readonly Mutation[] = [
     name: 'retry-by-offset',
     bug: 'a key that has failed once waits behind the retries of broken keys',
     scenario: 'slow-failures',
-    inject: () => override(Line.prototype, 'rows', rows =>
+    inject: () => override(Line.prototype, 'slots', slots =>
       function (this: Line) {
         this.clear()
-        return rows.call(this)
+        return slots.call(this)
       })
   }
 ]
@@ -124,8 +124,8 @@ const ofFairness: readonly Mutation[] = [
 /** Changes the state that a record gets when its lock expires. */
 const changeExpired = (change: (state: RecordState) => RecordState): () => void =>
   override(Window.prototype, 'set', set =>
-    function (this: Window, row, state) {
-      set.call(this, row, state.expired === null ? state : change(state))
+    function (this: Window, slot, state) {
+      set.call(this, slot, state.expired === null ? state : change(state))
     })
 
 const ofLocks: readonly Mutation[] = [

@@ -6,7 +6,7 @@ import { Reservations } from '../../../src/actors/partition/jobs/queue/reservati
 import { Deletions } from '../../../src/actors/partition/cleanup/deletions.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { Partition } from '../../../src/actors/partition/partition.ts'
-import { BusyRows } from '../../../src/actors/partition/pending/busy-rows.ts'
+import { BusySlots } from '../../../src/actors/partition/pending/busy-slots.ts'
 import { Deliveries } from '../../../src/actors/partition/pending/deliveries.ts'
 import { HalfMessages } from '../../../src/actors/partition/pending/half-messages.ts'
 import { KeptFiles } from '../../../src/actors/partition/pending/kept-files.ts'
@@ -27,12 +27,12 @@ export const normalOperation: readonly Mutation[] = [
     bug: 'a half message that the wheel names twice in a turn gets two entries that put it in doubt',
     scenario: 'wheel-repeats',
     inject: () => override(HalfMessages.prototype, 'due', truth =>
-      function (this: HalfMessages, rows, ...rest) {
-        truth.call(this, rows, ...rest)
-        const repeated = rows.filter((row, index) => rows.indexOf(row) < index)
+      function (this: HalfMessages, slots, ...rest) {
+        truth.call(this, slots, ...rest)
+        const repeated = slots.filter((slot, index) => slots.indexOf(slot) < index)
         const undo = undoAll(
-          override(BusyRows.prototype, 'has', () => () => false),
-          override(BusyRows.prototype, 'add', () => () => {})
+          override(BusySlots.prototype, 'has', () => () => false),
+          override(BusySlots.prototype, 'add', () => () => {})
         )
         truth.call(this, repeated, ...rest)
         undo()
@@ -46,7 +46,7 @@ export const normalOperation: readonly Mutation[] = [
   },
   {
     name: 'serve-while-loading',
-    bug: 'the job queue begins with a store that its file of rows replaces a moment later',
+    bug: 'the job queue begins with a store that its store snapshot replaces a moment later',
     scenario: 'idle-queue',
     inject: () => override(LogReplay.prototype, 'hasReached', () =>
       function (this: LogReplay, offset) {
@@ -59,11 +59,15 @@ export const normalOperation: readonly Mutation[] = [
     scenario: 'stalled-queue',
     inject: () => override(Pauses.prototype, 'handle', ask =>
       function (this: Pauses, request, out) {
-        const undo = override(JobEntries.prototype, 'change', truth =>
-          function (this: JobEntries, row, columns, done) {
-            truth.call(this, row, columns, () => {})
-            done(undefined, out)
-          })
+        const undo = override(
+          JobEntries.prototype,
+          'change',
+          truth =>
+            function (this: JobEntries, slot, columns, done) {
+              truth.call(this, slot, columns, () => {})
+              done(undefined, out)
+            }
+        )
         ask.call(this, request, out)
         undo()
       })
@@ -85,8 +89,8 @@ export const normalOperation: readonly Mutation[] = [
         }),
         override(Reservations.prototype, 'restart', () => () => {}),
         override(Reservations.prototype, 'set', truth =>
-          function (this: Reservations, row, id, token, deadlineMs) {
-            truth.call(this, row, id, token, deadlineMs - (nowMs - requestedMs))
+          function (this: Reservations, slot, id, token, deadlineMs) {
+            truth.call(this, slot, id, token, deadlineMs - (nowMs - requestedMs))
           })
       )
     }

@@ -1,5 +1,5 @@
 /** Messages are delivered too early, twice, or though they were cancelled. */
-import { BusyRows } from '../../../src/actors/partition/pending/busy-rows.ts'
+import { BusySlots } from '../../../src/actors/partition/pending/busy-slots.ts'
 import { Deliveries } from '../../../src/actors/partition/pending/deliveries.ts'
 import { LogReplay } from '../../../src/actors/partition/pending/log-replay.ts'
 import { Pending } from '../../../src/actors/partition/pending/pending.ts'
@@ -66,12 +66,12 @@ export const pickWithoutMark: Mutation = {
           waiting.delete(this)
           truth.call(this, message, store, dateMs, out)
         }),
-      override(BusyRows.prototype, 'add', truth =>
-        function (this: BusyRows, row) {
-          if (picked === undefined) truth.call(this, row)
+      override(BusySlots.prototype, 'add', truth =>
+        function (this: BusySlots, slot) {
+          if (picked === undefined) truth.call(this, slot)
           else {
             picked.push(() => {
-              if (!this.has(row)) truth.call(this, row)
+              if (!this.has(slot)) truth.call(this, slot)
             })
           }
         })
@@ -92,12 +92,12 @@ export const deliverByTicks: Mutation = {
   inject: () => {
     const takeOut = [
       override(TimingWheel.prototype, 'insert', truth =>
-        function (this: TimingWheel, owner, row, due) {
-          return truth.call(this, owner, row, due - due % tickMs)
+        function (this: TimingWheel, owner, slot, due) {
+          return truth.call(this, owner, slot, due - due % tickMs)
         }),
       override(Deliveries.prototype, 'due', truth =>
-        function (this: Deliveries, rows, nowMs, store) {
-          truth.call(this, rows, nowMs + tickMs, store)
+        function (this: Deliveries, slots, nowMs, store) {
+          truth.call(this, slots, nowMs + tickMs, store)
         })
     ]
     return () => {

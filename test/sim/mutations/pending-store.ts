@@ -2,7 +2,7 @@
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { EntryCursor } from '../../../src/storage/pending/entries.ts'
-import { Rows } from '../../../src/storage/pending/rows.ts'
+import { PendingSlots } from '../../../src/storage/pending/slots.ts'
 import { PendingStore } from '../../../src/storage/pending/store.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
@@ -13,8 +13,8 @@ export const ignoreRelocated: Mutation = {
   name: 'ignore-carried',
   bug: 'a message that was written again is passed over where its first place is not in the log any more',
   scenario: 'short-retention',
-  inject: () => override(Rows.prototype, 'set', truth =>
-    function (this: Rows, id, columns, place) {
+  inject: () => override(PendingSlots.prototype, 'set', truth =>
+    function (this: PendingSlots, id, columns, place) {
       const isPassedOver = columns instanceof EntryCursor && columns.type === ControlType.relocated &&
         this.find(id) === -1
       return isPassedOver ? 0 : truth.call(this, id, columns, place)
@@ -30,7 +30,7 @@ export const removeBodies: Mutation = {
 
 export const splitJoined: Mutation = {
   name: 'split-joined',
-  bug: 'a file of rows begins between a joined entry and the batch that it belongs to',
+  bug: 'a store snapshot begins between a joined entry and the batch that it belongs to',
   scenario: 'deliveries',
   inject: () =>
     overrideGetter(PendingStore.prototype, 'settledEnd', () =>

@@ -22,8 +22,8 @@ export const seals: readonly Mutation[] = [
     inject: () => override(Raft.prototype, 'step', truth =>
       function (this: Raft, message) {
         truth.call(this, message)
-        const { self: from, term, leading, port, log: { endOffset } } = this
-        if (port.maySeal?.() !== true || leading?.progress.get(leading.transferee)?.match !== endOffset) return
+        const { self: from, term, leading, io, log: { endOffset } } = this
+        if (io.maySeal?.() !== true || leading?.progress.get(leading.transferee)?.match !== endOffset) return
         this.send({ kind: 'timeout-now', from, to: leading.transferee, term, sealedEnd: endOffset })
       })
   },

@@ -1,4 +1,4 @@
-/** Bugs in the watches of fetch sessions. */
+/** Bugs in the subscriptions of fetch sessions. */
 import { Reads } from '../../../src/actors/partition/reading/reads.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { FetchSession } from '../../../src/net/kafka/fetch-session.ts'
@@ -20,13 +20,13 @@ export const sessions: readonly Mutation[] = [
   },
   {
     name: 'watch-misses-move',
-    bug: 'a session does not watch a partition again after its move to another thread',
+    bug: 'a session does not subscribe to a partition again after its move to another thread',
     scenario: 'watched-move',
     inject: dropReplies(reply => (reply as Undeliverable).reason === 'moved')
   },
   {
     name: 'watch-misses-leader',
-    bug: 'a deposed leader keeps its watches',
+    bug: 'a deposed leader keeps its subscriptions',
     scenario: 'watched-election',
     inject: () => override(Reads.prototype, 'hasNews', truth =>
       function (this: Reads, fetch) {
@@ -35,11 +35,13 @@ export const sessions: readonly Mutation[] = [
   },
   {
     name: 'watch-misses-revocation',
-    bug: 'a change of the ACLs is checked only against the partitions that are not watched',
+    bug: 'a change of the ACLs is checked only against the partitions without a subscription',
     scenario: 'watched-revocation',
     inject: () => override(FetchSession.prototype, 'topics', truth =>
       function (this: FetchSession) {
-        return truth.call(this).filter(({ parts }) => parts.values().some(({ watch }) => watch === undefined))
+        return truth.call(this).filter(({ parts }) =>
+          parts.values().some(({ subscription }) => subscription === undefined)
+        )
       })
   }
 ]

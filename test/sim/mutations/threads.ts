@@ -17,7 +17,7 @@ function dropJournalTail (): () => void {
       }),
     override(LogFiles.prototype, 'close', truth =>
       async function (this: LogFiles, ...parameters) {
-        if (moving.has(this) && this.ticket !== undefined) this.writing.file!.sync = done => done(undefined, 0)
+        if (moving.has(this) && this.dirtyMarker !== undefined) this.writing.file!.sync = done => done(undefined, 0)
         await truth.apply(this, parameters)
       })
   )

@@ -67,8 +67,8 @@ export const forgetMarkerNumbers: Mutation = {
   scenario: 'transactions-without-partition',
   inject: () => override(ProducerState.prototype, 'snapshot', truth =>
     function (this: ProducerState, below) {
-      const [forgotten, ...rows] = decode<[number, ...unknown[][]]>(truth.call(this, below))
-      return encode([forgotten, ...rows.map(row => row.slice(0, 5))])
+      const [forgotten, ...producers] = decode<[number, ...unknown[][]]>(truth.call(this, below))
+      return encode([forgotten, ...producers.map(saved => saved.slice(0, 5))])
     })
 }
 

@@ -33,8 +33,8 @@ function ignoreOpenSignals (): () => void {
         return truth.call(this, key)
       }),
     override(Signals.prototype, 'blocks', truth =>
-      function (this: Signals, row) {
-        return truth.call(this, row) && !this.awaitsTransaction(lastKey)
+      function (this: Signals, slot) {
+        return truth.call(this, slot) && !this.awaitsTransaction(lastKey)
       })
   )
 }
@@ -81,15 +81,15 @@ function refundTwice (): () => void {
   let moving = ''
   return undoAll(
     override(JobChanges.prototype, 'move', truth =>
-      function (this: JobChanges, row, request, committed) {
+      function (this: JobChanges, slot, request, committed) {
         moving = request.postpone === true ? `${request.id}/${request.token}` : ''
-        truth.call(this, row, request, committed)
+        truth.call(this, slot, request, committed)
         moving = ''
       }),
     override(JobEntries.prototype, 'change', truth =>
-      function (this: JobEntries, row, columns, taken) {
-        refunds.set(moving, () => truth.call(this, row, { attempts: columns.attempts! - 1 }, nothing))
-        truth.call(this, row, columns, taken)
+      function (this: JobEntries, slot, columns, taken) {
+        refunds.set(moving, () => truth.call(this, slot, { attempts: columns.attempts! - 1 }, nothing))
+        truth.call(this, slot, columns, taken)
       }),
     override(JobResponses.prototype, 'done', truth =>
       function (this: JobResponses, request, isDone, out, isRepeated) {
@@ -185,8 +185,8 @@ export const workflows: readonly Mutation[] = [
     scenario: 'flow-failovers',
     seed: 1,
     inject: () => override(Tubes.prototype, 'take', () =>
-      function (this: Tubes, row) {
-        this.pick(row)
+      function (this: Tubes, slot) {
+        this.pick(slot)
       })
   },
   {
@@ -215,7 +215,7 @@ export const workflows: readonly Mutation[] = [
     bug: 'the end of a reservation does not wake the claims that wait for its slot',
     scenario: 'full-tubes',
     seed: 3,
-    inject: () => override(Claims.prototype, 'slotFreed', () => nothing)
+    inject: () => override(Claims.prototype, 'capacityFreed', () => nothing)
   },
   {
     name: 'refill-key-rates',
@@ -230,8 +230,8 @@ export const workflows: readonly Mutation[] = [
     scenario: 'key-limits',
     seed: 1,
     inject: () => override(JobChanges.prototype, 'move', truth =>
-      function (this: JobChanges, row, request, ...rest) {
-        return truth.call(this, row, { ...request, holdKey: false }, ...rest)
+      function (this: JobChanges, slot, request, ...rest) {
+        return truth.call(this, slot, { ...request, holdKey: false }, ...rest)
       })
   },
   {
@@ -260,7 +260,7 @@ export const workflows: readonly Mutation[] = [
     bug: 'a cancellation is acknowledged before it has reached the rest of its flow',
     scenario: 'job-control',
     seed: 1,
-    inject: () => override(Flows.prototype, 'reachOf', () => row => [row])
+    inject: () => override(Flows.prototype, 'reachOf', () => slot => [slot])
   },
   {
     name: 'forget-cancellations',

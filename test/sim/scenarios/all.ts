@@ -15,7 +15,7 @@ import type { Scenario } from './scenario.ts'
 import { seals } from './seals.ts'
 import { sessions } from './sessions.ts'
 import { threads } from './threads.ts'
-import { twins } from './twins.ts'
+import { duplicateBrokers } from './duplicate-brokers.ts'
 import { workflows } from './workflows.ts'
 
 export type ScenarioName =
@@ -34,7 +34,7 @@ export type ScenarioName =
   keyof typeof seals |
   keyof typeof sessions |
   keyof typeof threads |
-  keyof typeof twins |
+  keyof typeof duplicateBrokers |
   keyof typeof workflows
 
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
@@ -53,7 +53,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...health,
   ...names,
   ...threads,
-  ...twins,
+  ...duplicateBrokers,
   ...archive
 }
 

@@ -20,7 +20,7 @@ function tiered (
     requestMs: 10_000,
     chunkBytes: 500,
     uploadBytes: 1 << 20,
-    extendsRows: false,
+    extendsExtents: false,
     settings: { 'remote.storage.enable': true, 'segment.ms': 400, 'local.retention.ms': 300, ...settings },
     pauseMs: Infinity,
     changes: [],
@@ -51,7 +51,7 @@ export const archive = {
     ...tiered(drills.unknownCommit)
   },
   'leader-without-tiering': {
-    story: 'a broker that has not learned that tiering is on leads a partition with rows',
+    story: 'a broker that has not learned that tiering is on leads a partition with extents',
     ...tiered(drills.outdatedLeader, {}, { 'remote.storage.enable': false })
   },
   // Aiven-Open/tiered-storage-for-apache-kafka 820

@@ -33,7 +33,8 @@ function compacted (
 const late = (on: Role, ...meanwhile: Step[]): Step => ({ fault: 'late-cleaner', on, meanwhile })
 
 /**
- * The replica loses its log and copies a share of the purged part. The rest waits for a new edition or the last step.
+ * The replica loses its log and copies a share of the purged part. The rest waits for a new generation or the last
+ * step.
  */
 const stalledCopy = (on: Role, share: number, ...meanwhile: Step[]): Step => ({
   fault: 'stalled-copy',

@@ -111,7 +111,7 @@ export const groups = {
     script: [{ waitMs: 1500 }, { fault: 'kill', on: 'first' }, { waitMs: 500 }]
   },
   'slow-refills': {
-    story: 'parked keys run out of rows while the second scan waits for the disk',
+    story: 'parked keys run out of slots while the second scan waits for the disk',
     ...shared({ limits: { ...limits, passedBytesPerSecond: 10_000 }, lockMs: 1000, readMs: 200 }, bursts, alone),
     script: [{ waitMs: 1500 }, { fault: 'kill', on: 'first' }]
   },

@@ -7,7 +7,7 @@ const handOverAndBack = (waitMs: number): Step[] => [{ handTo: 'second' }, { wai
 
 export const normalOperation = {
   'wheel-repeats': {
-    story: 'the timing wheel names rows twice while half messages are checked and put in doubt',
+    story: 'the timing wheel names slots twice while half messages are checked and put in doubt',
     shape: {
       ...quiet,
       ...alone,

@@ -138,7 +138,7 @@ export const regressions = {
     script: times(4, { fault: 'full-disk', on: 'first', strength: 0.65, forMs: 200 }, pause(200))
   },
   // It voted before those that held everything had reached each other, and acknowledged writes were lost
-  // (raft/amnesia.ts).
+  // (raft/log-loss.ts).
   'voter-forgets': {
     story: 'a follower loses unsynced writes that only the leader has too, and the leader is cut off',
     shape: unsynced,
@@ -154,7 +154,7 @@ export const regressions = {
       }
     ]
   },
-  // The clean stop ended its doubt, and it voted (partition-factory.ts, data-directory.ts).
+  // The clean stop ended its log loss, and it voted (partition-factory.ts, data-directory.ts).
   'clean-stop-after-loss': {
     story: 'a follower that lost unsynced writes is stopped cleanly and started again before it has caught up',
     shape: unsynced,
@@ -172,7 +172,7 @@ export const regressions = {
       ]
     }]
   },
-  // Its doubt ended by time, and it voted for one that lacked what was committed (raft/amnesia.ts).
+  // Its log loss timed out, and it voted for one that lacked what was committed (raft/log-loss.ts).
   'doubt-outlasts-isolation': {
     story: 'a voter loses its log and is cut off for a minute, while the last one with all entries restarts',
     shape: { producers: producers(1, 300), consumers: 0 },
@@ -193,7 +193,7 @@ export const regressions = {
       ]
     }]
   },
-  // The others needed its vote by a configuration that it had forgotten (raft/amnesia.ts).
+  // The others needed its vote by a configuration that it had forgotten (raft/log-loss.ts).
   'log-lost-during-move': {
     story: 'a replica loses its log in the middle of a move, and then the leader is killed',
     shape: { brokers: 4 },

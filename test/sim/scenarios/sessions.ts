@@ -1,4 +1,4 @@
-/** What happens to partitions while fetch sessions watch them. */
+/** What happens to partitions while fetch sessions subscribe to them. */
 import { anyPrincipal, Operation, PatternType, Permission, ResourceType } from '../../../src/protocol/domain/acl.ts'
 import { createAcls } from '../../../src/protocol/apis/create-acls.ts'
 import { deleteAcls } from '../../../src/protocol/apis/delete-acls.ts'
@@ -19,8 +19,8 @@ interface Stage extends Battlefield {
 
 const consumersCount = 4
 
-/** Plays a story while several consumers, which share watches, follow the main topic. */
-const watched = (play: (stage: Stage) => void): NonNullable<Scenario['direct']> => field => client => {
+/** Plays a story while several consumers, which share subscriptions, follow the main topic. */
+const subscribed = (play: (stage: Stage) => void): NonNullable<Scenario['direct']> => field => client => {
   const { world, brokers: servers, clients: net } = field
   const consumers = Array.from(
     { length: consumersCount },
@@ -53,7 +53,9 @@ function withdrawRight ({ world, client, wait, batchesIn }: Stage): void {
     if (response?.results[0]?.errorCode !== 0) world.violate('ScriptPlayed', `no ACL: ${JSON.stringify(response)}`)
   })
   wait(50)
-  if (batchesIn(3000) > 0) world.violate('WatchesMissNothing', 'a session gets batches after it has lost its right')
+  if (batchesIn(3000) > 0) {
+    world.violate('SubscriptionsMissNothing', 'a session gets batches after it has lost its right')
+  }
   client.call(client.anyServer(), deleteAcls, 3, { filters: [acl] }, () => {})
 }
 
@@ -61,21 +63,21 @@ const slow = { producers: producers(1, 500), consumers: 0, partitions: 2 }
 
 export const sessions = {
   'watched-move': {
-    story: 'partitions go through a move between threads while sessions watch them',
+    story: 'partitions go through a move between threads while sessions subscribe to them',
     shape: { ...alone, ...slow, threads: twoThreads },
     script: [],
-    direct: watched(stage => movePartitions(stage, stage.brokers[0]!))
+    direct: subscribed(stage => movePartitions(stage, stage.brokers[0]!))
   },
   'watched-election': {
-    story: 'the leader changes twice while a session watches its partition',
+    story: 'the leader changes twice while a session subscribes to its partition',
     shape: { producers: slow.producers },
     hasSessions: true,
     script: [{ handTo: 'second' }, { waitMs: 4000 }, { handTo: 'third' }, { waitMs: 4000 }]
   },
   'watched-revocation': {
-    story: 'an ACL denies a topic for a while, which sessions watch',
+    story: 'an ACL denies a topic for a while, to which sessions subscribe',
     shape: { ...alone, ...slow, config: { securityMode: 'migrate', securityDir: '/unread' } },
     script: [],
-    direct: watched(withdrawRight)
+    direct: subscribed(withdrawRight)
   }
 } as const satisfies Record<string, Scenario>

@@ -4,7 +4,7 @@ import t from 'tap'
 import { Codec } from '../../../src/protocol/record/compression.ts'
 import { encodeRecords, frameBatch } from '../../../src/protocol/record/records.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
-import { closeSegment, compact, directory, keyed, rowsOf, stored } from './compaction-kit.ts'
+import { closeSegment, compact, directory, keyed, recordsIn, stored } from './compaction-kit.ts'
 import { LogHost } from './kit.ts'
 
 t.test('a codec that fails to load for a moment brings no deleted key back', async t => {
@@ -27,5 +27,5 @@ t.test('a codec that fails to load for a moment brings no deleted key back', asy
   hooks.deregister()
   await compact(host)
   await compact(host, { purgeBelow: 2 })
-  t.same(rowsOf(await stored(host, disk)), [])
+  t.same(recordsIn(await stored(host, disk)), [])
 })

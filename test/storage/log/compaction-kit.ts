@@ -21,7 +21,7 @@ import { type BatchSeen, type LogHost, readPlan, splitBatches } from './kit.ts'
 
 export const directory = '/data/topics/t-0'
 
-export interface Row {
+export interface RecordSeen {
   readonly offset: number
   readonly key: string | null
   readonly value: string | null
@@ -42,7 +42,7 @@ export const marker = (producerId: number, isCommit: boolean): Uint8Array =>
 
 const text = (bytes: Uint8Array | null): string | null => bytes === null ? null : Buffer.from(bytes).toString()
 
-export function rowsOf (batches: readonly BatchSeen[]): Row[] {
+export function recordsIn (batches: readonly BatchSeen[]): RecordSeen[] {
   return batches.filter(({ bytes }) => !isControl(bytes, 0)).flatMap(({ base, bytes }) => {
     const payload = decompress(codecOf(bytes, 0), bytes.subarray(batchHeaderBytes), 1 << 24)
     return Array.from(readRecords(payload, recordCountOf(bytes, 0)), record => ({
@@ -105,7 +105,7 @@ export async function compact (host: LogHost, changes: Partial<Round> = {}): Pro
 /** Writes random batches, and keeps the facts about them that a partition would. */
 export class History {
   /** The committed records. */
-  readonly rows: Row[] = []
+  readonly seenRecords: RecordSeen[] = []
   readonly #aborted: AbortedRange[] = []
   readonly #random: RandomSource
   filed: number[] = []
@@ -118,12 +118,12 @@ export class History {
 
   /** Appends about `count` batches, ends all transactions, closes the segment and files the aborted ranges. */
   async write (host: LogHost, count: number, keys: number): Promise<void> {
-    const open = new Map<number, { first: number, rows: Row[] }>()
+    const open = new Map<number, { first: number, seenRecords: RecordSeen[] }>()
     const end = (producerId: number): void => {
-      const { first, rows } = open.get(producerId)!
+      const { first, seenRecords } = open.get(producerId)!
       const isCommit = this.#below(3) > 0
       const offset = host.append(marker(producerId, isCommit), this.#term)
-      if (isCommit) this.rows.push(...rows)
+      if (isCommit) this.seenRecords.push(...seenRecords)
       else this.#aborted.push({ producerId, first, marker: offset })
       open.delete(producerId)
     }
@@ -137,20 +137,22 @@ export class History {
         const transactional = producerId >= 3
         const batch = keyed(this.#records(keys), { codec: this.#below(5), producerId, transactional })
         const base = host.append(batch, this.#term)
-        if (transactional && !open.has(producerId)) open.set(producerId, { first: base, rows: [] })
-        ;(open.get(producerId)?.rows ?? this.rows).push(...rowsOf([{ base, next: 0, bytes: batch }]))
+        if (transactional && !open.has(producerId)) open.set(producerId, { first: base, seenRecords: [] })
+        ;(open.get(producerId)?.seenRecords ?? this.seenRecords).push(...recordsIn([{ base, next: 0, bytes: batch }]))
       }
     }
     for (const producerId of [...open.keys()]) end(producerId)
-    this.rows.sort((a, b) => a.offset - b.offset)
+    this.seenRecords.sort((a, b) => a.offset - b.offset)
     await closeSegment(host)
     await this.#file(host)
   }
 
   /** Returns the records that remain once the log is clean below `cleanEnd` and purged below `purgeBelow`. */
-  expected (cleanEnd: number, purgeBelow: number): Row[] {
-    const newest = new Map(this.rows.filter(({ offset }) => offset < cleanEnd).map(row => [row.key, row.offset]))
-    return this.rows.filter(({ offset, key, value }) =>
+  expected (cleanEnd: number, purgeBelow: number): RecordSeen[] {
+    const newest = new Map(
+      this.seenRecords.filter(({ offset }) => offset < cleanEnd).map(seen => [seen.key, seen.offset])
+    )
+    return this.seenRecords.filter(({ offset, key, value }) =>
       key === null || offset >= cleanEnd || (newest.get(key) === offset && (value !== null || offset >= purgeBelow))
     )
   }

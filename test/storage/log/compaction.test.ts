@@ -32,7 +32,7 @@ import {
   keyed,
   marker,
   roundOf,
-  rowsOf,
+  recordsIn,
   stored
 } from './compaction-kit.ts'
 import { LogHost, type OpenInput } from './kit.ts'
@@ -59,7 +59,7 @@ async function snapshot (host: LogHost): Promise<void> {
 
 const put = (key: string, value: string | null, options = {}): Uint8Array => keyed([{ key, value }], options)
 const offsets = async (host: LogHost, disk: FaultyDisk): Promise<number[]> =>
-  rowsOf(await stored(host, disk)).map(({ offset }) => offset)
+  recordsIn(await stored(host, disk)).map(({ offset }) => offset)
 
 t.test('rounds on random logs leave what a plain model leaves', async t => {
   let partial = 0
@@ -98,7 +98,7 @@ t.test('rounds on random logs leave what a plain model leaves', async t => {
       )
       const expected = history.expected(cleanTo, purged)
       const tombstones = expected.filter(({ key, value, offset }) => key !== null && value === null && offset < cleanTo)
-      t.same(rowsOf(kept), expected, `run ${run}, phase ${phase}`)
+      t.same(recordsIn(kept), expected, `run ${run}, phase ${phase}`)
       t.match(host.log.compaction.cleaned, { cleanEnd: cleanTo, tombstones: tombstones.length })
       const wrong = batches.filter(({ base, next, bytes }, index) => {
         const term = leaderEpochOf(bytes, 0)
@@ -107,7 +107,7 @@ t.test('rounds on random logs leave what a plain model leaves', async t => {
         if (controlTypeOf(bytes, 0) === ControlType.compaction) return base < cleanTo
         if (isControl(bytes, 0)) return false
         const was = original.get(base)!
-        const newestMs = Math.max(...rowsOf([batches[index]!]).map(({ timestamp }) => timestamp))
+        const newestMs = Math.max(...recordsIn([batches[index]!]).map(({ timestamp }) => timestamp))
         return codecOf(bytes, 0) !== codecOf(was, 0) || producerIdOf(bytes, 0) !== producerIdOf(was, 0) ||
           maxTimestampOf(bytes, 0) !== newestMs ||
           isTransactional(bytes, 0) !== (isTransactional(was, 0) && base >= cleanTo)
@@ -217,8 +217,8 @@ t.test('an unchanged segment is not written, and the unchanged start of another 
   const [first] = host.log.segments
   await compact(host, { expires: true })
   t.equal(host.log.segments[0], first)
-  const rows = rowsOf(await stored(host, disk))
-  t.same(rows.map(({ key, value }) => `${key}${value!.length}`), [
+  const seenRecords = recordsIn(await stored(host, disk))
+  t.same(seenRecords.map(({ key, value }) => `${key}${value!.length}`), [
     'z1',
     ...['a', 'b', 'c', 'e', 'd'].map(key => `${key}700000`)
   ])
@@ -244,7 +244,7 @@ t.test('an unreadable batch is copied, and no tombstone after it is purged', asy
   const [gap, copied, tombstone] = await stored(host, disk)
   t.ok(isGap(gap!.bytes, 0))
   t.same(copied!.bytes.subarray(16), unreadable.subarray(16))
-  t.match(rowsOf([tombstone!]), [{ key: 'b' }])
+  t.match(recordsIn([tombstone!]), [{ key: 'b' }])
   t.equal(await compact(host, { purgeBelow: 3 }), undefined)
 })
 

@@ -8,10 +8,10 @@ import { DataDirectory } from '../../../src/storage/disk/data-directory.ts'
 import type { Disk } from '../../../src/storage/disk/disk.ts'
 import { blockBytes, RecordBuilder, recordsOf } from '../../../src/storage/log/journal/journal-format.ts'
 import { type FindGroups, JournalIndexes } from '../../../src/storage/log/journal/journal-indexes.ts'
-import { journalPace, ThreadJournals } from '../../../src/storage/log/journal/thread-journals.ts'
+import { journalTuning, ThreadJournals } from '../../../src/storage/log/journal/thread-journals.ts'
 import { readCheckpoint } from '../../../src/storage/log/recovery/checkpoint.ts'
 import { BlockPool } from '../../../src/storage/log/writing/block-pool.ts'
-import { paddingPace } from '../../../src/storage/log/writing/padding.ts'
+import { paddingTuning } from '../../../src/storage/log/writing/padding.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { adjust } from '../../sim/undo.ts'
 import { stored } from './compaction-kit.ts'
@@ -36,9 +36,9 @@ class Folder {
   static async open (
     t: Test,
     resources: Partial<Folder['resources']> = {},
-    pace: Partial<typeof journalPace> = {}
+    tuning: Partial<typeof journalTuning> = {}
   ): Promise<Folder> {
-    t.teardown(adjust(journalPace, { fileBytes: 16_384, ...pace }))
+    t.teardown(adjust(journalTuning, { fileBytes: 16_384, ...tuning }))
     const folder = new Folder()
     Object.assign(folder.resources, resources)
     await folder.openDirectory()
@@ -143,7 +143,7 @@ t.test('logs that sync together share one synced write, and a clean stop leaves 
   await folder.write(40)
   t.equal(folder.records.at(-1), 4)
   t.ok(folder.hosts.every(({ log }) => log.syncedEndOffset < 40 && log.durableEndOffset === 40))
-  await folder.tick(2 * journalPace.idleTicks)
+  await folder.tick(2 * journalTuning.idleTicks)
   t.ok(folder.hosts.every(({ log }) => log.syncedEndOffset === 40), 'idle logs are synced')
   for (const { log } of folder.hosts) await log.close()
   await folder.journals.close()
@@ -176,7 +176,7 @@ const busyBytes = 100
 async function busyFolder (t: Test, copiesOnWrite = false): Promise<Folder> {
   const folder = await Folder.open(t, { copiesOnWrite: async () => copiesOnWrite }, { fileBytes: 256 << 10 })
   const unitBytes = unitBatches * batchOf(1, busyBytes).length
-  t.teardown(adjust(paddingPace, { unitBytes }))
+  t.teardown(adjust(paddingTuning, { unitBytes }))
   for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 3 * unitBytes })
   await folder.write(3 * unitBatches, busyBytes)
   for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 1 << 20 })
@@ -299,7 +299,7 @@ t.test('a journal that is missing after a kill restores the deferred groups once
 })
 
 for (const [name, age, kept] of [['written', unitBatches, busyRounds], ['deferred', 2, busyRounds - 2]] as const) {
-  t.test(`after a kill and a lost record of a ${name} group, deleting the ticket leaves ${kept} batches`, async t => {
+  t.test(`after a kill and a lost record of a ${name} group, deleting the dirty marker leaves ${kept} batches`, async t => {
     const folder = await busyFolder(t)
     folder.kill()
     const [journal] = folder.files('journal-')
@@ -312,12 +312,12 @@ for (const [name, age, kept] of [['written', unitBatches, busyRounds], ['deferre
 }
 
 /** Four batches of `burstBytes` make a record that fills a file. */
-const burstPace = { recordBytes: 4096, groupBytes: 1024, burstRecordsMax: 4, crowdLogsMin: 4 }
+const burstTuning = { recordBytes: 4096, groupBytes: 1024, burstRecordsMax: 4, crowdLogsMin: 4 }
 const burstBytes = 3500
 
 for (const calmRounds of [0, 30]) {
   t.test(`a burst grows records and files, and survives a power loss ${calmRounds} small records later`, async t => {
-    const folder = await Folder.open(t, { burstFactor: 4 }, burstPace)
+    const folder = await Folder.open(t, { burstFactor: 4 }, burstTuning)
     await folder.write(40)
     t.same(folder.journalSizes, Array(4).fill(16_384), 'small records grow no file')
     folder.records.length = 0
@@ -340,12 +340,12 @@ function journalShares (busy: number): Share[] {
 
 t.test('the only journal of many threads grows, and leaves its share to the others when it ends', async t => {
   const [share, other] = journalShares(0)
-  const folder = await Folder.open(t, { burstFactor: 4, threads: 16, share: share! }, burstPace)
+  const folder = await Folder.open(t, { burstFactor: 4, threads: 16, share: share! }, burstTuning)
   await folder.write(40)
   await folder.write(30, burstBytes)
   t.same(folder.journalSizes, Array(4).fill(65_536))
   t.equal(other!(16, 0), 12)
-  await folder.tick(journalPace.unusedTicks + 5)
+  await folder.tick(journalTuning.unusedTicks + 5)
   t.equal(other!(16, 0), 16)
 })
 
@@ -355,7 +355,7 @@ for (const [name, resources] of Object.entries(shortages)) {
     const folder = await Folder.open(t, { burstFactor: 4, ...resources }, { burstRecordsMax: 4 })
     await folder.write(40)
     if (name === 'space') folder.disk.capacity = folder.disk.usedBytes + 250_000
-    await folder.tick(journalPace.idleTicks)
+    await folder.tick(journalTuning.idleTicks)
     folder.records.length = 0
     await folder.write(8, burstBytes)
     t.same(folder.records, Array(8).fill(4))
@@ -373,7 +373,7 @@ t.test('logs share their sync for all five batches that a Java client has in fli
 })
 
 t.test('the large groups of a few logs are not written twice', async t => {
-  const folder = await Folder.open(t, { burstFactor: 4 }, { ...burstPace, crowdLogsMin: 5 })
+  const folder = await Folder.open(t, { burstFactor: 4 }, { ...burstTuning, crowdLogsMin: 5 })
   await folder.write(40)
   folder.records.length = 0
   await folder.write(5, burstBytes)
@@ -402,7 +402,7 @@ for (const ending of ['close', 'kill']) {
     for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 1 << 20 })
     await folder.write(20)
     t.ok(folder.disk.failWriteback())
-    await folder.tick(2 * journalPace.idleTicks + 1)
+    await folder.tick(2 * journalTuning.idleTicks + 1)
     if (ending === 'close') { for (const { log } of folder.hosts) await log.close() }
     folder.kill()
     for (let i = 0; i < 4; i++) await folder.openLog(i)
@@ -411,15 +411,15 @@ for (const ending of ['close', 'kill']) {
   })
 }
 
-for (const reason of ['could not return its ticket', 'is still open'] as const) {
+for (const reason of ['could not remove its dirty marker', 'is still open'] as const) {
   t.test(`a stop keeps the journal of a log that ${reason}`, async t => {
     const folder = await Folder.open(t)
     await folder.write(40)
-    const [ticket] = folder.files('.ticket')
-    folder.disk.fault = (_operation, path) => path === ticket ? 'EIO' : undefined
+    const [marker] = folder.files('.ticket')
+    folder.disk.fault = (_operation, path) => path === marker ? 'EIO' : undefined
     for (const { log } of folder.hosts.slice(reason === 'is still open' ? 1 : 0)) await log.close()
     await folder.journals.close()
-    t.same(folder.files('.ticket'), [ticket])
+    t.same(folder.files('.ticket'), [marker])
     t.not(folder.files('journal-').length, 0)
     folder.disk.fault = undefined
     folder.losePower()
@@ -463,11 +463,11 @@ t.test('a journal stays while it is used, is deleted after an unused minute, and
   const folder = await Folder.open(t)
   await folder.write(30)
   for (let i = 0; i < 3; i++) {
-    await folder.tick(journalPace.unusedTicks - 1)
+    await folder.tick(journalTuning.unusedTicks - 1)
     t.equal(folder.files('.ticket').length, 4)
     await folder.write(1)
   }
-  await folder.tick(journalPace.unusedTicks + 3)
+  await folder.tick(journalTuning.unusedTicks + 3)
   t.same([...folder.files('journal-'), ...folder.files('.ticket')], [])
   await folder.write(40)
   t.equal(folder.files('.ticket').length, 4)
@@ -478,12 +478,12 @@ t.test('a journal stays while it is used, is deleted after an unused minute, and
 t.test('a failed journal is replaced after a pause, and no group is rejected', async t => {
   const folder = await Folder.open(t)
   await folder.write(30)
-  await folder.tick(journalPace.retryTicks)
+  await folder.tick(journalTuning.retryTicks)
   const failed = folder.files('journal-')
   folder.disk.fault = (operation, path) => operation === 'sync' && failed.includes(path) ? 'EIO' : undefined
   await folder.write(5)
   t.same(folder.files('.ticket'), [])
-  await folder.tick(journalPace.retryTicks - 1)
+  await folder.tick(journalTuning.retryTicks - 1)
   await folder.write(40)
   t.same(folder.files('journal-'), [])
   await folder.tick(1)
@@ -500,14 +500,14 @@ const damages: Readonly<Record<string, (disk: FaultyDisk, files: string[]) => Pr
   'a damaged last record of a file': async (disk, files) => disk.poke(files[0]!, disk.peek(files[0]!).fill(0, 12_288))
 }
 for (const [name, damage] of Object.entries(damages)) {
-  t.test(`${name} is damage until the ticket is deleted`, async t => {
+  t.test(`${name} is damage until the dirty marker is deleted`, async t => {
     const folder = await Folder.open(t)
     await folder.write(40)
     folder.losePower()
     await damage(folder.disk, folder.files('journal-'))
-    const [ticket] = folder.files('.ticket')
-    for (let i = 0; i < 2; i++) await t.rejects(folder.openLog(0), new RegExp(`damaged: .*delete ${ticket}`))
-    await folder.disk.remove(ticket!)
+    const [marker] = folder.files('.ticket')
+    for (let i = 0; i < 2; i++) await t.rejects(folder.openLog(0), new RegExp(`damaged: .*delete ${marker}`))
+    await folder.disk.remove(marker!)
     await t.resolves(folder.openLog(0))
   })
 }
@@ -545,7 +545,7 @@ t.test('the bytes of a record', async t => {
   t.equal(Buffer.from(record).toString('hex'), [...fields, ...group].join('').padEnd(2 * 4096, '0'))
   t.same(
     [...recordsOf(record, 0xaabbccdd, 9)],
-    [{ at: 0, number: 2, groups: [{ ticketNumber: 5, at: 40, bytes: 3, position: 1024 }] }]
+    [{ at: 0, number: 2, groups: [{ markerNumber: 5, at: 40, bytes: 3, position: 1024 }] }]
   )
   t.same([...recordsOf(record, 0xaabbccdd, 13)], [], 'a reused file has no records')
 })

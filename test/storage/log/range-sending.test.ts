@@ -59,13 +59,13 @@ t.test('a range has at least 64 KiB of whole, committed batches that are not too
   t.equal((await fileOf(18, 6 * kib)).find(), undefined)
 })
 
-t.test('from a landmark on, at most eight headers are read', async t => {
+t.test('from an index hint on, at most eight headers are read', async t => {
   const { find, cache } = await fileOf(32, 32 * kib)
-  t.equal(spanOf(find({ landmark: 128 * kib })), '384@0 to 12')
+  t.equal(spanOf(find({ indexHint: 128 * kib })), '384@0 to 12')
   t.same(cache.peeks.map(position => Math.ceil(position / (32 * kib))), [0, 4, 5, 6, 7, 8, 9, 10, 11, 12])
-  t.equal(spanOf(find({ landmark: 128 * kib }, 160 * kib)), '160@0 to 5')
-  t.equal(spanOf(find({ landmark: 128 * kib }, 128 * kib)), '128@0 to 4')
-  t.equal(find({ landmark: 128 * kib }, 129 * kib), undefined, 'the batch at the landmark does not fit')
+  t.equal(spanOf(find({ indexHint: 128 * kib }, 160 * kib)), '160@0 to 5')
+  t.equal(spanOf(find({ indexHint: 128 * kib }, 128 * kib)), '128@0 to 4')
+  t.equal(find({ indexHint: 128 * kib }, 129 * kib), undefined, 'the batch at the index hint does not fit')
 })
 
 t.test('only so many files are lent, each until its last range is released', async t => {

@@ -113,14 +113,14 @@ t.test('only the headers at both ends are read, in an active and in a closed seg
   await close()
 })
 
-t.test('a damaged header at the landmark leaves the read to a copy', async t => {
+t.test('a damaged header at the index hint leaves the read to a copy', async t => {
   const { append, plan, lend, pathOf, close } = await openLog(t, 1 << 30)
   await append(repeated(40, 15_000))
   const planned = plan(0, 400_000)
   t.ok(await lend(planned, 400_000))
   const file = fs.openSync(pathOf(planned), 'r+')
   // The base offset now lies beyond the end of the read.
-  fs.writeSync(file, Uint8Array.of(1), 0, 1, planned.landmark! + 4)
+  fs.writeSync(file, Uint8Array.of(1), 0, 1, planned.indexHint! + 4)
   fs.closeSync(file)
   t.equal(await lend(planned, 400_000), undefined)
   await close()

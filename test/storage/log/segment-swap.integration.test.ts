@@ -3,7 +3,7 @@ import { seededRandom } from '../../../src/base/prng.ts'
 import type { FlushMode } from '../../../src/storage/log/log.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { firstSeed } from '../../support/seeds.ts'
-import { closeSegment, compact, directory, keyed, roundOf, rowsOf, stored } from './compaction-kit.ts'
+import { closeSegment, compact, directory, keyed, roundOf, recordsIn, stored } from './compaction-kit.ts'
 import { LogHost } from './kit.ts'
 
 /** One segment for each key. The first three merge into one, and so do the last two. */
@@ -39,7 +39,7 @@ function failAt (disk: FaultyDisk, number: number, code: string, onFault: () => 
 }
 
 const offsets = async (host: LogHost, disk: FaultyDisk): Promise<string> =>
-  rowsOf(await stored(host, disk)).map(({ offset }) => offset).join()
+  recordsIn(await stored(host, disk)).map(({ offset }) => offset).join()
 
 /** Returns what is wrong with the log after a start, and after one more round. */
 async function problemOf (disk: FaultyDisk, flush: FlushMode, bootId: string): Promise<string | undefined> {

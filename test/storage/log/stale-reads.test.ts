@@ -6,7 +6,7 @@ import { Scrubber } from '../../../src/storage/log/recovery/scrub.ts'
 import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
 import { findTimestamp } from '../../../src/storage/log/reading/timestamp-search.ts'
 import { entriesReader } from '../../../src/replication/replica/entries.ts'
-import { closeSegment, compact, directory, keyed, rowsOf, stored } from './compaction-kit.ts'
+import { closeSegment, compact, directory, keyed, recordsIn, stored } from './compaction-kit.ts'
 import { CountingDisk, LogHost, readPlan, splitBatches } from './kit.ts'
 
 /** Returns a reopened log of two closed segments, of which a round keeps offsets 3 to 7. */
@@ -23,7 +23,7 @@ async function filled (): Promise<{ disk: CountingDisk, host: LogHost, plan: (of
   return { disk, host, plan: offset => host.log.read(offset as Offset, 1000, host.log.highWatermark)! }
 }
 
-const offsetsIn = (bytes: Uint8Array): number[] => rowsOf(splitBatches(bytes)).map(({ offset }) => offset)
+const offsetsIn = (bytes: Uint8Array): number[] => recordsIn(splitBatches(bytes)).map(({ offset }) => offset)
 
 t.test('a read finishes on the old file if that is open, and otherwise finds nothing', async t => {
   const { disk, host, plan } = await filled()

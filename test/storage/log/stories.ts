@@ -4,7 +4,7 @@ import type { Offset, Term } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { writeChecked } from '../../../src/storage/disk/checked-file.ts'
 import { DataDirectory } from '../../../src/storage/disk/data-directory.ts'
-import { journalPace, ThreadJournals } from '../../../src/storage/log/journal/thread-journals.ts'
+import { journalTuning, ThreadJournals } from '../../../src/storage/log/journal/thread-journals.ts'
 import { LeaderEpochs } from '../../../src/storage/log/leader-epochs.ts'
 import type { FlushMode, ReadPlan } from '../../../src/storage/log/log.ts'
 import { planFiller } from '../../../src/storage/log/reading/read-plan.ts'
@@ -43,7 +43,7 @@ const life = (flush: FlushMode): Story => async story => {
   await story.append(9, 100, 2)
   await story.step('quick checkpoint with a new term', host => host.log.tryQuickCheckpoint(host, story.nowMs))
   await story.step('checkpoint with states', host => host.log.checkpoint(host, statesAt(13)))
-  await story.step('save rows', host => host.log.saveRows(statesAt(6), host))
+  await story.step('save rows', host => host.log.saveStore(statesAt(6), host))
   await story.append(1, 100, 2)
   await story.step('quick checkpoint', host => host.log.tryQuickCheckpoint(host, story.nowMs))
   await story.reopen('kill')
@@ -52,7 +52,7 @@ const life = (flush: FlushMode): Story => async story => {
   await story.step('sync now', host => host.log.maintain(story.nowMs, host, true))
   await story.commit()
   await story.step('delete before 7', host => host.log.deleteBefore(at(7), host))
-  await story.step('newest rows', async ({ log }) => (await log.newestRows())?.offset)
+  await story.step('newest rows', async ({ log }) => (await log.newestStore())?.offset)
   await story.reopen('close')
   await story.step('change the flush mode', host => {
     host.log.configure({ ...host.log.config, flush: flush === 'always' ? 'os' : 'always' })
@@ -212,9 +212,9 @@ const reads: Story = async story => {
   const readWith = async (plan: ReadPlan | undefined, maxBytes: number): Promise<string> => {
     if (plan === undefined) return 'nothing'
     const { batches, next } = await readOnce(reader, directory, plan, maxBytes)
-    const { position, bytes, landmark } = plan
+    const { position, bytes, indexHint } = plan
     const flags = [plan.memory !== undefined && 'memory', plan.hot && 'hot', plan.continues && 'continues']
-    return `${batches.length} batches to ${next}, planned ${bytes}@${position} to ${landmark} ${flags.filter(Boolean)}`
+    return `${batches.length} batches to ${next}, planned ${bytes}@${position} to ${indexHint} ${flags.filter(Boolean)}`
       .trim()
   }
   const read = async (offset: number, maxBytes: number, end = 48): Promise<void> =>
@@ -422,7 +422,7 @@ const busyLog: Story = async story => {
   const askTwice = (host: LogHost): unknown => {
     for (let i = 0; i < 2; i++) {
       host.log.checkpoint(host, statesAt(6 + i))
-      host.log.saveRows(statesAt(6 + i), host)
+      host.log.saveStore(statesAt(6 + i), host)
       host.log.saveAborted(aborted(host), host)
       host.log.maintain(story.nowMs += 1000, host)
     }
@@ -457,7 +457,7 @@ const busyLog: Story = async story => {
     host.log.restart({ offset: at(50), previousTerm: 1 as Term, states: Uint8Array.of(50) }, host)
     return host.log.needsCheckpoint
   })
-  await story.step('save the last rows', async ({ log }) => await log.saveLastRows(statesAt(50)))
+  await story.step('save the last rows', async ({ log }) => await log.saveLastStore(statesAt(50)))
 }
 
 /** Each case damages a new log of three segments and terms. A checkpoint covers its first `synced` batches. */
@@ -524,10 +524,10 @@ const largeRepair: Story = async story => {
 }
 
 const journal: Story = async story => {
-  const undo = adjust(journalPace, {
+  const undo = adjust(journalTuning, {
     fileBytes: 16_384,
     groupBytes: 1070,
-    groupsBeforeTicket: 2,
+    groupsBeforeMarker: 2,
     groupsBeforeLeaving: 2
   })
   try {

@@ -7,7 +7,7 @@ import type { Disk } from '../../../src/storage/disk/disk.ts'
 import { RealDisk } from '../../../src/storage/disk/real-disk.ts'
 import { MemoryDisk } from '../../../src/storage/disk/memory-disk.ts'
 import { createSharedSlots, SharedSlots } from '../../../src/runtime/threads/shared-slots.ts'
-import { closeSegment, compact, directory, keyed, rowsOf, stored } from '../log/compaction-kit.ts'
+import { closeSegment, compact, directory, keyed, recordsIn, stored } from '../log/compaction-kit.ts'
 import { LogHost } from '../log/kit.ts'
 import { MemoryKit } from '../../runtime/memory-kit.ts'
 
@@ -28,8 +28,8 @@ function queueOf (
   }
   const clock = { ...systemClock, monotonicMs: () => nowMs }
   const log = { logger: silentLogger, flush: () => {}, close: async () => {} }
-  const ports = { disk, log, diskIsShared: disk instanceof RealDisk, clock, random: seededRandom(1), sleep, memory }
-  return new CleanerQueue({ ports, slots, memoryBytes: 1 << 20, bytesPerSecond })
+  const io = { disk, log, diskIsShared: disk instanceof RealDisk, clock, random: seededRandom(1), sleep, memory }
+  return new CleanerQueue({ io, slots, memoryBytes: 1 << 20, bytesPerSecond })
 }
 
 t.test('a round runs on another thread, and keeps the time of the last write', async t => {
@@ -42,7 +42,7 @@ t.test('a round runs on another thread, and keeps the time of the last write', a
   const path = `${folder}/${'0'.repeat(20)}.log`
   await disk.setModified(path, 5000)
   t.match(await compact(host), { state: 'done', keys: 2 })
-  t.same(rowsOf(await stored(host, disk)).map(({ value }) => value), ['1', '2'])
+  t.same(recordsIn(await stored(host, disk)).map(({ value }) => value), ['1', '2'])
   t.equal((await disk.stat(path))!.modifiedMs, 5000)
   await host.log.close()
   await queue.close()

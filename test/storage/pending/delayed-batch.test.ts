@@ -29,17 +29,17 @@ function split (records: readonly RecordInput[], input = {}) {
   return { batch, delayed, entries, problem }
 }
 
-/** The rows of a `put` as their entries and bodies say. */
-function rowsOf (entries: EntryWriter, offsets: number) {
+/** The slots of a `put` as their entries and bodies say. */
+function slotsOf (entries: EntryWriter, offsets: number) {
   const batch = new Uint8Array(entries.frame(0, { type: ControlType.put, offsets, timestampMs: now }))
   const cursor = new EntryCursor()
   cursor.open(hiddenTypeOf(batch, 0), batch, hiddenValueAt(batch, 0), 1000)
-  const rows = []
+  const slots = []
   while (cursor.next()) {
     const body = batch.subarray(cursor.bodyAt, cursor.bodyAt + cursor.bodyBytes)
     const record = new Uint8Array(1000)
     const [parsed] = readRecords(record.subarray(0, writeRecord(body, 5, record, 0)), 1)
-    rows.push({
+    slots.push({
       id: cursor.id,
       due: cursor.due - now,
       idempotencyKey: cursor.idempotencyKey,
@@ -47,7 +47,7 @@ function rowsOf (entries: EntryWriter, offsets: number) {
       ...plain(parsed!)
     })
   }
-  return { batch, rows }
+  return { batch, slots }
 }
 
 const text = (bytes: Uint8Array | null): string | null => bytes === null ? null : Buffer.from(bytes).toString()
@@ -76,10 +76,10 @@ t.test('a batch in which all is delayed becomes a put', async t => {
   t.equal(delayed.delayed, 3)
   t.equal(delayed.rest, undefined)
   t.same(delayed.idempotencyKeys, ['order-7é'])
-  const { batch, rows } = rowsOf(entries, 3)
+  const { batch, slots } = slotsOf(entries, 3)
   t.equal(validateStoredBatch(batch, 0, batch.length), BatchFault.none)
   t.equal(lastOffsetDeltaOf(batch, 0), 2)
-  t.same(rows, [
+  t.same(slots, [
     {
       id: 1000,
       due: 5000,
@@ -118,7 +118,7 @@ t.test('a delivered message that is delayed again gets a new time of creation, n
     value: 'retry',
     headers: [header('ringmq-created-at', '1'), header('x', '1'), header('ringmq-delay-ms', '5000')]
   }])
-  t.same(rowsOf(entries, 1).rows[0]?.headers, ['x=1', `ringmq-created-at=${now - 10}`])
+  t.same(slotsOf(entries, 1).slots[0]?.headers, ['x=1', `ringmq-created-at=${now - 10}`])
 })
 
 t.test('in a mixed batch the records that stay keep their offsets, and the last one moves to the end', async t => {
@@ -173,8 +173,8 @@ t.test('wrong headers are named', async t => {
     t.equal(problemOf([name, '5']), AppendProblem.unknownHeader, name)
   }
   t.equal(problemOf(['dexterity', '5']), AppendProblem.none, 'other names are free')
-  t.equal(problemOf(['delay-ms', '1'], ['delay-id', '']), AppendProblem.ownIdMalformed)
-  t.equal(problemOf(['delay-ms', '1'], ['delay-id', 'x'.repeat(256)]), AppendProblem.ownIdMalformed)
+  t.equal(problemOf(['delay-ms', '1'], ['delay-id', '']), AppendProblem.idempotencyKeyMalformed)
+  t.equal(problemOf(['delay-ms', '1'], ['delay-id', 'x'.repeat(256)]), AppendProblem.idempotencyKeyMalformed)
   t.equal(problemOf(['delay-id', 'x']), AppendProblem.malformed, 'an id without a time')
 })
 

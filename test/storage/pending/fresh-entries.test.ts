@@ -1,4 +1,4 @@
-/** A store that applies cached appends has the same rows as one that reads the log, whatever happens to the log. */
+/** A store that applies cached appends has the same slots as one that reads the log, whatever happens to the log. */
 import t from 'tap'
 import type { Offset } from '../../../src/base/ids.ts'
 import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
@@ -8,7 +8,7 @@ import { FreshEntries } from '../../../src/storage/pending/fresh-entries.ts'
 import { PendingStore } from '../../../src/storage/pending/store.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import { baseOffsetOf, leaderEpochOf, nextOffsetOf } from '../../../src/protocol/record/record-batch.ts'
-import { applied, rowsOf, WrittenLog } from './written-log.ts'
+import { applied, slotsOf, WrittenLog } from './written-log.ts'
 
 t.test('with commits that come late, cuts, and more than is kept', async t => {
   const random = seededRandom(11)
@@ -74,8 +74,8 @@ t.test('with commits that come late, cuts, and more than is kept', async t => {
   }
   commit(log.end)
   t.ok(reads > 0 && reads < log.batches.length / 2, `${reads} of ${log.batches.length} batches were read`)
-  t.ok(store.rows.count > 100)
-  t.equal(JSON.stringify(rowsOf(store)), JSON.stringify(rowsOf(applied(log))))
+  t.ok(store.slots.count > 100)
+  t.equal(JSON.stringify(slotsOf(store)), JSON.stringify(slotsOf(applied(log))))
 })
 
 t.test('a store that begins anew reads what another has taken in', t => {
@@ -91,6 +91,6 @@ t.test('a store that begins anew reads what another has taken in', t => {
   t.equal(fresh.readEnd(100, 103 as Offset), 102)
   store.apply(Buffer.concat(log.batches.slice(0, 2)), 100, 0)
   t.equal(fresh.applyTo(store, 103), true)
-  t.same([store.end, store.rows.count], [103, 3])
+  t.same([store.end, store.slots.count], [103, 3])
   t.end()
 })

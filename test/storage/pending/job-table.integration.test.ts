@@ -23,22 +23,22 @@ t.test('own ids are found while the table grows and shrinks', async t => {
   table.resize(size)
   const plain = new Map<number, JobColumns>()
   for (const share of [0.9, 0.05, 0.6, 0]) {
-    for (let row = 0; row < size; row++) {
-      const old = plain.get(row)
+    for (let slot = 0; slot < size; slot++) {
+      const old = plain.get(slot)
       if (old !== undefined && random.next() >= share) {
-        table.remove(row)
-        plain.delete(row)
+        table.remove(slot)
+        plain.delete(slot)
         if (table.findByKey(old.tube, old.idempotencyKey) !== -1) t.fail('an id that was removed is found')
       } else if (old === undefined && random.next() < share) {
         // Neighbours may have the same id, in different tubes.
-        const idempotencyKey = `\ufeff${row >> 1}${'ü'.repeat(below(2) * below(124))}`
-        plain.set(row, { ...job, idempotencyKey, tube: `${row % 2} ${below(3)}` })
-        table.add(row, plain.get(row)!)
+        const idempotencyKey = `\ufeff${slot >> 1}${'ü'.repeat(below(2) * below(124))}`
+        plain.set(slot, { ...job, idempotencyKey, tube: `${slot % 2} ${below(3)}` })
+        table.add(slot, plain.get(slot)!)
       }
     }
     t.same(
-      [...plain].filter(([row, { tube, idempotencyKey }]) =>
-        table.findByKey(tube, idempotencyKey) !== row || table.tube(row) !== tube
+      [...plain].filter(([slot, { tube, idempotencyKey }]) =>
+        table.findByKey(tube, idempotencyKey) !== slot || table.tube(slot) !== tube
       ),
       []
     )
@@ -50,10 +50,10 @@ t.test('own ids are found while the table grows and shrinks', async t => {
   t.equal(table.tubeCount, 0)
 })
 
-t.test('an id that two rows have during a replay stays with the row that remains', async t => {
+t.test('an id that two slots have during a replay stays with the slot that remains', async t => {
   const table = new JobTable()
   table.resize(2)
-  for (const row of [0, 1]) table.add(row, { ...job, idempotencyKey: 'x' })
+  for (const slot of [0, 1]) table.add(slot, { ...job, idempotencyKey: 'x' })
   table.remove(0)
   t.equal(table.findByKey('a', 'x'), 1)
 })

@@ -1,4 +1,4 @@
-/** The table finds a row in a few steps, however old its partition is. */
+/** The table finds a slot in a few steps, however old its partition is. */
 import t from 'tap'
 import { OffsetTable } from '../../../src/storage/pending/offset-table.ts'
 

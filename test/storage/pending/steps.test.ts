@@ -1,9 +1,9 @@
-/** Steps and optional columns, in the log and in rows files. */
+/** Steps and optional columns, in the log and in store snapshots. */
 import t from 'tap'
 import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
 import { Changed, EntryWriter, highestJobOf, joinedFlag, withoutBodies } from '../../../src/storage/pending/entries.ts'
-import { RowsReader, RowsWriter } from '../../../src/storage/pending/rows-file.ts'
-import { RowState, shrinkLimits } from '../../../src/storage/pending/rows.ts'
+import { SnapshotReader, SnapshotWriter } from '../../../src/storage/pending/store-snapshot.ts'
+import { SlotState, shrinkLimits } from '../../../src/storage/pending/slots.ts'
 import { PendingStore } from '../../../src/storage/pending/store.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
 import { hiddenValueAt } from '../../../src/protocol/record/hidden-batch.ts'
@@ -11,7 +11,7 @@ import { stamp } from '../../../src/protocol/record/record-batch.ts'
 import { applied, columns, WrittenLog } from './written-log.ts'
 import { fixedDeadline } from '../../../src/storage/pending/deadlines.ts'
 
-const job = { ...columns, state: RowState.job, ttrMs: 1000, tube: 'mail' }
+const job = { ...columns, state: SlotState.job, ttrMs: 1000, tube: 'mail' }
 
 function batchOf (fill: (entries: EntryWriter) => void, offset = 0, highestJob = 0): Uint8Array {
   const entries = new EntryWriter(true)
@@ -27,7 +27,7 @@ function jobStore (...fills: Array<(entries: EntryWriter) => void>): PendingStor
   return store
 }
 
-const optionalOf = ({ rows }: PendingStore, id: number): unknown => rows.optional.of(rows.find(id))
+const optionalOf = ({ slots }: PendingStore, id: number): unknown => slots.optional.of(slots.find(id))
 
 t.test('a step delivers, changes and puts together with its data batch, or not at all', async t => {
   for (const term of [1, 2]) {
@@ -35,7 +35,7 @@ t.test('a step delivers, changes and puts together with its data batch, or not a
     const first = log.put([10, 21, 31])
     log.write(ControlType.step, entries => {
       entries.deliver(first)
-      entries.put(0, { ...columns, state: RowState.signal, optional: { action: 1, target: '\ufeffb é' } }, 0)
+      entries.put(0, { ...columns, state: SlotState.signal, optional: { action: 1, target: '\ufeffb é' } }, 0)
       entries.change(first + 2, Changed.due, { due: fixedDeadline(7), optional: { afterReleaseMs: 2 ** 40 } })
       entries.deliver(first + 1)
       t.equal(entries.type, ControlType.step)
@@ -43,7 +43,7 @@ t.test('a step delivers, changes and puts together with its data batch, or not a
     const data = log.data(term)
     const store = applied(log)
     if (term === 2) {
-      t.same([store.rows.count, optionalOf(store, first + 2), store.rows.find(data)], [3, undefined, -1])
+      t.same([store.slots.count, optionalOf(store, first + 2), store.slots.find(data)], [3, undefined, -1])
       continue
     }
     t.same([store.outcomes.offsetOf(first), store.outcomes.offsetOf(first + 1)], [data, data + 1])
@@ -58,7 +58,7 @@ t.test('entries without optional columns keep the bytes that earlier versions re
   t.same(batchOf(entries => entries.putJob(1, { ...job, optional: { key: '', keepMs: 0 } }, 0)), plain)
 })
 
-t.test('a step keeps its notes and the highest job id without its bodies', async t => {
+t.test('a step keeps its extension fields and the highest job id without its bodies', async t => {
   const whole = batchOf(
     entries => {
       entries.finish(9, PendingStatus.ended, 0)
@@ -80,25 +80,25 @@ t.test('a change sets or clears the given columns, and a put replaces all', asyn
     entries.putJob(1, { ...job, optional: { key: 'anna', keepMs: 5, lastError: 'first' } }, 0)
   const changed = jobStore(put, entries => entries.change(1, 0, { optional: { lastError: 'second', keepMs: 0 } }))
   t.strictSame(optionalOf(changed, 1), { key: 'anna', lastError: 'second' })
-  t.equal(changed.rows.optional.textBytes('lastError'), 6)
+  t.equal(changed.slots.optional.textBytes('lastError'), 6)
   const replaced = jobStore(put, entries => entries.putJob(1, { ...job, optional: { outcome: 1 } }, 0))
-  t.strictSame([optionalOf(replaced, 1), replaced.rows.optional.textCount('key')], [{ outcome: 1 }, 0])
+  t.strictSame([optionalOf(replaced, 1), replaced.slots.optional.textCount('key')], [{ outcome: 1 }, 0])
   const reused = jobStore(put, entries => {
     entries.finish(1, PendingStatus.ended, 0)
     entries.putJob(2, job, 0)
   })
-  t.strictSame([optionalOf(reused, 2), reused.rows.optional.textBytes('lastError')], [undefined, 0])
+  t.strictSame([optionalOf(reused, 2), reused.slots.optional.textBytes('lastError')], [undefined, 0])
 })
 
-t.test('optional columns survive a rows file and new row numbers', async t => {
+t.test('optional columns survive a store snapshot and new slot numbers', async t => {
   const count = 2 * shrinkLimits.keptSizeMax + 500
   const optional = (id: number): object => ({ utcOffsetMs: -id, parent: 2 ** 40 + id, key: `key ${id % 3}` })
   const store = jobStore(entries => {
     for (let id = 1; id <= count; id++) entries.putJob(id, { ...job, optional: optional(id) }, 0)
   })
-  const writer = new RowsWriter(store)
+  const writer = new SnapshotWriter(store)
   while (!writer.step());
-  const reader = new RowsReader(writer.finish(), true)
+  const reader = new SnapshotReader(writer.finish(), true)
   while (!reader.step());
   const loaded = reader.store
   loaded.apply(
@@ -108,25 +108,25 @@ t.test('optional columns survive a rows file and new row numbers', async t => {
     0,
     0
   )
-  t.equal(loaded.rows.compact({ canMove: () => true, moved: () => {} }), 1)
+  t.equal(loaded.slots.compact({ canMove: () => true, moved: () => {} }), 1)
   t.strictSame([optionalOf(loaded, 1), optionalOf(loaded, count)], [optional(1), optional(count)])
-  t.equal(loaded.rows.optional.textCount('key'), new Set([1, count % 3]).size)
+  t.equal(loaded.slots.optional.textCount('key'), new Set([1, count % 3]).size)
 })
 
 t.test('a replacement owns its key once it waits, and keeps it when its predecessor ends', async t => {
   const log = new WrittenLog()
   const old = log.put([10])
   const next = log.write(ControlType.put, entries => {
-    entries.put(0, { ...columns, state: RowState.signal, idempotencyKey: 'own-10' }, 0)
-    entries.put(1, { ...columns, state: RowState.prepared, idempotencyKey: 'own-10' }, 0)
+    entries.put(0, { ...columns, state: SlotState.signal, idempotencyKey: 'own-10' }, 0)
+    entries.put(1, { ...columns, state: SlotState.prepared, idempotencyKey: 'own-10' }, 0)
   }, { offsets: 2 })
   const owners = (): number[] => {
-    const { rows } = applied(log)
-    return [rows.id(rows.findByKey('own-10')), rows.id(rows.findHalf('own-10'))]
+    const { slots } = applied(log)
+    return [slots.id(slots.findByKey('own-10')), slots.id(slots.findHalf('own-10'))]
   }
   t.same(owners(), [old, next + 1])
   log.write(ControlType.step, entries => {
-    entries.change(next, Changed.state, { state: RowState.waiting })
+    entries.change(next, Changed.state, { state: SlotState.waiting })
     entries.finish(old, PendingStatus.cancelled, 0)
   })
   t.same(owners(), [next, next + 1])

@@ -75,11 +75,11 @@ export function applied (log: WrittenLog, pieces = 1): PendingStore {
   return store
 }
 
-export function rowsOf ({ rows }: PendingStore): unknown[] {
+export function slotsOf ({ slots }: PendingStore): unknown[] {
   const found = []
-  for (let row = 0; row < rows.end; row++) {
-    if (rows.state(row) !== 0) {
-      found.push([rows.id(row), rows.due(row), rows.state(row), rows.place(row), rows.rare(row)])
+  for (let slot = 0; slot < slots.end; slot++) {
+    if (slots.state(slot) !== 0) {
+      found.push([slots.id(slot), slots.due(slot), slots.state(slot), slots.place(slot), slots.rare(slot)])
     }
   }
   return found.sort((a, b) => (a[0] as number) - (b[0] as number))

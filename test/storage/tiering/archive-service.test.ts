@@ -8,21 +8,21 @@ import {
   serviceLimits
 } from '../../../src/storage/tiering/archive-service.ts'
 import { storeLimits } from '../../../src/storage/tiering/guarded-store.ts'
-import { archiveLimits } from '../../../src/storage/tiering/job-ports.ts'
+import { archiveLimits } from '../../../src/storage/tiering/archive-io.ts'
 import { BackupError } from '../../../src/storage/objects/backup-error.ts'
 import { putDocument } from '../../../src/storage/objects/objects.ts'
 import type { Store } from '../../../src/storage/objects/store.ts'
 import { systemClock } from '../../../src/base/clock.ts'
-import { createMetrics, MetricRow, metrics } from '../../../src/runtime/metrics/metrics.ts'
+import { createMetrics, ThreadCounters, metrics } from '../../../src/runtime/metrics/metrics.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { archiveNoteLevel } from '../../../src/protocol/domain/versions.ts'
+import { storePointerLevel } from '../../../src/protocol/domain/versions.ts'
 import { replaceWhole } from '../../../src/storage/disk/checked-file.ts'
 import { MemoryDisk } from '../../../src/storage/disk/memory-disk.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
 
 const requests = {
   announce: null,
-  look: { folder: 't/0/', rows: [] },
+  existence: { folder: 't/0/', rows: [] },
   check: { folder: 't/0/', rows: [] },
   upload: { folder: 't/0/', segments: [], start: 0 },
   index: { folder: 't/0/', row: { index: 'absent.json' } },
@@ -44,7 +44,7 @@ function open (
   { self = 1, members = [1], mayHaveHistory = false, keepers = [], tags = [], ...options }: Options = {}
 ) {
   const timers = new Set<{ at: number, callback: () => void }>()
-  const row = new MetricRow(createMetrics(1), 0)
+  const extent = new ThreadCounters(createMetrics(1), 0)
   let now = 0
   const later: ArchiveServiceOptions['later'] = (delayMs, callback) => {
     const timer = { at: now + delayMs, callback }
@@ -55,14 +55,14 @@ function open (
     openStore: async () => store,
     clusterId: 'c',
     later,
-    metrics: row,
+    metrics: extent,
     disk: new MemoryDisk(systemClock),
     random: seededRandom(1),
     clock: systemClock,
     ...options
   })
   const brokers = members.map((member, index) => ({ member, name: `b${member}`, storeTag: tags[index] }))
-  const sharers = { self, mayHaveHistory, brokers, keepers, featureLevel: options.featureLevel ?? archiveNoteLevel }
+  const sharers = { self, mayHaveHistory, brokers, keepers, featureLevel: options.featureLevel ?? storePointerLevel }
   /** Returns `ok` or the failure, without letting time pass. */
   const start = async (job: keyof typeof requests, request: unknown = requests[job]): Promise<string> => {
     const { failure } = await service.run({ job, request, sharers } as ArchiveCall)
@@ -78,7 +78,7 @@ function open (
     }
   }
   const run = async (job: keyof typeof requests): Promise<string> => (await Promise.all([start(job), settle()]))[0]
-  return { service, start, settle, run, later, now: () => now, requestCount: () => row.sum(metrics.archiveRequests) }
+  return { service, start, settle, run, later, now: () => now, requestCount: () => extent.sum(metrics.archiveRequests) }
 }
 
 /** Returns a store in which one operation hangs until the test ends each call. */
@@ -134,14 +134,14 @@ t.test('no upload counts while a folder is unmounted', async t => {
 
 t.test('uploads go on after a tidy-up has removed the markers', async t => {
   const store = new MemoryStore()
-  const row = { index: 'row.json' }
-  await putDocument(store, 'c/row.json', { row, chunks: [] })
+  const extent = { index: 'row.json' }
+  await putDocument(store, 'c/row.json', { row: extent, chunks: [] })
   const restarted = open(store, { members, folderRequestsMax: 4 })
-  await restarted.start('index', { folder: '', row })
-  t.equal(await restarted.run('upload'), 'ok', 'the index of a row identifies the store')
+  await restarted.start('index', { folder: '', row: extent })
+  t.equal(await restarted.run('upload'), 'ok', 'the index of an extent identifies the store')
   store.objects.delete('c/brokers/1')
   t.equal(await restarted.run('announce'), 'ok')
-  t.equal(await open(store, { members, self: 2 }).run('upload'), 'ok', 'a broker without rows finds the new marker')
+  t.equal(await open(store, { members, self: 2 }).run('upload'), 'ok', 'a broker without extents finds the new marker')
 })
 
 const refusal = /^unavailable: the store has neither the marker memory\/c\/brokers\/1 nor/
@@ -175,12 +175,12 @@ t.test('brokers without history have marked a wrong store, which also holds an u
 
 t.test('a restored cluster has history but no markers, and announces itself before it reads an index', async t => {
   const store = new MemoryStore()
-  const row = { index: 'row.json' }
-  await putDocument(store, 'c/row.json', { row, chunks: [] })
+  const extent = { index: 'row.json' }
+  await putDocument(store, 'c/row.json', { row: extent, chunks: [] })
   const { start, settle } = open(store, { members, mayHaveHistory: true })
   const announcement = start('announce')
   await nextTurn()
-  await start('index', { folder: '', row })
+  await start('index', { folder: '', row: extent })
   await settle()
   t.equal(await announcement, 'ok')
 })
@@ -216,7 +216,7 @@ t.test('the store is copied with its markers, and one broker names another copy 
 t.test('each broker mounts the same store at another path, before and after the upgrade is finished', async t => {
   const [store, options] = [new MemoryStore(), { members, tags: [7, 8, 9] }]
   for (const self of members) {
-    await open(store, { ...options, self, featureLevel: archiveNoteLevel - 1 }).run('announce')
+    await open(store, { ...options, self, featureLevel: storePointerLevel - 1 }).run('announce')
   }
   t.same([...store.objects.keys()], members.map(member => `c/brokers/${member}`))
   for (const self of members) await open(store, { ...options, self }).run('announce')
@@ -251,7 +251,7 @@ t.test('an upload is denied, and the probes fail until the key may write again',
 
 /** Returns the options of a broker without history that has made its first upload to a folder. */
 async function afterFirstUpload (t: Test): Promise<Options> {
-  const options = { folderRequestsMax: 4, disk: new MemoryDisk(systemClock), notePath: '/meta/archive' }
+  const options = { folderRequestsMax: 4, disk: new MemoryDisk(systemClock), pointerPath: '/meta/archive' }
   await options.disk.makeFolder('/meta')
   t.equal(await open(new MemoryStore(), options).start('upload'), 'ok', 'the first upload ever does not wait')
   return options
@@ -261,9 +261,9 @@ t.test('a broker whose history has all expired starts without its mount', async 
   t.match(await open(new MemoryStore(), await afterFirstUpload(t)).run('upload'), refusal)
 })
 
-t.test('a damaged note stops no upload, and is written again', async t => {
+t.test('a damaged pointer stops no upload, and is written again', async t => {
   const options = await afterFirstUpload(t)
-  await replaceWhole(options.disk!, options.notePath!, [Buffer.alloc(100)])
+  await replaceWhole(options.disk!, options.pointerPath!, [Buffer.alloc(100)])
   t.equal(await open(new MemoryStore(), options).run('upload'), 'ok')
   t.match(await open(new MemoryStore(), options).run('upload'), refusal)
 })
@@ -318,9 +318,9 @@ t.test('jobs on a hung store begin in order, end in bounded time, and hold up no
 t.test('four small downloads share a slot, and none overtakes a large one', async t => {
   const { store, calls } = hanging('get')
   const { service } = open(store)
-  const smallCount = 4 * serviceLimits.slots.thaw - 1
+  const smallCount = 4 * serviceLimits.slots.download - 1
   for (const bytes of [...Array(smallCount).fill(1), 2 * archiveLimits.chunkBytes, 1]) {
-    service.run({ job: 'thaw', request: { folder: '', chunk: { name: `${bytes}`, bytes } } } as ArchiveCall)
+    service.run({ job: 'download', request: { folder: '', chunk: { name: `${bytes}`, bytes } } } as ArchiveCall)
   }
   await nextTurn()
   t.equal(calls.length, smallCount)
@@ -336,7 +336,7 @@ t.test('while memory is short, one large download runs at a time', async t => {
   const { service } = open(store, { isMemoryShort: () => true })
   for (const name of ['a', 'b']) {
     service.run(
-      { job: 'thaw', request: { folder: '', chunk: { name, bytes: archiveLimits.chunkBytes } } } as ArchiveCall
+      { job: 'download', request: { folder: '', chunk: { name, bytes: archiveLimits.chunkBytes } } } as ArchiveCall
     )
   }
   await nextTurn()
@@ -381,7 +381,7 @@ t.test('jobs keep their places in a long queue as long as the store works', asyn
   t.same([...new Set(await Promise.all(jobs))], ['ok'])
 })
 
-for (const job of ['look', 'check'] as const) {
+for (const job of ['existence', 'check'] as const) {
   t.test(`a ${job} counts only in a store that is shown to be the cluster's`, async t => {
     t.match(await open(new MemoryStore(), { mayHaveHistory: true }).run(job), /has neither the marker/)
     t.equal(await open(new MemoryStore()).run(job), 'ok')

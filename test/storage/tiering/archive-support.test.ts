@@ -10,7 +10,7 @@ import {
   sentChecksMax
 } from '../../../src/broker/archive/archive-support.ts'
 
-t.test('many partitions start at once, and only a few have their rows copied to the helper', async t => {
+t.test('many partitions start at once, and only a few have their extents copied to the helper', async t => {
   const config = { dataDir: '/data', archiveStore: '/history', archiveCacheBytes: 1 << 20 }
   const options = {
     init: { config, membership: { member: 1 }, metrics: createMetrics(1) },

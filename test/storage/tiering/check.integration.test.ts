@@ -22,7 +22,7 @@ t.test('lost objects return from the disk, from their chunks and from a backup',
   }
   const id = await createTiered(client, 'orders', 1, { 'local.retention.bytes': '200000' })
   const offsets = await fill(client, 'orders', 100)
-  await until(async () => (await client.admin().getTopicStorage('orders'))[0]!.archive!.archivedBytes > 0, 'a row')
+  await until(async () => (await client.admin().getTopicStorage('orders'))[0]!.archive!.archivedBytes > 0, 'an extent')
   const [chunk, index] = [objectsIn(archive)[0]!, objectsIn(archive, 'json')[0]!]
   const bytes = readFileSync(chunk)
   const mended = { code: exitCode.ok, partitions: 1, losses: [], errors: [] }
@@ -50,7 +50,7 @@ t.test('lost objects return from the disk, from their chunks and from a backup',
   t.ok(readFileSync(chunk).equals(bytes))
 
   for (const path of [chunk, index]) rmSync(path)
-  t.same(await check('--from-backups', backups), { ...mended, repaired: 2 }, 'a whole row')
+  t.same(await check('--from-backups', backups), { ...mended, repaired: 2 }, 'a whole extent')
 
   rmSync(index)
   t.same(await readNumbers(client, 'orders', 400), numbers(400), 'a read has the index rebuilt')

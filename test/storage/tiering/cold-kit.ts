@@ -2,11 +2,11 @@
 import type { Test } from 'tap'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
 import { type ArchiveCall, ArchiveService } from '../../../src/storage/tiering/archive-service.ts'
-import { archiveLimits } from '../../../src/storage/tiering/job-ports.ts'
+import { archiveLimits } from '../../../src/storage/tiering/archive-io.ts'
 import type { ArchiveRequests } from '../../../src/storage/tiering/requests.ts'
 import { openStore } from '../../../src/storage/objects/open-store.ts'
 import { systemClock } from '../../../src/base/clock.ts'
-import { createMetrics, MetricRow } from '../../../src/runtime/metrics/metrics.ts'
+import { createMetrics, ThreadCounters } from '../../../src/runtime/metrics/metrics.ts'
 import { cryptoRandom } from '../../../src/base/prng.ts'
 import { ArchiveThread } from '../../../src/broker/archive/archive-thread.ts'
 import { RealDisk } from '../../../src/storage/disk/real-disk.ts'
@@ -19,7 +19,7 @@ import { override } from '../../support/override.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { until } from '../../support/until.ts'
 
-type Thaw = ArchiveRequests['thaw']
+type Download = ArchiveRequests['download']
 
 /** Runs the archive's helper of all brokers of a test on this thread, with a real folder store. */
 export async function openHelper (t: Test, chunkBytes: number) {
@@ -29,7 +29,7 @@ export async function openHelper (t: Test, chunkBytes: number) {
     clusterId: 'cluster',
     folderRequestsMax: undefined,
     later: nodeScheduler.later,
-    metrics: new MetricRow(createMetrics(1), 0),
+    metrics: new ThreadCounters(createMetrics(1), 0),
     disk: new RealDisk(),
     random: cryptoRandom,
     clock: systemClock
@@ -37,9 +37,9 @@ export async function openHelper (t: Test, chunkBytes: number) {
   let held: Promise<void> | undefined
   const helper = {
     folder,
-    thaws: [] as Thaw[],
-    /** Sees each thawed file before its partition does. */
-    onThawed: (_: Thaw): void => {},
+    downloads: [] as Download[],
+    /** Sees each downloaded file before its partition does. */
+    onDownloaded: (_: Download): void => {},
     /** Lets downloads hang until the returned function is called. */
     hold (): () => void {
       const { promise, resolve } = Promise.withResolvers<void>()
@@ -50,12 +50,12 @@ export async function openHelper (t: Test, chunkBytes: number) {
   override(t, archiveLimits, { chunkBytes })
   t.teardown(() => service.close())
   t.capture(ArchiveThread.prototype, 'run', async ({ job, request }: ArchiveCall) => {
-    if (job === 'thaw') {
-      helper.thaws.push(request as Thaw)
+    if (job === 'download') {
+      helper.downloads.push(request as Download)
       await held
     }
     const outcome = await service.run({ job, request, sharers: undefined })
-    if (job === 'thaw') helper.onThawed(request as Thaw)
+    if (job === 'download') helper.onDownloaded(request as Download)
     return outcome
   })
   return helper

@@ -86,8 +86,8 @@ t.test('one thread', async t => {
   }
   for (const name of ids.keys()) await untilLocalStart(raw, name, { huge: 2, aborts: 70, shared: 70 }[name] ?? 120)
 
-  const untilDownload = (topic: string) => until(() => thawsOf(topic).length > 0)
-  const thawsOf = (topic: string) => helper.thaws.filter(({ folder }) => folder.startsWith(ids.get(topic)!))
+  const untilDownload = (topic: string) => until(() => downloadsOf(topic).length > 0)
+  const downloadsOf = (topic: string) => helper.downloads.filter(({ folder }) => folder.startsWith(ids.get(topic)!))
   const offsetOf = async (topic: string, timestamp: number) =>
     (await offsetAt(raw, topic, timestamp, { version: 11 })).offset
 
@@ -123,13 +123,13 @@ t.test('one thread', async t => {
     const lagOf = async (exactAges: boolean) =>
       (await readLag(cluster, [{ topic: 'lagging', partition: 0, committed: offset }], nowMs, exactAges)).partitions[0]!
     t.has(await lagOf(false), { lagSeconds: (nowMs - peaks.get(11)!) / 1000, isAgeEstimated: true })
-    t.equal(thawsOf('lagging').length, 0)
+    t.equal(downloadsOf('lagging').length, 0)
     t.equal((await lagOf(true)).lagSeconds, (nowMs - timestamp) / 1000)
   })
 
   await t.test('a look at one message downloads one chunk', async t => {
     t.equal(recordsIn((await fetchOne(raw, { topic: 'glanced', bytes: 4096 })).records)[0]?.offset, 0)
-    t.equal(thawsOf('glanced').length, 1)
+    t.equal(downloadsOf('glanced').length, 1)
   })
 
   await t.test('a search in a hung store asks for a retry, and the SDK reports no end', async t => {
@@ -144,9 +144,9 @@ t.test('one thread', async t => {
     t.equal((await fetched).messages[0]?.offset, 0)
   })
 
-  await t.test('a thawed file that is gone between plan and read is downloaded again', async t => {
+  await t.test('a cold file that is gone between plan and read is downloaded again', async t => {
     override(t, coldLimits, { ageMsMax: 200 })
-    override(t, helper, { onThawed: ({ path }) => path === thawsOf('evicted')[0]!.path && rmSync(path) })
+    override(t, helper, { onDownloaded: ({ path }) => path === downloadsOf('evicted')[0]!.path && rmSync(path) })
     t.same(await valuesFrom(raw, { topic: 'evicted' }), texts(200))
   })
 
@@ -263,7 +263,7 @@ t.test('one thread', async t => {
     t.match(
       await fetchOne(raw, { topic: 'disabled' }),
       { errorCode: ErrorCode.OFFSET_OUT_OF_RANGE },
-      'although it is thawed'
+      'although it is downloaded'
     )
   })
 
@@ -289,7 +289,9 @@ t.test('one thread', async t => {
     override(t, coldLimits, { stayMs: 600 })
     await fetchOne(other, { topic: 'slow', bytes: 17_000 })
     const counts = new Set<number>()
-    override(t, helper, { onThawed: ({ chunk }) => chunk.bytes > cacheBytes && counts.add(sizesIn(dataDir).length) })
+    override(t, helper, {
+      onDownloaded: ({ chunk }) => chunk.bytes > cacheBytes && counts.add(sizesIn(dataDir).length)
+    })
     t.same(await valuesFrom(raw, { topic: 'huge' }), texts(3))
     t.same([...counts], [1])
   })
@@ -298,7 +300,7 @@ t.test('one thread', async t => {
     override(t, coldLimits, { freeBytesMin: Infinity, stayMs: 600 })
     await fetchOne(raw, { topic: 'full' })
     const counts = new Set<number>()
-    override(t, helper, { onThawed: () => counts.add(sizesIn(dataDir).length) })
+    override(t, helper, { onDownloaded: () => counts.add(sizesIn(dataDir).length) })
     const read = await Promise.all([
       valuesFrom(raw, { topic: 'full' }),
       valuesFrom(other, { topic: 'full', offset: 50 })
@@ -309,15 +311,15 @@ t.test('one thread', async t => {
 
   await t.test('a topic that is deleted during a download leaves no file', async t => {
     const release = helper.hold()
-    helper.thaws.length = 0
+    helper.downloads.length = 0
     const fetched = fetchOne(other, { topic: 'slow' }, { maxWaitMs: 300_000 })
     await untilDownload('slow')
     await deleteTopic(raw, 'slow')
     t.not((await fetched).errorCode, 0)
-    const written = new Promise(resolve => override(t, helper, { onThawed: resolve }))
+    const written = new Promise(resolve => override(t, helper, { onDownloaded: resolve }))
     release()
     await written
-    await until(() => !existsSync(thawsOf('slow')[0]!.path))
+    await until(() => !existsSync(downloadsOf('slow')[0]!.path))
   })
 })
 
@@ -345,7 +347,7 @@ t.test('two threads', async t => {
       t.same(recordsIn(partitionsOf(response).get('live/0')!.records), [{ offset, value: 'now' }])
     }
     const sizes: number[] = []
-    helper.onThawed = () => sizes.push(sum(sizesIn(dataDir)))
+    helper.onDownloaded = () => sizes.push(sum(sizesIn(dataDir)))
     release()
     while (read.some(values => values.length < 9)) {
       for (const { index, records } of partitionsOf(await fetchFrom(raw, from(), { maxBytes: 200_000 })).values()) {
@@ -354,13 +356,13 @@ t.test('two threads', async t => {
     }
     t.same(read, partitions.map(() => texts(9)))
     t.ok(Math.max(...sizes) <= cacheBytes, 'the files of both threads fit into the cache')
-    t.ok(helper.thaws.length <= 1.1 * objectsIn(helper.folder).length, 'hardly any chunk is downloaded twice')
+    t.ok(helper.downloads.length <= 1.1 * objectsIn(helper.folder).length, 'hardly any chunk is downloaded twice')
   })
 
   await t.test('a start removes the files of a crash, and serves the archive from its first response on', async t => {
     await broker.close()
     t.same(sizesIn(dataDir), [])
-    writeFileSync(helper.thaws[0]!.path, 'left over')
+    writeFileSync(helper.downloads[0]!.path, 'left over')
     const next = await openClient(t, (await openTieredBroker(t, { ...options, dataDir })).broker)
     t.same(sizesIn(dataDir), [])
     await whenLed(next, 'wide')

@@ -2,7 +2,7 @@
 import { cpSync } from 'node:fs'
 import t from 'tap'
 import { clearingLimits } from '../../../src/actors/controller/active/archive-clearing.ts'
-import { retentionPace } from '../../../src/actors/partition/maintenance.ts'
+import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { override } from '../../support/override.ts'
@@ -17,7 +17,7 @@ t.test('the original uploads after the copy has started, and the copy then delet
   const id = await createTiered(client, 'orders')
   await broker.close()
   cpSync(dataDir, copied, { recursive: true })
-  override(t, retentionPace, { checkMs: 200 })
+  override(t, retentionTiming, { checkMs: 200 })
   override(t, clearingLimits, { retryMs: 4000 })
   const copy = await openTieredBroker(t, { archiveStore, dataDir: copied, archiveGraceMs: '1s' })
   const original = await openTieredBroker(t, { archiveStore, dataDir })

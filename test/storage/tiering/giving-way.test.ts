@@ -4,7 +4,7 @@ import { Judge } from '../../../src/actors/controller/fitness/judge.ts'
 import type { Blamed, Observation } from '../../../src/actors/controller/fitness/messages.ts'
 import type { Clock } from '../../../src/base/clock.ts'
 import type { MemberId } from '../../../src/base/ids.ts'
-import { createMetrics, metricRows, metrics } from '../../../src/runtime/metrics/metrics.ts'
+import { createMetrics, countersByThread, metrics } from '../../../src/runtime/metrics/metrics.ts'
 import { ArchiveGauges } from '../../../src/broker/archive/archive-gauges.ts'
 import { StoreProbe } from '../../../src/broker/archive/store-probe.ts'
 import { withOddRetention } from '../../../src/config/agreed-retention.ts'
@@ -97,14 +97,14 @@ t.test('brokers start with different default retentions', async t => {
 })
 
 t.test('a probe fails, and then so does a partition on another thread', async t => {
-  const rows = metricRows(createMetrics(2))
-  const gauges = new ArchiveGauges(rows[0]!, rows, { monotonicMs: () => 0 } as Clock)
+  const allCounters = countersByThread(createMetrics(2))
+  const gauges = new ArchiveGauges(allCounters[0]!, allCounters, { monotonicMs: () => 0 } as Clock)
   const count = (): number => {
     gauges.measure(new Map())
-    return rows.reduce((sum, row) => sum + row.sum(metrics.archiveProblems), 0)
+    return allCounters.reduce((sum, counters) => sum + counters.sum(metrics.archiveProblems), 0)
   }
   gauges.noteOwnJob('announce', { problem: 'unavailable', message: '' })
   t.equal(count(), 1)
-  rows[1]!.set(metrics.archiveProblems, 1)
+  allCounters[1]!.set(metrics.archiveProblems, 1)
   t.equal(count(), 1)
 })

@@ -1,15 +1,15 @@
 /** The step that removes objects, against stores that are full, damaged or shared with a second remover. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import { notedDeletionsMax } from '../../../src/storage/tiering/grace.ts'
-import { archiveLimits } from '../../../src/storage/tiering/job-ports.ts'
-import { note } from '../../../src/storage/tiering/notes.ts'
+import { recordedDeletionsMax } from '../../../src/storage/tiering/grace.ts'
+import { archiveLimits } from '../../../src/storage/tiering/archive-io.ts'
+import { noteGeneration } from '../../../src/storage/tiering/manifests.ts'
 import { remove } from '../../../src/storage/tiering/removal.ts'
 import type { RemovalFacts } from '../../../src/storage/tiering/requests.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { agreedGrace, longestRetention, noGrace } from '../../../src/config/agreed-retention.ts'
 import { objectName } from '../../../src/protocol/domain/archive.ts'
-import { currentNotesMax, readArchiveNotes } from '../../../src/storage/objects/archive-notes.ts'
+import { currentManifestsMax, readArchiveManifests } from '../../../src/storage/objects/archive-manifests.ts'
 import { BackupError, ObjectLocked, StoreFull } from '../../../src/storage/objects/backup-error.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
 
@@ -19,112 +19,114 @@ const log = { end: count, foreignEnd: undefined, lateFrom: undefined }
 async function open () {
   const store = new MemoryStore()
   for (let end = 1; end <= count; end++) await store.put(folder + objectName(end - 1, end, 'r', 'log'), [])
-  const ports = { store, random: seededRandom(1), clock: { wallMs: () => 0, monotonicMs: () => 0 } }
+  const io = { store, random: seededRandom(1), clock: { wallMs: () => 0, monotonicMs: () => 0 } }
   const usual = { grace: { setMs: graceMs, defaultMs: undefined }, returnedMs: dayMs, wallMs: 0, seen: undefined }
   return {
     store,
-    markEnd: (logEnd: number) => note(ports, { folder, logEnd }),
+    markEnd: (logEnd: number) => noteGeneration(io, { folder, logEnd }),
     clear: (more?: object, facts?: Partial<RemovalFacts>) => {
-      const generation = { awaitsLeaders: false, isLast: false, unnoted: undefined, ...more }
+      const generation = { awaitsLeaders: false, isLast: false, unwritten: undefined, ...more }
       const ends = { topic: Number.MAX_SAFE_INTEGER }
-      return remove(ports, { folder: 't-1/', facts: { ...usual, grace: noGrace, ends, generation, ...facts } })
+      return remove(io, { folder: 't-1/', facts: { ...usual, grace: noGrace, ends, generation, ...facts } })
     },
     run: (end: number, facts?: Partial<RemovalFacts>) =>
-      remove(ports, { folder, end, facts: { ends: { age: end }, ...usual, log, ...facts } }),
+      remove(io, { folder, end, facts: { ends: { age: end }, ...usual, log, ...facts } }),
     removed: () => count - [...store.objects.keys()].filter(name => name.startsWith(folder)).length,
-    noted: async () => (await readArchiveNotes(store, ''))[0]?.deletions.get(0)
+    recorded: async () => (await readArchiveManifests(store, ''))[0]?.deletions.get(0)
   }
 }
 
 t.test('the date jumps a year ahead during the grace', async t => {
   const { run } = await open()
-  const { note } = await run(10)
-  t.equal((await run(10, { wallMs: 365 * dayMs, seen: { note: note!, ms: 1 } })).waitMs, graceMs - 1)
+  const { manifest } = await run(10)
+  t.equal((await run(10, { wallMs: 365 * dayMs, seen: { manifest: manifest!, ms: 1 } })).waitMs, graceMs - 1)
 })
 
 t.test('two leaders count the same time', async t => {
   const { run } = await open()
-  const seen = { note: (await run(10)).note!, ms: graceMs / 2 }
+  const seen = { manifest: (await run(10)).manifest!, ms: graceMs / 2 }
   await Promise.all([run(10, { seen }), run(10, { seen })])
   t.equal((await run(10, { seen })).waitMs, graceMs / 2)
 })
 
-t.test('deletions keep coming, far more than a note lists', async t => {
-  const { store, run, removed, noted } = await open()
+t.test('deletions keep coming, far more than a manifest lists', async t => {
+  const { store, run, removed, recorded } = await open()
   const last = count
-  for (let end = 1, note = ''; end <= last; end++) note = (await run(end, { seen: { note, ms: 1 } })).note!
+  for (let end = 1, manifest = ''; end <= last; end++) {
+    manifest = (await run(end, { seen: { manifest, ms: 1 } })).manifest!
+  }
   t.ok(removed() <= last - graceMs, 'no grace is cut short')
-  t.ok(removed() >= last - graceMs - 3 * graceMs / notedDeletionsMax, 'none is much longer')
-  t.ok((await noted())!.length <= notedDeletionsMax)
+  t.ok(removed() >= last - graceMs - 3 * graceMs / recordedDeletionsMax, 'none is much longer')
+  t.ok((await recorded())!.length <= recordedDeletionsMax)
   t.equal(store.objects.size, count - removed() + 1)
 })
 
 t.test('a data folder is put back during the grace of a deletion', async t => {
-  const { run, removed, noted } = await open()
-  const seen = { note: (await run(10)).note!, ms: graceMs }
+  const { run, removed, recorded } = await open()
+  const seen = { manifest: (await run(10)).manifest!, ms: graceMs }
   t.equal((await run(0, { seen })).doubtedEnd, count)
-  t.has(await noted(), [{ end: 10 }], 'a leader that may be deposed changes no note')
+  t.has(await recorded(), [{ end: 10 }], 'a leader that may be deposed changes no manifest')
   await run(0, { seen, log: { ...log, foreignEnd: 0 } })
-  t.equal(await noted(), undefined)
+  t.equal(await recorded(), undefined)
   t.equal(removed(), 0)
 })
 
-t.test('a note is damaged', async t => {
-  const { store, run, noted } = await open()
-  const note = (await run(10)).note!
-  await store.remove(note)
-  await store.put(note, [Buffer.from('x')])
-  await t.rejects(noted(), { message: /is damaged/ })
-  await run(10, { seen: { note, ms: graceMs } })
-  t.has(await noted(), [{ end: 10, waitedMs: 0 }])
+t.test('a manifest is damaged', async t => {
+  const { store, run, recorded } = await open()
+  const manifest = (await run(10)).manifest!
+  await store.remove(manifest)
+  await store.put(manifest, [Buffer.from('x')])
+  await t.rejects(recorded(), { message: /is damaged/ })
+  await run(10, { seen: { manifest, ms: graceMs } })
+  t.has(await recorded(), [{ end: 10, waitedMs: 0 }])
 })
 
-t.test('the store refuses the note', async t => {
+t.test('the store refuses the manifest', async t => {
   const { store, run, removed } = await open()
   store.put = () => Promise.reject(new BackupError('denied', 'refused'))
   await t.rejects(run(10, { grace: noGrace }), { message: 'refused' })
   t.equal(removed(), 0)
 })
 
-t.test('the bucket locks young objects, so that superseded notes stay for a while', async t => {
-  const { store, run, removed, noted } = await open()
+t.test('the bucket locks young objects, so that superseded manifests stay for a while', async t => {
+  const { store, run, removed, recorded } = await open()
   const [get, remove] = [store.get.bind(store), store.remove.bind(store)]
   store.remove = name => name.endsWith('.note') ? Promise.reject(new ObjectLocked('locked')) : remove(name)
   for (let end = 1; end <= 10; end++) await run(end, { grace: noGrace })
   t.equal(removed(), 10)
-  t.equal((await noted())!.at(-1)!.end, 10)
+  t.equal((await recorded())!.at(-1)!.end, 10)
   const read: string[] = []
   store.get = name => get(name).finally(() => read.push(name))
   store.remove = remove
   await run(10, { grace: noGrace })
-  t.equal(read.length, currentNotesMax)
+  t.equal(read.length, currentManifestsMax)
   t.equal(store.objects.size, count - removed() + 1, 'they go when the lock has ended')
 })
 
-t.test('the store is too full for the note', async t => {
-  const { store, run, removed, noted } = await open()
+t.test('the store is too full for the manifest', async t => {
+  const { store, run, removed, recorded } = await open()
   const put = store.put.bind(store)
   store.put = (name, parts) => removed() > 0 ? put(name, parts) : Promise.reject(new StoreFull('full'))
   await t.rejects(run(10), { message: /set archive.grace to 0/ })
   await run(10, { grace: noGrace })
   t.equal(removed(), 10)
-  t.has(await noted(), [{ end: 10 }])
+  t.has(await recorded(), [{ end: 10 }])
 })
 
 t.test('a topic is deleted while expired objects lie in the default grace, and a late upload follows', async t => {
   const { store, run, clear, markEnd, removed } = await open()
-  const [grace, unnoted] = [{ setMs: 0, defaultMs: dayMs }, { topic: 'orders', partitions: 1, config: {} }]
+  const [grace, unwritten] = [{ setMs: 0, defaultMs: dayMs }, { topic: 'orders', partitions: 1, config: {} }]
   await run(10, { grace })
   await clear({ awaitsLeaders: true }, { grace })
   t.equal(removed(), 0, 'the leader has yet to mark its end')
   await markEnd(count)
-  await clear({ awaitsLeaders: true, unnoted }, { grace })
+  await clear({ awaitsLeaders: true, unwritten }, { grace })
   t.equal(removed(), count)
-  t.has(await readArchiveNotes(store, ''), [{ described: unnoted, ended: { reason: 'topic' } }])
+  t.has(await readArchiveManifests(store, ''), [{ described: unwritten, ended: { reason: 'topic' } }])
   await store.put(folder + objectName(0, 1, 'late', 'log'), [])
   const second = await clear({ isLast: true })
   t.equal(second.waitMs, dayMs)
-  await clear({ isLast: true }, { seen: { note: second.note!, ms: dayMs } })
+  await clear({ isLast: true }, { seen: { manifest: second.manifest!, ms: dayMs } })
   t.same([...store.objects.keys()], [])
 })
 
@@ -133,7 +135,7 @@ t.test('a copy deletes a topic of which its original has uploaded more', async t
   await markEnd(0)
   await t.rejects(clear(), { message: /removal is suspended/ })
   t.equal(removed(), 0)
-  t.same(await readArchiveNotes(store, ''), [], 'the topic is not noted as deleted')
+  t.same(await readArchiveManifests(store, ''), [], 'the topic is not noted as deleted')
 })
 
 t.test('the mount is missing', async t => {

@@ -1,6 +1,6 @@
 /** The sequences of events in which a repair could store wrong messages, or miss a copy that exists. */
 import t, { type Test } from 'tap'
-import { archiveLimits } from '../../../src/storage/tiering/job-ports.ts'
+import { archiveLimits } from '../../../src/storage/tiering/archive-io.ts'
 import { Markers } from '../../../src/storage/tiering/markers.ts'
 import { check } from '../../../src/storage/tiering/repair.ts'
 import type { ArchiveRequests } from '../../../src/storage/tiering/requests.ts'
@@ -10,7 +10,7 @@ import type { Offset } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { replaceWhole } from '../../../src/storage/disk/checked-file.ts'
 import { MemoryDisk } from '../../../src/storage/disk/memory-disk.ts'
-import type { ArchiveRow } from '../../../src/protocol/domain/archive.ts'
+import type { ArchiveExtent } from '../../../src/protocol/domain/archive.ts'
 import type { AbortedRange } from '../../../src/storage/log/aborted-range.ts'
 import { segmentPath } from '../../../src/storage/log/segments/segment.ts'
 import { gapBatch } from '../../../src/protocol/record/gap-batch.ts'
@@ -47,7 +47,7 @@ function open (t: Test, log: string, aborted: readonly AbortedRange[] = []) {
     mayHaveHistory: true,
     featureLevel: 17
   })
-  const ports = { store, disk, random: seededRandom(1), clock: systemClock, checkLatest }
+  const io = { store, disk, random: seededRandom(1), clock: systemClock, checkLatest }
   const directory = '/log'
   const write = async (base: number, end: number, letters = log) => {
     const bytes = Buffer.concat([...letters].map(batchOf).slice(base, end))
@@ -55,138 +55,146 @@ function open (t: Test, log: string, aborted: readonly AbortedRange[] = []) {
     await replaceWhole(disk, segmentPath(directory, base, 'log'), [bytes])
     return { base: base as Offset, end: end as Offset, size: bytes.length, aborted }
   }
-  const chunksOf = async (row: ArchiveRow) => (await getIndex(store, folder, row.index)).chunks
+  const chunksOf = async (extent: ArchiveExtent) => (await getIndex(store, folder, extent.index)).chunks
   return {
     store,
     chunksOf,
     lose: (...names: string[]) => names.forEach(name => store.objects.delete(folder + name)),
     flip: (name: string) => (store.objects.get(folder + name)!.bytes[100]! ^= 1),
     contents: () => new Map([...store.objects].map(([name, { bytes }]) => [name, Buffer.from(bytes).toString('hex')])),
-    upload: async (start: number, end: number, extended?: ArchiveRow, letters = log) => {
+    upload: async (start: number, end: number, extended?: ArchiveExtent, letters = log) => {
       const segments = [await write(start, end, letters)]
       const request = { folder, directory, segments, start: start as Offset, extended, spanMs: Infinity, wallMs: 99 }
-      const row = (await upload(ports, request)).row!
-      return { row, names: (await chunksOf(row)).map(({ name }) => name) }
+      const extent = (await upload(io, request)).row!
+      return { row: extent, names: (await chunksOf(extent)).map(({ name }) => name) }
     },
-    /** Checks the rows on a replica whose segments begin at `bases`, and returns the losses that remain. */
-    check: async (allRows: ArchiveRow[], bases: number[], more: Partial<ArchiveRequests['check']> = {}) => {
+    /** Checks the extents on a replica whose segments begin at `bases`, and returns the losses that remain. */
+    check: async (allExtents: ArchiveExtent[], bases: number[], more: Partial<ArchiveRequests['check']> = {}) => {
       const segments = await Promise.all(bases.map((base, at) => write(base, bases[at + 1] ?? log.length)))
       const range = { start: 0, end: Infinity, localStart: bases[0] ?? log.length }
-      const request = { folder, rows: allRows.toReversed(), allRows, doubted: [], mayRepair: true, directory, segments }
-      return (await check(ports, { ...request, ...range, depth: 'names', ...more })).losses.flat()
+      const request = {
+        folder,
+        rows: allExtents.toReversed(),
+        allExtents,
+        doubted: [],
+        mayRepair: true,
+        directory,
+        segments
+      }
+      return (await check(io, { ...request, ...range, depth: 'names', ...more })).losses.flat()
     }
   }
 }
 
 t.test('all chunks are lost, and a follower with other segments stores the same bytes', async t => {
   const { upload, lose, check, contents } = open(t, '-mm--mm-mmm')
-  const { row, names } = await upload(0, 10)
+  const { row: extent, names } = await upload(0, 10)
   const before = contents()
   lose(...names)
-  t.same(await check([row], [0, 2, 4, 9]), [])
+  t.same(await check([extent], [0, 2, 4, 9]), [])
   t.same(contents(), before)
 })
 
 t.test('an old copy of the store lacks messages that have left the disk, and gets no later ones', async t => {
   const { upload, lose, check, contents } = open(t, 'mmmmmm')
   const uploads = [await upload(0, 2), await upload(2, 4), await upload(4, 6)]
-  const rows = uploads.map(({ row }) => row)
-  lose(...uploads.slice(1).flatMap(({ row, names }) => [row.index, ...names]))
+  const extents = uploads.map(({ row: extent }) => extent)
+  lose(...uploads.slice(1).flatMap(({ row: extent, names }) => [extent.index, ...names]))
   const before = contents()
-  t.match(await check(rows, [4]), [{ start: 4, message: /may be an old copy/ }, { start: 2, isHole: true }])
+  t.match(await check(extents, [4]), [{ start: 4, message: /may be an old copy/ }, { start: 2, isHole: true }])
   t.same(contents(), before)
-  t.same(await check(rows, [2]), [], 'a replica with all that it lacks brings it up to date')
+  t.same(await check(extents, [2]), [], 'a replica with all that it lacks brings it up to date')
 })
 
 t.test('a chunk is cut short, another is overwritten, and a third changes silently', async t => {
   const { upload, store, flip, check, contents } = open(t, 'mmmmmm')
-  const { row, names } = await upload(0, 6)
+  const { row: extent, names } = await upload(0, 6)
   const before = contents()
   await store.put(folder + names[0], [Buffer.from('short')])
   flip(names[1]!)
   store.objects.get(folder + names[1])!.modifiedMs++
-  await check([row], [0])
+  await check([extent], [0])
   t.same(contents(), before)
   flip(names[2]!)
-  await check([row], [0], { depth: 'bytes' })
+  await check([extent], [0], { depth: 'bytes' })
   t.same(contents(), before)
 })
 
 t.test('a replica has only half of a lost chunk, and stores that once the other half is deleted', async t => {
   const { upload, lose, check, chunksOf } = open(t, 'mmmm')
-  const { row, names } = await upload(0, 4)
+  const { row: extent, names } = await upload(0, 4)
   lose(names[0]!)
-  t.match(await check([row], [1]), [{ name: names[0], start: 0, end: 1 }])
-  t.same(await check([row], [1], { start: 1 }), [])
-  t.match(await chunksOf(row), [{ start: 1, end: 2 }, { name: names[1] }])
+  t.match(await check([extent], [1]), [{ name: names[0], start: 0, end: 1 }])
+  t.same(await check([extent], [1], { start: 1 }), [])
+  t.match(await chunksOf(extent), [{ start: 1, end: 2 }, { name: names[1] }])
 })
 
-t.test('a whole row is lost after a deletion, and no deleted message returns to the store', async t => {
+t.test('a whole extent is lost after a deletion, and no deleted message returns to the store', async t => {
   const { upload, store, check, chunksOf } = open(t, 'dddmm-mm')
-  const { row } = await upload(0, 8)
+  const { row: extent } = await upload(0, 8)
   store.objects.clear()
-  t.same(await check([row], [0], { start: 3 }), [])
-  t.match(await chunksOf(row), [{ start: 3, end: 5 }, { start: 5, end: 8 }])
+  t.same(await check([extent], [0], { start: 3 }), [])
+  t.match(await chunksOf(extent), [{ start: 3, end: 5 }, { start: 5, end: 8 }])
   t.notOk(store.objects.values().some(({ bytes }) => Buffer.from(bytes).includes('d'.repeat(99))))
 })
 
 for (const [part, deleted] of [['0', 'some offsets'], ['all', 'its topic']]) {
   t.test(`a follower has missed the deletion of ${deleted}, and uploads nothing`, async t => {
     const { upload, store, check } = open(t, 'mmmm')
-    const { row } = await upload(0, 4)
+    const { row: extent } = await upload(0, 4)
     store.objects.clear()
     await putDocument(store, `notes/aa-1/${part}/000000000001-a.note`, { deletions: [{ reason: 'request', end: 4 }] })
-    t.match(await check([row], [0]), [{ isDeleted: true }])
+    t.match(await check([extent], [0]), [{ isDeleted: true }])
     t.equal(store.objects.size, 1)
   })
 }
 
-t.test('an extended row loses all indexes, beside the leftovers of interrupted uploads', async t => {
+t.test('an extended extent loses all indexes, beside the leftovers of interrupted uploads', async t => {
   const { upload, lose, check, chunksOf } = open(t, 'mmmmmmmmmm')
   const [short, first] = [await upload(0, 3), await upload(0, 5)]
-  const [long, { row }] = [await upload(5, 10), await upload(5, 8, first.row)]
-  const before = await chunksOf(row)
-  lose(short.row.index, first.row.index, long.row.index, row.index, short.names[0]!)
-  t.same(await check([row], []), [])
-  t.same(await chunksOf(row), before)
+  const [long, { row: extent }] = [await upload(5, 10), await upload(5, 8, first.row)]
+  const before = await chunksOf(extent)
+  lose(short.row.index, first.row.index, long.row.index, extent.index, short.names[0]!)
+  t.same(await check([extent], []), [])
+  t.same(await chunksOf(extent), before)
 })
 
 t.test('a leftover has the offsets and the size of a lost chunk, and does not hide the loss', async t => {
   const { upload, lose, check } = open(t, 'mm')
   await upload(0, 2)
-  const { row, names } = await upload(0, 2)
+  const { row: extent, names } = await upload(0, 2)
   lose(names[0]!)
-  t.match(await check([row], []), [{ name: names[0] }])
+  t.match(await check([extent], []), [{ name: names[0] }])
 })
 
 t.test('a data folder was put back, and no rebuilt index names the undone messages', async t => {
   const { upload, lose, check } = open(t, 'mmmm')
   await upload(0, 2, undefined, 'uu')
-  const { row } = await upload(2, 4, (await upload(0, 2)).row)
-  lose(row.index)
-  t.match(await check([row], []), [{ message: /has other messages than/, isHole: false }])
+  const { row: extent } = await upload(2, 4, (await upload(0, 2)).row)
+  lose(extent.index)
+  t.match(await check([extent], []), [{ message: /has other messages than/, isHole: false }])
 })
 
 t.test('an index is lost and a chunk damaged, so only a replica with those messages rebuilds it', async t => {
   const { upload, lose, flip, check, contents } = open(t, 'mmmmmm')
-  const { row, names } = await upload(0, 6)
+  const { row: extent, names } = await upload(0, 6)
   const before = contents()
-  lose(row.index)
+  lose(extent.index)
   flip(names[1]!)
-  t.match(await check([row], [5]), [{ name: row.index, start: 2, end: 4, isHole: true }])
-  t.same(await check([row], [1]), [])
+  t.match(await check([extent], [5]), [{ name: extent.index, start: 2, end: 4, isHole: true }])
+  t.same(await check([extent], [1]), [])
   t.same(contents(), before)
 })
 
-for (const [place, bases] of [['a later row', []], ['the local log', [7]]] as const) {
+for (const [place, bases] of [['a later extent', []], ['the local log', [7]]] as const) {
   t.test(`an index is lost, and ${place} aborts a transaction that follows a committed one`, async t => {
     const { upload, lose, check, chunksOf } = open(t, 'ttCttmmmmAmtCm', [{ producerId, first: 3, marker: 9 }])
-    const rows = [(await upload(0, 7)).row, (await upload(7, 14)).row]
-    const before = await chunksOf(rows[0]!)
+    const extents = [(await upload(0, 7)).row, (await upload(7, 14)).row]
+    const before = await chunksOf(extents[0]!)
     t.same(before.map(({ aborting }) => aborting), [[], [producerId], [producerId]])
-    lose(...rows.map(({ index }) => index))
-    t.same(await check(rows, [...bases]), [])
-    t.same(await chunksOf(rows[0]!), before)
+    lose(...extents.map(({ index }) => index))
+    t.same(await check(extents, [...bases]), [])
+    t.same(await chunksOf(extents[0]!), before)
   })
 }
 
@@ -199,16 +207,16 @@ t.test('an index and the chunk with an abort are lost, and the next commit does 
 
 t.test('the store changes what a repair writes', async t => {
   const { upload, lose, check, store } = open(t, 'mm')
-  const { row, names } = await upload(0, 2)
+  const { row: extent, names } = await upload(0, 2)
   lose(names[0]!)
   store.put = name => MemoryStore.prototype.put.call(store, name, [])
-  await t.rejects(check([row], [0]), { name: 'ArchiveError', message: /the store has changed it/ })
+  await t.rejects(check([extent], [0]), { name: 'ArchiveError', message: /the store has changed it/ })
 })
 
 t.test('the daily check of intact history reads no object', async t => {
   const { upload, check, store } = open(t, 'mmmmmm')
-  const rows = [(await upload(2, 4, (await upload(0, 2)).row)).row, (await upload(4, 6)).row]
+  const extents = [(await upload(2, 4, (await upload(0, 2)).row)).row, (await upload(4, 6)).row]
   const reads = t.capture(store, 'get')
-  t.same(await check(rows, []), [])
+  t.same(await check(extents, []), [])
   t.same(reads(), [])
 })

@@ -1,8 +1,8 @@
 /** `ringmq archive replace-store` on a real broker. */
 import { mkdirSync, readdirSync, renameSync } from 'node:fs'
 import t from 'tap'
-import { retryPace } from '../../../src/actors/partition/archive/job-slot.ts'
-import { retentionPace } from '../../../src/actors/partition/maintenance.ts'
+import { retryBackoff } from '../../../src/actors/partition/archive/job-slot.ts'
+import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
 import { exitCode } from '../../../src/cli/failure.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { examples } from '../../cli/help-examples.ts'
@@ -15,8 +15,8 @@ const count = 400
 const archiveExamples = examples(/^archive /)
 
 t.test('a broker has archived messages, of which the newest are still on its disk', async t => {
-  override(t, retryPace, { pauseMsMax: 1000 })
-  override(t, retentionPace, { checkMs: 200 })
+  override(t, retryBackoff, { pauseMsMax: 1000 })
+  override(t, retentionTiming, { checkMs: 200 })
   const { broker, client, archive, dataDir } = await openTieredBroker(t)
   const replace = (...words: string[]) => runHere(t, ['archive', 'replace-store', ...words, '--broker', broker.address])
   const start = async (): Promise<number> => (await client.admin().getTopicInfo('orders')).partitions[0]!.start

@@ -2,7 +2,7 @@
 import { cp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { retentionPace } from '../../../src/actors/partition/maintenance.ts'
+import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
 import { shownSettings } from '../../../src/config/shown-settings.ts'
 import * as sdk from '../../../src/index.ts'
@@ -28,7 +28,7 @@ async function start (t: Test, options: sdk.BrokerOptions): Promise<sdk.Broker> 
 
 /** Writes four messages to a new topic, and waits until the first is only in the archive. */
 async function fill (t: Test, broker: sdk.Broker): Promise<void> {
-  override(t, retentionPace, { checkMs: 100 })
+  override(t, retentionTiming, { checkMs: 100 })
   const client = await openClient(t, broker)
   await createTopic(client, 'events', 1, { ...tiered, 'retention.ms': '-1' })
   for (const letter of 'abcd') await append(client, 'events', 0, batchOf([letter.repeat(50_000)]))

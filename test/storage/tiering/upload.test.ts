@@ -1,7 +1,7 @@
 /** Uploads whose chunks overlap, on a store that ends their writes in reverse order. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { archiveLimits } from '../../../src/storage/tiering/job-ports.ts'
+import { archiveLimits } from '../../../src/storage/tiering/archive-io.ts'
 import { UploadWindow, windowLimits } from '../../../src/storage/tiering/upload-window.ts'
 import { upload } from '../../../src/storage/tiering/upload.ts'
 import { systemClock } from '../../../src/base/clock.ts'
@@ -44,7 +44,7 @@ async function open (t: Test, damaged = -1) {
     await MemoryStore.prototype.put.call(store, name, parts)
   }
   const clock = { ...systemClock, monotonicMs: () => link.nowMs }
-  const ports = {
+  const io = {
     store,
     disk,
     clock,
@@ -63,7 +63,7 @@ async function open (t: Test, damaged = -1) {
   }
   /** Returns the first upload's end, and the number of chunks that were in flight in each round. */
   const run = async (uploads = 1) => {
-    const results = Promise.all(Array.from({ length: uploads }, () => upload(ports, request)))
+    const results = Promise.all(Array.from({ length: uploads }, () => upload(io, request)))
     const rounds: number[] = []
     while (await Promise.race([results, nextTurn()]) === undefined) {
       if (held.length === 0) continue
@@ -89,7 +89,7 @@ t.test('while memory is short, an upload stores one chunk after the other', asyn
   t.same((await run()).rounds, Array(count).fill(1))
 })
 
-t.test('the row is the same as if its chunks had been stored one by one', async t => {
+t.test('the extent is the same as if its chunks had been stored one by one', async t => {
   const overlapping = await open(t)
   override(t, windowLimits, { chunks: 1 })
   const serial = await open(t)
@@ -99,7 +99,7 @@ t.test('the row is the same as if its chunks had been stored one by one', async 
   t.same(await overlapping.store.get(index), await serial.store.get(index))
 })
 
-t.test('a chunk fails after later ones were stored, so the row ends before it and they are removed', async t => {
+t.test('a chunk fails after later ones were stored, so the extent ends before it and they are removed', async t => {
   for (const refused of [2, count - 2]) {
     const { link, run, chunkCount } = await open(t)
     link.refuses = offset => offset === refused

@@ -1,7 +1,7 @@
 /** A tiny turn of every replicated load of `bench/compare.ts`. test/sim/steady has the limits of its counts. */
 import t from 'tap'
-import { replicaGroups } from '../../../bench/compare/replica-rows.ts'
-import { messagesRow } from '../../../bench/compare/replica-turns.ts'
+import { replicaGroups } from '../../../bench/compare/replica-cases.ts'
+import { messagesCase } from '../../../bench/compare/replica-turns.ts'
 import { startTarget } from '../../../bench/compare/targets.ts'
 import { projectRoot } from '../../support/folders.ts'
 import { stopWarmTools } from '../../../bench/peers/warm-tools.ts'
@@ -16,7 +16,7 @@ t.teardown(brokers.stop)
 t.teardown(stopWarmTools)
 
 t.test('the probe counts messages and file operations', async t => {
-  const work = await messagesRow(t.name, { partitions: 30, hasKeys: true, consumers: 2, messages: 80_000, tailMs: 0 })
+  const work = await messagesCase(t.name, { partitions: 30, hasKeys: true, consumers: 2, messages: 80_000, tailMs: 0 })
     .open(brokers)
   const { details } = await work.turn()
   await work.close!()
@@ -26,10 +26,10 @@ t.test('the probe counts messages and file operations', async t => {
 })
 
 t.test('every row gives figures', async t => {
-  for (const row of groups.flatMap(({ rows }) => rows)) {
-    const work = await row.open(brokers)
+  for (const benchCase of groups.flatMap(({ cases }) => cases)) {
+    const work = await benchCase.open(brokers)
     const { ranSeconds, seconds, details } = await work.turn()
     await work.close?.()
-    t.ok([ranSeconds, seconds, ...Object.values(details!)].every(Number.isFinite), row.name, { details })
+    t.ok([ranSeconds, seconds, ...Object.values(details!)].every(Number.isFinite), benchCase.name, { details })
   }
 })

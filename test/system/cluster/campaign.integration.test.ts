@@ -5,9 +5,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { Campaign, type CampaignPorts } from './campaign.ts'
+import { Campaign, type CampaignIo } from './campaign.ts'
 import { cases } from './cases.ts'
-import { MemoryWatch, type Sample } from './memory.ts'
+import { MemoryWatchdog, type Sample } from './memory.ts'
 import { openNetwork } from '../../support/network.ts'
 import { type FaultOptions, faultOptions } from './options.ts'
 import { type Case, type RoundResult, Skipped } from './round.ts'
@@ -44,7 +44,7 @@ const skips: Case = {
 const needy: Case = { about: '', needs: 'broken network', run: async () => {} }
 /** Each round takes 10 s. */
 let nowMs = 0
-const ports: CampaignPorts = {
+const io: CampaignIo = {
   nowMs: () => nowMs,
   runRound: async (case_, { seed }) => {
     nowMs += 10_000
@@ -58,7 +58,7 @@ t.test('each case once, with the command that repeats one that failed', async t 
   done.length = 0
   const lines: string[] = []
   const network = await openNetwork('plain', 3)
-  const totals = await new Campaign(faultOptions(['--seed', '7']), 'c', ports).run(
+  const totals = await new Campaign(faultOptions(['--seed', '7']), 'c', io).run(
     [['works', works], ['fails', fails], ['skips', skips], ['needy', needy]],
     network,
     line => lines.push(line)
@@ -74,7 +74,7 @@ t.test('a run of minutes goes on where it was broken off', async t => {
   const network = await openNetwork('plain', 3)
   const run = async (commit: string, more: Partial<FaultOptions>): Promise<number> => {
     done.length = 0
-    const totals = await new Campaign({ ...faultOptions(['--seed', '7', '--out', out]), ...more }, commit, ports).run(
+    const totals = await new Campaign({ ...faultOptions(['--seed', '7', '--out', out]), ...more }, commit, io).run(
       [['works', works]],
       network,
       () => {}
@@ -105,7 +105,7 @@ t.test('options', async t => {
 
 t.test('memory that grows is seen, in processes that live long enough', async t => {
   let samples: Array<Sample | undefined> = []
-  const watch = new MemoryWatch(() => samples, false)
+  const watchdog = new MemoryWatchdog(() => samples, false)
   const mebibyte = 2 ** 20
   for (let second = 0; second <= 180; second++) {
     // One grows by 60 MiB a minute, one stays level after its start, one is replaced every minute, one is down.
@@ -115,9 +115,9 @@ t.test('memory that grows is seen, in processes that live long enough', async t 
       { pid: 10 + Math.floor(second / 60), bytes: (100 + second % 60) * mebibyte },
       undefined
     ]
-    watch.take(second * 1000)
+    watchdog.take(second * 1000)
   }
-  t.same(watch.stop(), [
+  t.same(watchdog.stop(), [
     { firstMiB: 100, lastMiB: 280, peakMiB: 280, growthMiBPerMinute: 60 },
     { firstMiB: 50, lastMiB: 200, peakMiB: 200, growthMiBPerMinute: 0 },
     { firstMiB: 100, lastMiB: 100, peakMiB: 159, growthMiBPerMinute: undefined },

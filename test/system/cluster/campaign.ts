@@ -38,7 +38,7 @@ export interface Totals {
 }
 
 /** What a campaign does besides counting; tests give others. */
-export interface CampaignPorts {
+export interface CampaignIo {
   readonly runRound: (case_: AnyCase, options: RoundOptions) => Promise<RoundResult | DelayedResult>
   readonly nowMs: () => number
 }
@@ -59,20 +59,20 @@ export class Campaign {
   }
   readonly #options: FaultOptions
   readonly #commit: string
-  readonly #ports: CampaignPorts
+  readonly #io: CampaignIo
   readonly #known = new Map<number, Line>()
 
   constructor (
     options: FaultOptions,
     commit: string,
-    ports: CampaignPorts = {
+    io: CampaignIo = {
       runRound: async (case_, options) =>
         'show' in case_ ? await runDelayed(case_, options) : await Round.run(case_, options),
       nowMs: () => performance.now()
     }
   ) {
     this.#options = options
-    this.#ports = ports
+    this.#io = io
     this.#commit = commit
     if (options.minutes === 0 || options.again || !existsSync(options.out)) return
     for (const text of readFileSync(options.out, 'utf8').split('\n')) {
@@ -103,14 +103,14 @@ export class Campaign {
 
   async #round (round: number, name: string, case_: AnyCase, network: Network, say: Say): Promise<Line> {
     const { seed, minutes, root, groups, out, brokers, messages } = this.#options
-    const started = this.#ports.nowMs()
+    const started = this.#io.nowMs()
     const roundSeed = seed + round
     let result: RoundResult | DelayedResult | undefined
     let failure: Error | undefined
     try {
       const lacking = lacks(case_, network)
       if (lacking !== undefined) throw new Skipped(lacking)
-      result = await this.#ports.runRound(case_, {
+      result = await this.#io.runRound(case_, {
         network,
         seed: roundSeed,
         faultsMs: minutes > 0 ? ('faultsMs' in case_ && case_.faultsMs) || longFaultsMs : shortFaultsMs,
@@ -122,7 +122,7 @@ export class Campaign {
     } catch (error) {
       failure = error as Error
     }
-    const seconds = (this.#ports.nowMs() - started) / 1000
+    const seconds = (this.#io.nowMs() - started) / 1000
     const outcome = failure === undefined ? 'ok' : failure instanceof Skipped ? 'skipped' : 'failed'
     const line: Line = {
       commit: this.#commit,

@@ -29,7 +29,7 @@ interface Incarnation {
   readonly mebibytes: number[]
 }
 
-export class MemoryWatch {
+export class MemoryWatchdog {
   readonly #sample: () => ReadonlyArray<Sample | undefined>
   /** By broker, then by pid in the order of their lives. */
   readonly #incarnations: Array<Map<number, Incarnation>> = []

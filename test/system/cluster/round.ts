@@ -13,7 +13,7 @@ import { Cluster } from '../../support/cluster.ts'
 import { ClusterClient, sleep } from '../../support/cluster-client.ts'
 import { SlowDisk, SmallDisk } from './disks.ts'
 import { Load } from './load.ts'
-import { type MemoryOfBroker, MemoryWatch } from './memory.ts'
+import { type MemoryOfBroker, MemoryWatchdog } from './memory.ts'
 import type { Network } from '../../support/network.ts'
 import { compareReplicas } from './replica-logs.ts'
 
@@ -159,7 +159,7 @@ export class Round {
         giveUpMs: case_.mustFail === true ? 6000 : 60_000
       })
       const round = new Round(cluster, load, options, slowDisks, smallDisks)
-      const memory = new MemoryWatch(() => cluster!.memory)
+      const memory = new MemoryWatchdog(() => cluster!.memory)
       try {
         return await round.#run(case_, memory)
       } finally {
@@ -176,7 +176,7 @@ export class Round {
     }
   }
 
-  async #run (case_: Case, memory: MemoryWatch): Promise<RoundResult> {
+  async #run (case_: Case, memory: MemoryWatchdog): Promise<RoundResult> {
     const { load } = this
     await load.start()
     await load.goesOn(5, goesOnMsMax)

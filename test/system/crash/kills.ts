@@ -117,7 +117,7 @@ async function runCampaign (
     isSerial: awaitsJournal && i > 0
   }))
   let broker = await BrokerProcess.start(options())
-  let killedWithTickets = 0
+  let killedWithMarkers = 0
   let killedWhileStarting = 0
   const producerIds = new Set<number>()
   try {
@@ -130,7 +130,7 @@ async function runCampaign (
       if (awaitsJournal && kill % 8 !== 7) {
         const goal = progress.count + journalBatchesMax
         while ((await filesLike(/\.ticket$/)).length < 2) {
-          if (progress.count > goal) throw new Error('the partitions take no tickets')
+          if (progress.count > goal) throw new Error('the partitions take no dirty markers')
           await progress.reached(progress.count + 50)
         }
       }
@@ -139,7 +139,7 @@ async function runCampaign (
       for (let turns = below(20); turns > 0; turns--) await new Promise(resolve => setImmediate(resolve))
       await broker.kill()
       await Promise.all(producers.map(async producer => await producer.ended()))
-      if ((await filesLike(/\.ticket$/)).length > 0) killedWithTickets++
+      if ((await filesLike(/\.ticket$/)).length > 0) killedWithMarkers++
       if (below(4) === 0 && kill + 1 < kills) {
         kill++
         killedWhileStarting++
@@ -163,7 +163,7 @@ async function runCampaign (
     const left = await filesLike(/journal-|\.ticket$/)
     if (left.length > 0) throw new Error(`a clean stop has left ${left.join(', ')}`)
     return `${records} records, ${progress.count} batches acknowledged, ` +
-      `${killedWhileStarting} of the kills while it started, ${killedWithTickets} others with a journal in use`
+      `${killedWhileStarting} of the kills while it started, ${killedWithMarkers} others with a journal in use`
   } finally {
     await broker.kill()
     await rm(dataDir, { recursive: true, force: true })

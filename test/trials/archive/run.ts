@@ -72,7 +72,7 @@ async function kills ({ cluster, client, proxy, dataDirs }: Site): Promise<void>
       return undefined
     }
     const isUploading = await Promise.race([writing.promise, sleep(10_000, false)])
-    // The pause spreads the kills over an upload's requests, the commit of its row, and the deletion of its files.
+    // The pause spreads the kills over an upload's requests, the commit of its extent, and the deletion of its files.
     await sleep(300 * random.next() ** 2)
     const victims = [
       [leader],

@@ -5,7 +5,7 @@ import t from 'tap'
 import { clusterWaits } from '../../../src/backup/cluster/brokers.ts'
 import { RunningCluster } from '../../../src/backup/cluster/running-cluster.ts'
 import { createBackup } from '../../../src/backup/create.ts'
-import type { ClusterPort } from '../../../src/backup/source.ts'
+import type { ClusterIo } from '../../../src/backup/source.ts'
 import { openStore } from '../../../src/storage/objects/open-store.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
@@ -44,13 +44,13 @@ t.test('replicas are damaged in different places or the same, or a follower diff
   await using restored = await site.restore(JSON.parse(stdout).id)
   t.ok(String(await restored.values('orders')) === String(values))
 
-  const { port } = cutterOf(t, broker)
+  const { io } = cutterOf(t, broker)
   const readInCut = async (changes: object): Promise<string> => {
-    const request: ClusterPort['request'] = async (broker, api, request) => ({
-      ...await port.request(broker, api, request),
+    const request: ClusterIo['request'] = async (broker, api, request) => ({
+      ...await io.request(broker, api, request),
       ...changes
     })
-    return await new RunningCluster({ ...port, request }).withCut([], async ({ partitions: [partition] }) => {
+    return await new RunningCluster({ ...io, request }).withCut([], async ({ partitions: [partition] }) => {
       partition!.log.suspect!()
       return await valuesOf(partition!.log).then(String, String)
     })
@@ -71,13 +71,13 @@ t.test('one broker', async t => {
 
   await t.test('a topic that is deleted while the cut is copied is not restored', async t => {
     await running.run('topic create replies --partitions 40')
-    const { source, port, repeats } = cutterOf(t, running.broker)
+    const { source, io, repeats } = cutterOf(t, running.broker)
     let deletion: Promise<unknown> | undefined
     const store = intercepted(await openStore(site.store, { create: true }), async (operation, what) => {
       if (what.includes('/state-')) await (deletion ??= running.sdk.admin().deleteTopic('replies'))
       return await operation()
     })
-    const { manifest } = await createBackup({ source, store, port })
+    const { manifest } = await createBackup({ source, store, io })
     t.same([manifest.partitions.map(({ topic }) => topic), repeats], [['orders', 'ticks'], []])
     await using restored = await site.restore(manifest.id)
     t.notMatch((await restored.run('topic list')).stdout, 'replies')

@@ -1,9 +1,9 @@
 /** Makes a scene: three brokers work for four rounds, are backed up after the first three, and are then lost. */
 import assert from 'node:assert/strict'
-import { retentionPace } from '../../../src/actors/partition/maintenance.ts'
+import { retentionTiming } from '../../../src/actors/partition/maintenance.ts'
 import { copyTuning } from '../../../src/backup/copy/tuning.ts'
 import { groupsTopic, transactionsTopic } from '../../../src/protocol/domain/internal-topics.ts'
-import { journalPace } from '../../../src/storage/log/journal/thread-journals.ts'
+import { journalTuning } from '../../../src/storage/log/journal/thread-journals.ts'
 import { handleBackupRead, handleBackupStep } from '../../../src/net/kafka/requests/admin/backup.ts'
 import { routes } from '../../../src/net/kafka/routes.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
@@ -22,14 +22,15 @@ import { type Plan, type Scene, type Source, strayName } from './scene.ts'
 
 /** The time in which the brokers elect leaders, compact their logs and save their checkpoints. */
 const restMs = 4000
-const eagerJournals = { logsMin: 1, groupsBeforeTicket: 1, fileBytes: 256 << 10, idleTicks: 60 }
+/** Version 0.3 calls a dirty marker a ticket. */
+const eagerJournals = { logsMin: 1, groupsBeforeMarker: 1, groupsBeforeTicket: 1, fileBytes: 256 << 10, idleTicks: 60 }
 
 export async function playScene (plan: Plan, seed: number): Promise<Scene> {
   const undo = undoAll(
     adjust(groupsTopic, { partitions: 1 }),
     adjust(transactionsTopic, { partitions: 1 }),
-    adjust(retentionPace, { checkMs: 400 }),
-    adjust(journalPace, plan.usesJournals === true ? eagerJournals : {}),
+    adjust(retentionTiming, { checkMs: 400 }),
+    adjust(journalTuning, plan.usesJournals === true ? eagerJournals : {}),
     adjust(copyTuning, plan.mergesChunks === true ? { smallChunksMax: 1 } : { chunkBytes: 400 }),
     // A broker loads these handlers on their first request, which takes real time.
     override(routes, 'backupRead', () => handleBackupRead),

@@ -47,14 +47,14 @@ const maxBytes = 1 << 20
 
 /** Uploads both survivors, and finishes the salvage. */
 export async function salvageInto (store: MemoryStore, files: Files): Promise<Finished> {
-  const port = { clock, random: seededRandom(1), sleep: async () => {} }
+  const io = { clock, random: seededRandom(1), sleep: async () => {} }
   for (const folder of ['survivor-2', 'survivor-1']) {
     const disk = new FaultyDisk()
     for (const [path, bytes] of filesIn(files, folder)) disk.poke(`/${folder}/${path}`, bytes)
     const survivor = await Survivor.open(`/${folder}`, { disk, lock: false })
-    await uploadSurvivor(survivor, store, () => {}, port).finally(() => survivor.close())
+    await uploadSurvivor(survivor, store, () => {}, io).finally(() => survivor.close())
   }
-  return await finishSalvage(store, undefined, () => {}, port)
+  return await finishSalvage(store, undefined, () => {}, io)
 }
 
 /**

@@ -83,10 +83,19 @@ const earlierPlaces = [
   ['/storage/log/', '/log/']
 ] as const
 
+/** What version 0.3 calls the exports that were renamed since. */
+const earlierNames = [['retentionTiming', 'retentionPace'], ['journalTuning', 'journalPace']] as const
+
 /** Loads a file of this folder so that it takes the product and the simulator from version 0.3. */
 async function loadReleased<Module> (file: string): Promise<Module> {
   const parentURL = `${pathToFileURL(openRelease().root)}/test/trials/damage/`
   const hooks = registerHooks({
+    load (url, context, next) {
+      const loaded = next(url, context)
+      if (!url.endsWith('?released')) return loaded
+      const source = earlierNames.reduce((text, [now, then]) => text.replaceAll(now, then), String(loaded.source))
+      return { ...loaded, source }
+    },
     resolve (specifier, context, next) {
       if (!context.parentURL?.endsWith('?released')) return next(specifier, context)
       if (specifier.startsWith('./')) return next(`${specifier}?released`, context)

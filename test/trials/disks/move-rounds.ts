@@ -8,8 +8,8 @@ import { globSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { wholeTopic } from '../../support/replicated-topics.ts'
-import { ownerOf, ticketsOf } from '../../../src/storage/log/journal/journal-format.ts'
-import { journalPace } from '../../../src/storage/log/journal/thread-journals.ts'
+import { ownerOf, dirtyMarkersOf } from '../../../src/storage/log/journal/journal-format.ts'
+import { journalTuning } from '../../../src/storage/log/journal/thread-journals.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { batchOf, readAll, type ReadRecord } from '../../broker/requests.ts'
 import { ClusterClient } from '../../support/cluster-client.ts'
@@ -29,7 +29,7 @@ const settings = { 'segment.bytes': String(128 * 1024), 'retention.ms': '-1' }
 const valueBytesMax = 4000
 const moves = { topic, count: 3, atOnce: 3, pauseMs: 0 }
 /** After this many requests, a log that has moved uses the journal of its new thread. */
-const writesToJoin = 3 * journalPace.groupsBeforeTicket
+const writesToJoin = 3 * journalTuning.groupsBeforeMarker
 
 export interface MoveRoundsOptions {
   readonly replicas: 1 | 3
@@ -154,10 +154,10 @@ export class MoveRounds implements AsyncDisposable {
     await Promise.all(kills)
   }
 
-  /** Whether the tickets of the topic's logs name journals of both threads. */
+  /** Whether the dirty markers of the topic's logs name journals of both threads. */
   #hasTwoJournals (node: BrokerNode): boolean {
-    const tickets = ticketsOf(this.#files(node, '*.ticket').map(path => basename(path)))
-    return new Set(tickets.map(({ journalId }) => ownerOf(journalId).thread)).size === 2
+    const markers = dirtyMarkersOf(this.#files(node, '*.ticket').map(path => basename(path)))
+    return new Set(markers.map(({ journalId }) => ownerOf(journalId).thread)).size === 2
   }
 
   #files ({ dataDir }: BrokerNode, pattern: string): string[] {

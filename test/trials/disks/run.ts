@@ -33,7 +33,7 @@
  *
  * Under `always`, half of the power losses fall into moves between threads. The supervisor is made to move three of
  * twelve partitions at a time, with writes in between, so that some have joined the journal of their new thread. A loss
- * counts only if a move had begun and not ended, and the logs' tickets name journals of both threads. Half of these
+ * counts only if a move had begun and not ended, and the logs' markers name journals of both threads. Half of these
  * rounds have three replicas, of which two run and lose their power together. The third then takes the place of one of
  * them, so the other must have every acknowledged record on its own disk. Such a round takes twice the usual CPU.
  *

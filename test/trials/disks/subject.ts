@@ -4,9 +4,9 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ticketsOf } from '../../../src/storage/log/journal/journal-format.ts'
-import { journalPace } from '../../../src/storage/log/journal/thread-journals.ts'
-import { paddingPace } from '../../../src/storage/log/writing/padding.ts'
+import { dirtyMarkersOf } from '../../../src/storage/log/journal/journal-format.ts'
+import { journalTuning } from '../../../src/storage/log/journal/thread-journals.ts'
+import { paddingTuning } from '../../../src/storage/log/writing/padding.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { RawClient } from '../../support/raw-client.ts'
 import { batchOf, createTopic, readAll, type ReadRecord } from '../../broker/requests.ts'
@@ -152,19 +152,19 @@ export class Subject {
 
   get paddedCount (): number {
     const sizes = this.ledgers.map((_, partition) => fs.statSync(this.segments(partition).at(-1)!.path).size)
-    return sizes.filter(size => size > 0 && size % paddingPace.unitBytes === 0).length
+    return sizes.filter(size => size > 0 && size % paddingTuning.unitBytes === 0).length
   }
 
   get usesJournal (): boolean {
     return this.ledgers.some((_, partition) => this.#files(partition, '.ticket').length > 0)
   }
 
-  /** Whether a journal that a ticket names has a file above the usual size. */
+  /** Whether a journal that a dirty marker names has a file above the usual size. */
   get usesGrownJournal (): boolean {
     const names = this.ledgers.flatMap((_, partition) => this.#files(partition, '.ticket')).map(path => basename(path))
-    return [...new Set(ticketsOf(names).map(({ journalId }) => journalId))]
+    return [...new Set(dirtyMarkersOf(names).map(({ journalId }) => journalId))]
       .flatMap(id => fs.globSync(join(this.#dataDir, 'meta', `journal-${id}-*`)))
-      .some(path => (fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0) > journalPace.fileBytes)
+      .some(path => (fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0) > journalTuning.fileBytes)
   }
 
   /** The path of each write or sync that has failed in this process. */

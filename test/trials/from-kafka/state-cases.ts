@@ -1,6 +1,6 @@
 /** Moves settings, groups and rights from a real Kafka, and checks what it hides from a login. */
 import type { Test } from 'tap'
-import { KafkaPort } from '../../../src/backup/kafka/kafka-port.ts'
+import { KafkaIo } from '../../../src/backup/kafka/kafka-io.ts'
 import { movedState } from '../../../src/backup/kafka/state/moved-state.ts'
 import { readState } from '../../../src/backup/kafka/state/state.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
@@ -100,6 +100,6 @@ export async function movesState (t: Test, kafka: KafkaCluster, security: Securi
 
   async function read (user: string, excluded: string[] = [], brokers = kafka.addresses[0]!) {
     const cluster = new Cluster(clusterAt({ brokers, ...security.login(user) }))
-    return await readState(new KafkaPort(cluster), excluded).finally(() => cluster.close())
+    return await readState(new KafkaIo(cluster), excluded).finally(() => cluster.close())
   }
 }

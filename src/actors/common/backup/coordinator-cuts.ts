@@ -14,7 +14,7 @@ export class CoordinatorCuts extends Cuts {
   }
 }
 
-export interface CoordinatorParts {
+export interface CoordinatorDependencies {
   readonly host: { deferWrites(defers: boolean, out: Outbox): void }
   readonly entries: { readonly uncommittedCount: number }
 }
@@ -24,15 +24,15 @@ export interface CoordinatorParts {
  * `mark` to `resume`. The coordinator acts only on committed entries, and sees the pause as a slow disk.
  */
 export class TransactionCuts extends CoordinatorCuts {
-  readonly #parts: CoordinatorParts
+  readonly #dependencies: CoordinatorDependencies
   /** Overlapping cuts share one pause and its time limit. */
   #pause: { readonly sinceMs: number, readonly cutIds: Set<number> } | undefined
   /** After a pause, the next one must wait equally long, so that the requests which queued up can finish. */
   #nextPauseAtMs = -Infinity
 
-  constructor (replica: Replica, parts: CoordinatorParts) {
+  constructor (replica: Replica, dependencies: CoordinatorDependencies) {
     super(replica)
-    this.#parts = parts
+    this.#dependencies = dependencies
   }
 
   override receive (message: BackupMessage, out: Outbox, now: number): void {
@@ -42,7 +42,7 @@ export class TransactionCuts extends CoordinatorCuts {
       this.#nextPauseAtMs = now + Math.min(now - pause.sinceMs, cutLimits.pauseMsMax)
       this.#pause = undefined
     }
-    this.#parts.host.deferWrites(this.isPaused(), out)
+    this.#dependencies.host.deferWrites(this.isPaused(), out)
   }
 
   isPaused (): boolean {
@@ -50,7 +50,7 @@ export class TransactionCuts extends CoordinatorCuts {
   }
 
   override mark (hold: Hold): boolean {
-    return (this.#parts.entries.uncommittedCount === 0 || !this.isPaused()) && super.mark(hold)
+    return (this.#dependencies.entries.uncommittedCount === 0 || !this.isPaused()) && super.mark(hold)
   }
 
   /** Whether the table is still as in the snapshot. If so, it does not matter whether the pause has ended early. */

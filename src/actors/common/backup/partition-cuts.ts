@@ -9,7 +9,7 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import { Cuts, type Found, type Hold } from './cuts.ts'
 import type { BackupCheck, BackupMessage, BackupRead, BackupStep, LogSurvey } from './messages.ts'
 
-export interface PartitionParts {
+export interface PartitionDependencies {
   readonly offsets: { visibleEnd(end: Offset): Offset }
   /** `floorBytes` is the free disk space below which the partition rejects new jobs or delayed messages. */
   readonly pending: { readonly floorBytes: number, readonly scheduleCount: number | undefined }
@@ -21,11 +21,11 @@ export interface PartitionParts {
 }
 
 export class PartitionCuts extends Cuts {
-  readonly #parts: PartitionParts
+  readonly #dependencies: PartitionDependencies
 
-  constructor (replica: Replica, parts: PartitionParts) {
+  constructor (replica: Replica, dependencies: PartitionDependencies) {
     super(replica)
-    this.#parts = parts
+    this.#dependencies = dependencies
   }
 
   override receive (message: BackupMessage, out: Outbox, now: number): void {
@@ -54,20 +54,20 @@ export class PartitionCuts extends Cuts {
       previousTerm: this.termBefore(hold.firstOffset) ?? 0,
       logStart: log.logStartOffset,
       visibleStart: log.visibleStart,
-      visibleEnd: this.#parts.offsets.visibleEnd(end),
+      visibleEnd: this.#dependencies.offsets.visibleEnd(end),
       end,
       lastTerm: this.termBefore(end) ?? 0
     }
-    // The log's start can move after the hold, so only the rows of this moment are sure to reach it.
+    // The log's start can move after the hold, so only the extents of this moment are sure to reach it.
     hold.history = this.#history()
     return true
   }
 
   #history (): ListedHistory {
-    const { archive, starts } = this.#parts.state
-    const { generation = 0, rows = [] } = archive?.known ?? {}
+    const { archive, starts } = this.#dependencies.state
+    const { generation = 0, rows: extents = [] } = archive?.known ?? {}
     const end = this.replica.log.visibleStart
-    return { generation, start: Math.max(starts.committed, rows[0]?.start ?? end), end, rows }
+    return { generation, start: Math.max(starts.committed, extents[0]?.start ?? end), end, rows: extents }
   }
 
   protected override newHold (): Hold {
@@ -80,7 +80,7 @@ export class PartitionCuts extends Cuts {
     const { log } = this.replica
     // A hold that keeps no expired segment costs no space, so a broker with a full disk can still be backed up.
     if (!this.isHolding || log.readableSegments.length === log.segments.length) return
-    const freeBytesMin = cutLimits.freeBytesMin + this.#parts.pending.floorBytes
+    const freeBytesMin = cutLimits.freeBytesMin + this.#dependencies.pending.floorBytes
     out.effect({
       run: post => {
         log.freeBytes().then(freeBytes => {
@@ -105,8 +105,11 @@ export class PartitionCuts extends Cuts {
     const history = hold?.history ?? this.#history()
     if (isHistory === true) {
       const listedEnd = Math.max(history.end, wantedEnd)
-      const rows = history.rows.filter(row => row.end > offset && row.start < listedEnd).slice(0, cutLimits.rowsMax)
-      return { errorCode: ErrorCode.NONE, data: encode({ ...history, rows }) }
+      const extents = history.rows.filter(extent => extent.end > offset && extent.start < listedEnd).slice(
+        0,
+        cutLimits.extentsMax
+      )
+      return { errorCode: ErrorCode.NONE, data: encode({ ...history, rows: extents }) }
     }
     const end = hold?.bounds?.end ?? highWatermark
     const readEnd = Math.min(wantedEnd, end)
@@ -119,8 +122,8 @@ export class PartitionCuts extends Cuts {
       end,
       bytes: log.bytes,
       cleanEnd: log.compaction.cleaned.cleanEnd,
-      cleanTo: this.#parts.state.compactions.last.cleanTo,
-      schedules: this.#parts.pending.scheduleCount ?? -1,
+      cleanTo: this.#dependencies.state.compactions.last.cleanTo,
+      schedules: this.#dependencies.pending.scheduleCount ?? -1,
       hasHistory: history.start < history.end,
       purgeEnd: hold?.purgeEnd ?? this.purgeEnd,
       previousTerm: offset < log.firstOffset || offset > end ? -1 : this.termBefore(offset) ?? -1,

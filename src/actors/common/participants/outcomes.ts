@@ -22,7 +22,7 @@ const searchesMax = 100
 const replyTimeoutMs = 5000
 
 /** A transaction is hanging once it has been open for `graceMs` longer than `transaction.max_timeout_ms`. */
-export const hangingPace = { graceMs: 60_000 } // shorter in tests
+export const hangingTiming = { graceMs: 60_000 } // shorter in tests
 
 /** The open transactions of one partition. */
 export interface OpenTransactions {

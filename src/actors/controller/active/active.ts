@@ -4,7 +4,7 @@
  * decision is committed. When it loses leadership, the whole object is discarded: each uncommitted decision is either
  * committed by the next leader or lost, and none of them was acknowledged.
  */
-import { pacedMovesLevel } from '../../../protocol/domain/versions.ts'
+import { moveLimitsLevel } from '../../../protocol/domain/versions.ts'
 import type { Trouble, WaitingMoves } from '../../../protocol/domain/placement/move-waits.ts'
 import type { UnfitCause } from '../../../protocol/domain/unfitness.ts'
 import { controllerRefusals } from '../../../protocol/domain/controller-refusals.ts'
@@ -40,8 +40,8 @@ import type { MetadataRecord } from '../metadata/record.ts'
 import type { BrokerState, MetadataState } from '../metadata/state.ts'
 import { metadataGroup } from './metadata-voters.ts'
 import { listReassignments, waitingMoves } from './move-reports.ts'
-import { neededMoves, type PacedContext, replicasLeft, withoutTroubled } from './mover.ts'
-import { Pace } from './pace.ts'
+import { neededMoves, type LimiterContext, replicasLeft, withoutTroubled } from './mover.ts'
+import { MoveLimiter } from './move-limiter.ts'
 import type { ControllerOptions } from '../options.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { decideSilence } from './silence-decisions.ts'
@@ -58,13 +58,13 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from './topic-decisions.ts'
-import { topicNotes } from './topic-notes.ts'
+import { topicLogLines } from './topic-log-lines.ts'
 import type { FullBrokers } from '../degraded/full-brokers.ts'
 
 /** The maximum number of partitions that one periodic leader balance check moves to their preferred leaders. */
 const handOversMax = 20
 
-export interface ActiveParts {
+export interface ActiveDependencies {
   readonly options: ControllerOptions
   readonly leaders: LeadersTable
   readonly host: StateMachineHost<MetadataRecord, Metadata>
@@ -95,7 +95,7 @@ export class Active {
   /** The metadata with all decisions applied, including uncommitted ones. */
   readonly state: MetadataState
   readonly #committed: MetadataState
-  readonly #parts: ActiveParts
+  readonly #dependencies: ActiveDependencies
   readonly #options: ControllerOptions
   readonly #producerIds: ProducerIds
   readonly #elections = new Elections()
@@ -115,10 +115,10 @@ export class Active {
    * @param committed  the committed metadata, which must cover the whole log at this point. The caller keeps applying
    *   later commits to it.
    */
-  constructor (committed: MetadataState, parts: ActiveParts, now: number) {
-    const { options } = parts
+  constructor (committed: MetadataState, dependencies: ActiveDependencies, now: number) {
+    const { options } = dependencies
     this.#committed = committed
-    this.#parts = parts
+    this.#dependencies = dependencies
     this.#options = options
     this.#now = now
     this.term = options.replica.term
@@ -146,7 +146,7 @@ export class Active {
       defaultReplicas: options.defaultReplicas,
       partitionsMax: options.partitionsMax,
       capacities: options.capacities,
-      fullBrokers: parts.fullBrokers,
+      fullBrokers: dependencies.fullBrokers,
       archive: options.archive,
       shortageFor: options.shortageFor
     }
@@ -165,12 +165,12 @@ export class Active {
     this.#now = now
     if (request.kind === 'describe-quorum') {
       const { sessions, state } = this
-      const reasons = state.featureLevel >= pacedMovesLevel &&
-        { waitingMoves: this.#waitingMoves ??= waitingMoves(this.#pacedContext()) }
+      const reasons = state.featureLevel >= moveLimitsLevel &&
+        { waitingMoves: this.#waitingMoves ??= waitingMoves(this.#limiterContext()) }
       const isFull = (member: MemberId): boolean => this.#troubleOf(member) === 'full'
-      return respond({ ...describeQuorum({ ...this.#parts, sessions, state, isFull, now }), ...reasons }, out)
+      return respond({ ...describeQuorum({ ...this.#dependencies, sessions, state, isFull, now }), ...reasons }, out)
     }
-    if (!this.#parts.host.canRead) {
+    if (!this.#dependencies.host.canRead) {
       return respond(rejection(request, ErrorCode.NOT_CONTROLLER, controllerRefusals.noRequests), out)
     }
     if (request.kind === 'read-metadata') {
@@ -182,7 +182,7 @@ export class Active {
       )
     }
     if (request.kind === 'list-reassignments') {
-      const partitions = listReassignments(request, this.#pacedContext())
+      const partitions = listReassignments(request, this.#limiterContext())
       return this.#conclude(
         [],
         request,
@@ -253,7 +253,7 @@ export class Active {
         return [decisions.flatMap(({ records }) => records), { kind: 'configs-altered', results }]
       }
       case 'alter-security': {
-        const { records, ...decided } = decideSecurity(request, state, this.#parts.fullBrokers)
+        const { records, ...decided } = decideSecurity(request, state, this.#dependencies.fullBrokers)
         return [records, { kind: 'security-altered', ...decided }]
       }
       case 'alter-silence': {
@@ -265,7 +265,7 @@ export class Active {
         return [records, { kind: 'note-decided', ...verdict }]
       }
       case 'alter-reassignments': {
-        const { records, results } = decideReassignments(request, this.#pacedContext())
+        const { records, results } = decideReassignments(request, this.#limiterContext())
         return [records, { kind: 'reassignments-altered', errorCode: ErrorCode.NONE, errorMessage: null, results }]
       }
       case 'rebalance': {
@@ -346,13 +346,13 @@ export class Active {
       nodeId,
       member,
       initialVoters: founders.map(founder => founder.member),
-      peers: this.#parts.peers()
+      peers: this.#dependencies.peers()
     }]
   }
 
   /** Replies once a majority has confirmed that this controller is still the active one. */
   #confirm (request: ActiveRequest, reply: PlainReply, respond: Respond, out: Outbox): void {
-    const { host } = this.#parts
+    const { host } = this.#dependencies
     const done: Decided = (known, out) =>
       respond(known ? reply : rejection(request, ErrorCode.NOT_CONTROLLER, controllerRefusals.moved), out)
     if (host.canRead) host.read(done, out)
@@ -370,7 +370,7 @@ export class Active {
     respond: Respond,
     out: Outbox
   ): void {
-    const notes = topicNotes(records, this.state)
+    const lines = topicLogLines(records, this.state)
     this.#commit(records, (committed, out) => {
       if (!committed) {
         return respond(
@@ -382,8 +382,8 @@ export class Active {
           out
         )
       }
-      this.#parts.publish()
-      for (const { fields, text } of notes) this.#options.note(fields, text)
+      this.#dependencies.publish()
+      for (const { fields, text } of lines) this.#options.info(fields, text)
       if (archiveRequests.has(request.kind)) this.clearing.check(out, this.#now)
       // An outdated reply about replica moves or a broker's removal could get a broker shut down by mistake. A commit
       // proves that this controller is still the active one. With nothing to commit, ask a majority to confirm it.
@@ -397,7 +397,7 @@ export class Active {
   #commit (records: readonly MetadataRecord[], decided: Decided, out: Outbox): void {
     for (const record of records) this.state.apply(record)
     if (records.length > 0) this.#waitingMoves = undefined
-    this.#parts.host.decide(records, decided, out)
+    this.#dependencies.host.decide(records, decided, out)
   }
 
   /** Commits records that no request is waiting for. */
@@ -406,7 +406,7 @@ export class Active {
   }
 
   get #canDecide (): boolean {
-    return this.#parts.host.canDecide
+    return this.#dependencies.host.canDecide
   }
 
   // ---- broker liveness
@@ -416,7 +416,7 @@ export class Active {
     this.#now = now
     this.sessions.beat(nodeId, beat, now)
     if (!beat.ready || this.state.brokers.get(nodeId)?.fenced !== true || !this.#canDecide) return
-    this.#options.note({ broker: nodeId }, 'broker is back')
+    this.#options.info({ broker: nodeId }, 'broker is back')
     // This broker's upgrade may be the last one that the cluster needed, so raise the feature level first. At the old
     // level, the live broker with the lowest id coordinates all consumer groups in memory. If this broker were unfenced
     // first, it could take over that role without having the groups' offsets.
@@ -445,8 +445,8 @@ export class Active {
     if (this.state.isRetired(member)) return 'lost'
     if (broker === undefined) return member === this.#options.member ? undefined : 'down'
     if (broker.fenced || !this.#isAlive(broker) || this.sessions.isLeaving(broker.nodeId)) return 'down'
-    const cause = this.#parts.unfitCause(member)
-    if (cause === 'space' || this.#parts.isFull(member)) return 'full'
+    const cause = this.#dependencies.unfitCause(member)
+    if (cause === 'space' || this.#dependencies.isFull(member)) return 'full'
     return cause === 'disk' || cause === 'cut' ? cause : undefined
   }
 
@@ -456,7 +456,7 @@ export class Active {
     for (const { nodeId, member, rack, draining } of this.state.brokers.values()) {
       const trouble = this.#troubleOf(member)
       if (draining || (trouble === 'down') === live) continue
-      const isTroubled = trouble !== undefined || this.#parts.isSilent(member)
+      const isTroubled = trouble !== undefined || this.#dependencies.isSilent(member)
       candidates.push({ nodeId, member, rack, bytes: this.sessions.bytesOf(nodeId), isTroubled })
     }
     const { nodeId, member, registration: { rack } } = this.#options
@@ -474,14 +474,14 @@ export class Active {
   readonly #mayLead = (member: MemberId): boolean => {
     const broker = this.state.brokers.get(this.state.nodeOf(member)!)
     return broker !== undefined && broker.member === member && !broker.fenced && !broker.draining &&
-      this.#isAlive(broker) && !this.sessions.isLeaving(broker.nodeId) && !this.#parts.unfitCause(member) &&
-      !this.#parts.isFull(member)
+      this.#isAlive(broker) && !this.sessions.isLeaving(broker.nodeId) && !this.#dependencies.unfitCause(member) &&
+      !this.#dependencies.isFull(member)
   }
 
   // ---- leaders
 
   get #leaderContext (): LeaderContext {
-    return { state: this.state, leaders: this.#parts.leaders, mayLead: this.#mayLead }
+    return { state: this.state, leaders: this.#dependencies.leaders, mayLead: this.#mayLead }
   }
 
   #handOver (
@@ -501,7 +501,7 @@ export class Active {
     out: Outbox
   ): void {
     for (const [from, partitions] of Map.groupBy(handOvers, ({ from }) => from)) {
-      this.#parts.tell(from, {
+      this.#dependencies.tell(from, {
         kind: 'hand-over',
         partitions: partitions.map(({ topicId, partition, to }) => ({ topicId, partition, to }))
       }, out)
@@ -510,7 +510,7 @@ export class Active {
 
   /** Handles a new report from a partition's leader, which may complete an election or a reassignment. */
   leaderChanged (id: TopicId, partition: PartitionIndex, out: Outbox): void {
-    const leadership = this.#parts.leaders.get(id, partition)
+    const leadership = this.#dependencies.leaders.get(id, partition)
     const assignment = this.state.topics.get(id)?.partitions[partition]
     if (leadership === undefined || assignment === undefined) return
     this.#elections.led(id, partition, leadership.leader, out)
@@ -529,7 +529,7 @@ export class Active {
     for (const place of places) {
       // The partition may have been reassigned again since its leader reported completion, so check once more.
       const assignment = this.state.topics.get(place.id)?.partitions[place.partition]
-      const leadership = this.#parts.leaders.get(place.id, place.partition)
+      const leadership = this.#dependencies.leaders.get(place.id, place.partition)
       if (assignment !== undefined && leadership !== undefined && hasArrived(assignment, leadership)) {
         records.push(arrive(place, assignment))
       }
@@ -553,13 +553,14 @@ export class Active {
     this.#move(out)
     // A broker that is short of memory may have paused its replay, and each transfer that it declines stalls writes.
     const mayLead = (member: MemberId): boolean =>
-      this.#mayLead(member) && !this.#parts.isShaky(member) && this.#parts.fullBrokers.fullnessOf(member) === 'room'
+      this.#mayLead(member) && !this.#dependencies.isShaky(member) &&
+      this.#dependencies.fullBrokers.fullnessOf(member) === 'room'
     this.#tellHandOvers(this.#balance.check({ ...this.#leaderContext, mayLead }, now), out)
     for (const [to, partitions] of Map.groupBy(
       this.#unreachableLeaders.check(this.#leaderContext, this.#committed, now),
       ({ to }) => to
     )) {
-      this.#parts.tell(to, {
+      this.#dependencies.tell(to, {
         kind: 'take-over',
         partitions: partitions.map(({ topicId, partition, term }) => ({ topicId, partition, term }))
       }, out)
@@ -571,7 +572,7 @@ export class Active {
       !fenced && nodeId !== this.#options.nodeId && this.sessions.isExpired(nodeId, this.#now)
     )
     for (const { nodeId, name } of gone) {
-      this.#options.note(
+      this.#options.info(
         { broker: nodeId, name, silentMs: this.sessions.silentMs(nodeId, this.#now) },
         'broker is fenced: its session timed out'
       )
@@ -582,7 +583,7 @@ export class Active {
   #finalize (out: Outbox): void {
     const level = commonLevel(this.state)
     if (level === this.state.featureLevel) return
-    this.#options.note({ featureLevel: level }, 'finalized a higher feature level, which all brokers support')
+    this.#options.info({ featureLevel: level }, 'finalized a higher feature level, which all brokers support')
     this.#commitQuietly([{ kind: 'feature-finalized', level }, ...groupsToCome(level, this.#topicContext)], out)
   }
 
@@ -598,7 +599,7 @@ export class Active {
   #abandonLostGroups (out: Outbox): void {
     const records = this.#lostGroups.check(this.#topicContext, this.#committed, this.#now)
     if (records.length > 0) {
-      this.#options.note(
+      this.#options.info(
         {},
         'the broker that held the consumer groups in memory is gone: the groups and their offsets are lost'
       )
@@ -625,19 +626,19 @@ export class Active {
 
   #move (out: Outbox): void {
     if (!this.#canDecide) return
-    this.#commitQuietly(neededMoves(this.#pacedContext()), out)
-    this.#commitQuietly(missingReplicas(withoutTroubled(this.#pacedContext())), out)
-    this.#commitQuietly(plannedMoves(this.#pacedContext()), out)
+    this.#commitQuietly(neededMoves(this.#limiterContext()), out)
+    this.#commitQuietly(missingReplicas(withoutTroubled(this.#limiterContext())), out)
+    this.#commitQuietly(plannedMoves(this.#limiterContext()), out)
     this.#commitQuietly(endedThrottle(this.state), out)
   }
 
-  #pacedContext (): PacedContext {
+  #limiterContext (): LimiterContext {
     const { state } = this
-    const { leaders, unfitCause } = this.#parts
+    const { leaders, unfitCause } = this.#dependencies
     const isUnfit = (member: MemberId): boolean => unfitCause(member) !== undefined
-    const lacksMemory = (member: MemberId): boolean => this.#parts.fullBrokers.fullnessOf(member) !== 'room'
-    const pace = new Pace({ state, leaders, troubleOf: this.#troubleOf, isUnfit, lacksMemory })
-    return { state, candidates: this.#candidates(true), pace }
+    const lacksMemory = (member: MemberId): boolean => this.#dependencies.fullBrokers.fullnessOf(member) !== 'room'
+    const limiter = new MoveLimiter({ state, leaders, troubleOf: this.#troubleOf, isUnfit, lacksMemory })
+    return { state, candidates: this.#candidates(true), limiter }
   }
 }
 

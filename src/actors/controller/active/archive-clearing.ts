@@ -14,7 +14,7 @@ import type { ClearingStep } from '../messages.ts'
 import type { ArchiveCleared } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { ControllerOptions } from '../options.ts'
-import { TopicNoting } from './topic-noting.ts'
+import { TopicManifests } from './topic-manifests.ts'
 
 export const clearingLimits = {
   secondAfterMs: 86_400_000,
@@ -24,7 +24,7 @@ export const clearingLimits = {
   foldersMax: 10_000
 }
 
-export interface ClearingParts extends Pick<ControllerOptions, 'archive' | 'clock'> {
+export interface ClearingDependencies extends Pick<ControllerOptions, 'archive' | 'clock'> {
   readonly term: number
   /** An uncommitted deletion may still be lost, so only this state says what can be removed. */
   readonly committed: MetadataState
@@ -42,13 +42,13 @@ interface Wait {
 }
 
 export class ArchiveClearing {
-  readonly #parts: ClearingParts
+  readonly #dependencies: ClearingDependencies
   /** The rest of the current pass. A folder that has failed waits for the next one, so it cannot block the others. */
   #queue: string[] = []
   /** The folder whose removal or record is in flight. */
   #folder: string | undefined
   readonly #waits = new Map<string, Wait>()
-  readonly #noting: TopicNoting
+  readonly #manifests: TopicManifests
   /** The rules under which the latest removal began. */
   #rules = ''
   #hasTimer = false
@@ -56,18 +56,18 @@ export class ArchiveClearing {
   #pauseMs = 500
   #now = 0
 
-  constructor (parts: ClearingParts) {
-    this.#parts = parts
-    this.#noting = new TopicNoting(parts)
+  constructor (dependencies: ClearingDependencies) {
+    this.#dependencies = dependencies
+    this.#manifests = new TopicManifests(dependencies)
   }
 
   /** Follows a change of the topics. */
   check (out: Outbox, now: number): void {
-    const { archive, committed, term } = this.#parts
+    const { archive, committed, term } = this.#dependencies
     if (archive === undefined || archive.lacks !== undefined) return
     this.#now = Math.max(this.#now, now)
-    this.#noting.check(out)
-    if (!this.#hasTimer && committed.endedArchives.size + this.#noting.unnoted.size > 0) {
+    this.#manifests.check(out)
+    if (!this.#hasTimer && committed.endedArchives.size + this.#manifests.unwritten.size > 0) {
       this.#hasTimer = true
       this.#pauseMs = Math.min(2 * this.#pauseMs, clearingLimits.retryMs)
       out.timer<ClearingStep>(this.#pauseMs, { kind: 'clearing-step', term, event: 'timer' })
@@ -76,30 +76,30 @@ export class ArchiveClearing {
   }
 
   receive ({ term, event, result }: ClearingStep, out: Outbox, now: number): void {
-    if (term !== this.#parts.term) return
+    if (term !== this.#dependencies.term) return
     this.#now = now
     if (event === 'timer') {
       this.#hasTimer = false
       this.check(out, now)
     } else if (event === 'due') this.#next(out)
-    else if (event !== 'removed') this.#noting.ended(event === 'noted', out)
+    else if (event !== 'removed') this.#manifests.ended(event === 'noted', out)
     else if (result === undefined) this.#finish(false, out)
     else this.#removed(result, out)
   }
 
   /** Starts on the next folder that is due. */
   #next (out: Outbox): void {
-    const { archive, committed, term } = this.#parts
+    const { archive, committed, term } = this.#dependencies
     if (this.#folder !== undefined || committed.endedArchives.size === 0) return
-    const [grace, hasNotes] = [archive!.grace(committed), committed.featureLevel >= graceLevel]
-    // A grace cannot be counted without notes.
-    if (!hasNotes && grace.setMs > 0) return
+    const [grace, hasManifests] = [archive!.grace(committed), committed.featureLevel >= graceLevel]
+    // A grace cannot be counted without manifests.
+    if (!hasManifests && grace.setMs > 0) return
     this.#rules = JSON.stringify(grace)
     if (this.#queue.length === 0) this.#queue = this.#due()
     const folder = this.#folder = this.#queue.shift()
     if (folder === undefined) return
     if (!this.#waits.has(folder)) this.#waits.set(folder, { timer: new GraceTimer(), doubtedMs: 0, retryAt: 0 })
-    const request = { folder, ...hasNotes && { facts: this.#factsOf(folder, grace) } }
+    const request = { folder, ...hasManifests && { facts: this.#factsOf(folder, grace) } }
     out.effect({
       run: post => {
         archive!.run('remove', request).then(({ result }) => {
@@ -110,7 +110,7 @@ export class ArchiveClearing {
   }
 
   #factsOf (folder: string, grace: Grace): RemovalFacts {
-    const { clock, committed: { topics, endedArchives } } = this.#parts
+    const { clock, committed: { topics, endedArchives } } = this.#dependencies
     const { timer, doubtedMs } = this.#waits.get(folder)!
     return {
       ends: { [topics.has(folder.split('-')[0] as TopicId) ? 'tiering' : 'topic']: Number.MAX_SAFE_INTEGER },
@@ -121,13 +121,13 @@ export class ArchiveClearing {
       generation: {
         awaitsLeaders: doubtedMs < clearingLimits.retryMs / 2,
         isLast: endedArchives.get(folder) !== null,
-        unnoted: this.#noting.unnoted.get(folder)
+        unwritten: this.#manifests.unwritten.get(folder)
       }
     }
   }
 
   #removed (result: ArchiveResults['remove'], out: Outbox): void {
-    const { clock, committed, commit, term } = this.#parts
+    const { clock, committed, commit, term } = this.#dependencies
     const folder = this.#folder!
     const wait = this.#waits.get(folder)!
     if (result.doubtedEnd !== undefined) {
@@ -148,7 +148,7 @@ export class ArchiveClearing {
   }
 
   #due (): string[] {
-    const { clock, committed: { endedArchives } } = this.#parts
+    const { clock, committed: { endedArchives } } = this.#dependencies
     const { wallMs } = clock.read()
     const waitMs = endedArchives.size > clearingLimits.foldersMax / 2 ? 0 : clearingLimits.secondAfterMs
     // A date far in the future comes from a wrong clock, and must not keep the folder listed.

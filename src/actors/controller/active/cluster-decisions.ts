@@ -2,7 +2,7 @@
 import { notesOf, storeNotesMax } from '../../../protocol/domain/backup-note.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { NodeId } from '../../../base/ids.ts'
-import { pacedMovesLevel } from '../../../protocol/domain/versions.ts'
+import { moveLimitsLevel } from '../../../protocol/domain/versions.ts'
 import { isClosed, isInternal } from '../../../protocol/domain/internal-topics.ts'
 import { electionsOf } from './leader-choice.ts'
 import type { AdmitBroker, AlterReassignments, DrainBroker, FinalizeFeature, PartitionResult } from '../messages.ts'
@@ -10,7 +10,7 @@ import type { MetadataRecord } from '../metadata/record.ts'
 import { targetOf, type BrokerState, type MetadataState } from '../metadata/state.ts'
 import type { NoteBackup } from '../monitor-messages.ts'
 import type { Capacities } from '../capacities.ts'
-import { brokersNeeded, loadsAfterDrain, type MoverContext, type PacedContext, replicasLeft } from './mover.ts'
+import { brokersNeeded, loadsAfterDrain, type MoverContext, type LimiterContext, replicasLeft } from './mover.ts'
 import { moveBack, moveTo } from './reassignment.ts'
 import { membersOfNodes } from './topic-decisions.ts'
 import { insyncProblem } from './config-decisions.ts'
@@ -124,7 +124,7 @@ export function commonLevel (state: MetadataState): number {
 
 export function decideReassignments (
   request: Pick<AlterReassignments, 'partitions' | 'allowReplicationFactorChange'>,
-  { state, pace }: Pick<PacedContext, 'state' | 'pace'>
+  { state, limiter }: Pick<LimiterContext, 'state' | 'limiter'>
 ): { records: MetadataRecord[], results: PartitionResult[] } {
   const records: MetadataRecord[] = []
   const seen = new Set<string>()
@@ -190,11 +190,12 @@ export function decideReassignments (
     const record = moveTo({ id, partition }, assignment, members)
     const isCopy = record !== undefined && record.adding.length > 0
     const move = { id, partition, assignment, target: members }
-    const isHarmful = record !== undefined && pace.reliesOnFullDisk(move)
-    const isPaced = (isCopy || isHarmful) && state.featureLevel >= pacedMovesLevel
+    const isHarmful = record !== undefined && limiter.reliesOnFullDisk(move)
+    const limitsMoves = (isCopy || isHarmful) && state.featureLevel >= moveLimitsLevel
     // A drain corrects only running moves.
     const namesDrained = replicas.some(node => state.brokers.get(node)!.draining)
-    const waits = isPaced && (isHarmful || (assignment.origin === null && !namesDrained && !pace.admits(move, true)))
+    const waits = limitsMoves &&
+      (isHarmful || (assignment.origin === null && !namesDrained && !limiter.admits(move, true)))
     if (record !== undefined && !waits) records.push(record)
     // A new preferred leader for a waiting move needs no copy, and so no place.
     if (waits && isPlanned && assignment.origin === null && assignment.replicas.indexOf(members[0]!) > 0) {
@@ -202,7 +203,7 @@ export function decideReassignments (
     }
     respond(ErrorCode.NONE, null)
     // The plan keeps a move that has started too, so that it resumes if it has to give way to a repair.
-    if (isPaced) records.push({ kind: 'move-plan-changed', requested: [[id, partition, replicas]] })
+    if (limitsMoves) records.push({ kind: 'move-plan-changed', requested: [[id, partition, replicas]] })
   }
   return { records, results }
 }

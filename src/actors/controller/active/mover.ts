@@ -9,7 +9,7 @@ import { placeMissing } from '../../../protocol/domain/placement/planner.ts'
 import { allPlanBrokers, type Candidate, currentFolders } from './candidates.ts'
 import { type Members, type PartitionReassigned, sameMembers } from '../metadata/record.ts'
 import { targetOf, type BrokerState, type MetadataState, type TopicState } from '../metadata/state.ts'
-import { addedBy, type Move, type MoveKind, originOf, type Pace, type Wait } from './pace.ts'
+import { addedBy, type Move, type MoveKind, originOf, type MoveLimiter, type Wait } from './move-limiter.ts'
 import { moveTo, replaced } from './reassignment.ts'
 
 export interface MoverContext {
@@ -18,8 +18,8 @@ export interface MoverContext {
   readonly candidates: readonly Candidate[]
 }
 
-export interface PacedContext extends MoverContext {
-  readonly pace: Pace
+export interface LimiterContext extends MoverContext {
+  readonly limiter: MoveLimiter
 }
 
 /** What a partition needs. For a drain, `target` is only an example, because the planner chooses the brokers. */
@@ -34,29 +34,29 @@ interface Change extends Move {
 }
 
 /** Returns the reassignments that may start now to move replicas off drained brokers and lost data folders. */
-export function neededMoves (context: PacedContext): PartitionReassigned[] {
-  const { state, pace } = context
+export function neededMoves (context: LimiterContext): PartitionReassigned[] {
+  const { state, limiter } = context
   const live = liveMembers(state)
   const repairs: PartitionReassigned[] = []
   const [toFit, toAny]: [Chosen[], Chosen[]] = [[], []]
-  for (const change of neededChanges(context, kind => pace.hasPlace(kind))) {
+  for (const change of neededChanges(context, kind => limiter.hasPlace(kind))) {
     const { topic, partition, assignment, target, need } = change
     // No other broker can take over a repair, and one that has refused some writes may accept others.
-    if (need.step === 'repair' && pace.admits(change, true)) repairs.push(moveTo(change, assignment, target)!)
-    if (need.step !== 'drain' || pace.isRepairing(change)) continue
+    if (need.step === 'repair' && limiter.admits(change, true)) repairs.push(moveTo(change, assignment, target)!)
+    if (need.step !== 'drain' || limiter.isRepairing(change)) continue
     // A partition without a majority has nothing to lose, and a broker that only the controller misses still copies.
-    if (!pace.admits(change, !hasMajority(originOf(assignment), live))) continue
-    const drains = target.some(member => !need.from.includes(member) && pace.isUnfit(member)) ? toAny : toFit
+    if (!limiter.admits(change, !hasMajority(originOf(assignment), live))) continue
+    const drains = target.some(member => !need.from.includes(member) && limiter.isUnfit(member)) ? toAny : toFit
     drains.push({ topic, partition, from: need.from })
   }
   const able = withoutTroubled(context)
-  const fit = { state, candidates: able.candidates.filter(({ member }) => !pace.isUnfit(member)) }
+  const fit = { state, candidates: able.candidates.filter(({ member }) => !limiter.isUnfit(member)) }
   return [...repairs, ...completions(toFit, fit), ...completions(toAny, able)]
 }
 
 /** Leaves out the brokers that a move would have to wait for. */
-export function withoutTroubled ({ state, candidates, pace }: PacedContext): MoverContext {
-  return { state, candidates: candidates.filter(({ member }) => pace.troubleOf(member) === undefined) }
+export function withoutTroubled ({ state, candidates, limiter }: LimiterContext): MoverContext {
+  return { state, candidates: candidates.filter(({ member }) => limiter.troubleOf(member) === undefined) }
 }
 
 /**
@@ -64,7 +64,7 @@ export function withoutTroubled ({ state, candidates, pace }: PacedContext): Mov
  * @param isWanted  lets a large drain skip the partitions that would find no place anyway
  */
 export function* neededChanges (
-  context: PacedContext,
+  context: LimiterContext,
   isWanted: (kind: MoveKind) => boolean = () => true
 ): Generator<Change> {
   const { state } = context
@@ -96,26 +96,26 @@ export function* neededChanges (
 }
 
 /** Replaces lost folders by those that their brokers run on now. A move that waits for another broker gives way. */
-function repairOf (move: Move, { state, candidates, pace }: PacedContext): Need | undefined {
+function repairOf (move: Move, { state, candidates, limiter }: LimiterContext): Need | undefined {
   const renewed = (members: Members): Members | undefined => {
     const current = members.map(old => candidates.find(({ nodeId }) => nodeId === state.nodeOf(old))?.member ?? old)
     return sameMembers(current, members) ? undefined : current
   }
   const repaired = renewed(originOf(move.assignment))
-  const awaited = repaired && pace.waitOf(move)?.member
+  const awaited = repaired && limiter.waitOf(move)?.member
   const isHeldUp = awaited !== undefined && addedBy(move).includes(awaited) && !repaired!.includes(awaited)
   const target = isHeldUp ? repaired : renewed(move.target)
   return target && { step: 'repair', target }
 }
 
 /** Replaces or drops the replicas on drained brokers. If a new replica's broker fails, another one is tried. */
-function drainOf (move: Move, topic: TopicState, { state, pace }: PacedContext): Need | undefined {
+function drainOf (move: Move, topic: TopicState, { state, limiter }: LimiterContext): Need | undefined {
   const origin = originOf(move.assignment)
-  const held = pace.waitOf(move)
+  const held = limiter.waitOf(move)
   // A change of the broker discards what has been copied, so a brief absence or a stall is no reason for one.
   const hasFailed = (member: MemberId): boolean =>
     state.brokers.get(state.nodeOf(member)!)?.fenced === true ||
-    (held?.member === member && held.cause === 'unfit') || ['full', 'disk', 'cut'].includes(pace.troubleOf(member)!)
+    (held?.member === member && held.cause === 'unfit') || ['full', 'disk', 'cut'].includes(limiter.troubleOf(member)!)
   const isHeldUp = move.target.some(member => !currentFolders(origin, state).includes(member) && hasFailed(member))
   const from = isHeldUp && origin.some(member => isDraining(member, state)) ? origin : move.target
   let target = from
@@ -123,10 +123,10 @@ function drainOf (move: Move, topic: TopicState, { state, pace }: PacedContext):
   for (const member of from.filter(member => mustLeave(member, state))) {
     const own = state.brokers.get(state.nodeOf(member)!)
     const spare = (own?.draining === false ? [own] : spareBrokers(target, state)).map(({ member }) => member)
-    const able = spare.filter(one => pace.troubleOf(one) === undefined)
-    const to = able.find(one => !pace.isUnfit(one)) ?? able[0]
+    const able = spare.filter(one => limiter.troubleOf(one) === undefined)
+    const to = able.find(one => !limiter.isUnfit(one)) ?? able[0]
     if (to !== undefined) target = replaced(target, member, to)
-    else if (spare[0] !== undefined) wait = { cause: pace.troubleOf(spare[0])!, member: spare[0] }
+    else if (spare[0] !== undefined) wait = { cause: limiter.troubleOf(spare[0])!, member: spare[0] }
     else if (own?.draining && target.length > brokersToKeep(target.length, isInternal(topic))) {
       target = target.filter(other => other !== member)
     } else wait = { cause: 'broker' }

@@ -4,7 +4,7 @@
  * request and a new active controller both find nothing to do twice. These functions change no state.
  */
 import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
-import { pacedMovesLevel, rebalanceLevel } from '../../../protocol/domain/versions.ts'
+import { moveLimitsLevel, rebalanceLevel } from '../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { isClosed, isInternal } from '../../../protocol/domain/internal-topics.ts'
 import { nodesOf } from '../image.ts'
@@ -14,8 +14,8 @@ import { type MetadataState, targetOf } from '../metadata/state.ts'
 import type { Rebalance, RebalanceDescribed } from '../rebalance-messages.ts'
 import type { Capacities } from '../capacities.ts'
 import { allowed, denied, type Verdict } from './cluster-decisions.ts'
-import type { PacedContext } from './mover.ts'
-import type { Move } from './pace.ts'
+import type { LimiterContext } from './mover.ts'
+import type { Move } from './move-limiter.ts'
 import { moveBack, moveTo } from './reassignment.ts'
 import { membersOfNodes } from './topic-decisions.ts'
 
@@ -46,7 +46,7 @@ export function decideRebalance (
   const shortage = added.length === 0 ? undefined : capacities && shortageOf(added, state, capacities)
   if (shortage !== undefined) return denied(ErrorCode.INVALID_REPLICA_ASSIGNMENT, shortage)
   const records: MetadataRecord[] = limitsVoters && !state.limitsVoters ? [{ kind: 'voters-limited' }] : []
-  const outlastsPlan = state.featureLevel >= pacedMovesLevel
+  const outlastsPlan = state.featureLevel >= moveLimitsLevel
   if (
     added.length > 0 || (bytesPerSecond >= 0 && (outlastsPlan ? hasWorkToThrottle(state) : state.movePlan.size > 0))
   ) {
@@ -104,7 +104,7 @@ export function describePlan (
 }
 
 /** Starts the stored moves that may start, an operator's own first, and drops those that are complete or obsolete. */
-export function plannedMoves ({ state, pace }: PacedContext): MetadataRecord[] {
+export function plannedMoves ({ state, limiter }: LimiterContext): MetadataRecord[] {
   const records: MetadataRecord[] = []
   const ended: PlannedMove[] = []
   for (const [moves, isRequested] of [[state.movePlan.requested(), true], [state.movePlan.moves(), false]] as const) {
@@ -119,9 +119,9 @@ export function plannedMoves ({ state, pace }: PacedContext): MetadataRecord[] {
       } else if (record.origin === undefined) {
         ended.push(planned)
         records.push(record)
-      } else if (!pace.isRepairing(move)) {
-        if (!pace.hasPlace('other')) break
-        if (pace.admits(move)) records.push(record)
+      } else if (!limiter.isRepairing(move)) {
+        if (!limiter.hasPlace('other')) break
+        if (limiter.admits(move)) records.push(record)
       }
     }
   }

@@ -27,7 +27,7 @@ import type { Members, MetadataRecord, TopicCreated } from '../metadata/record.t
 import { targetOf, type MetadataState } from '../metadata/state.ts'
 import { withInherited } from '../../../config/cluster-defaults.ts'
 import { switchProblem } from './tiering-decisions.ts'
-import { claimSetting } from '../../../protocol/domain/dead-letters.ts'
+import { retrySourceKey } from '../../../protocol/domain/dead-letters.ts'
 
 export interface Decision<Result> {
   readonly records: readonly MetadataRecord[]
@@ -91,7 +91,7 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   const facts = { replicas, featureLevel, brokers, brokerConfigs, endedArchives, archive: context.archive }
   const wrong = configProblem(config, facts) ?? switchProblem({}, config, facts)
   if (wrong !== undefined) return problem(ErrorCode.INVALID_CONFIG, wrong)
-  const shortage = draft.reserve(assignments, Boolean(config[claimSetting]))
+  const shortage = draft.reserve(assignments, Boolean(config[retrySourceKey]))
   if (shortage !== undefined) return shortage
   draft.take(assignments)
   return { kind: 'topic-created', name, id: uuidHex(random) as TopicId, partitions, replicas, config, assignments }

@@ -24,7 +24,7 @@ export interface FullnessChanged extends Message {
   readonly kind: 'fullness-changed'
 }
 
-export interface FullBrokersParts {
+export interface FullBrokersDependencies {
   readonly options: {
     readonly member: MemberId
     readonly timing: { readonly beatMs: number }
@@ -38,7 +38,7 @@ export interface FullBrokersParts {
 }
 
 export class FullBrokers {
-  readonly #parts: FullBrokersParts
+  readonly #dependencies: FullBrokersDependencies
   readonly #reports = new Map<MemberId, { readonly fullness: Fullness, readonly heardAt: number }>()
   /** How many replicas each full broker had when it was first asked for more. */
   readonly #replicasBefore = new Map<MemberId, number>()
@@ -46,24 +46,26 @@ export class FullBrokers {
   /** Times count beats, so that a pause of this process lets no report expire. */
   #now = 0
   #shortAt = -Infinity
-  #endWatch: (() => void) | undefined
+  #stopWatching: (() => void) | undefined
 
-  constructor (parts: FullBrokersParts) {
-    this.#parts = parts
+  constructor (dependencies: FullBrokersDependencies) {
+    this.#dependencies = dependencies
   }
 
   readonly watch: Effect = {
     run: post => {
-      this.#endWatch = this.#parts.options.memory?.onFullness(() => post<FullnessChanged>({ kind: 'fullness-changed' }))
+      this.#stopWatching = this.#dependencies.options.memory?.onFullness(() =>
+        post<FullnessChanged>({ kind: 'fullness-changed' })
+      )
     }
   }
 
   close (): void {
-    this.#endWatch?.()
+    this.#stopWatching?.()
   }
 
   fullnessOf (member: MemberId): Fullness {
-    const { member: self, memory } = this.#parts.options
+    const { member: self, memory } = this.#dependencies.options
     return (member === self ? memory : this.#reports.get(member))?.fullness ?? 'room'
   }
 
@@ -76,13 +78,13 @@ export class FullBrokers {
   }
 
   learn (from: MemberId, fullness: Fullness): void {
-    if (fullness !== this.fullnessOf(from)) this.#parts.changed()
+    if (fullness !== this.fullnessOf(from)) this.#dependencies.changed()
     if (fullness === 'room') this.#forget(from)
     else this.#reports.set(from, { fullness, heardAt: this.#now })
   }
 
   tick (): void {
-    this.#now += this.#parts.options.timing.beatMs
+    this.#now += this.#dependencies.options.timing.beatMs
     for (const [member, { heardAt }] of this.#reports) {
       if (this.#now - heardAt > fullnessReportMs) this.learn(member, 'room')
     }
@@ -91,7 +93,7 @@ export class FullBrokers {
 
   /** A broker that has just started says nothing until it is full, because it may not have replayed its logs yet. */
   report (): void {
-    const { options: { member: self }, state, others, send } = this.#parts
+    const { options: { member: self }, state, others, send } = this.#dependencies
     const fullness = this.fullnessOf(self)
     if (fullness === 'room') this.#forget(self)
     else this.#shortAt = this.#now
@@ -110,7 +112,7 @@ export class FullBrokers {
     this.#replicasBefore.set(member, before)
     if (held + added - before <= (drains ? 2 : fullness === 'full' ? 1 : 0) * spareReplicas) return undefined
     return `further partitions are refused, because ${
-      memoryShortageText(this.#parts.state.nameOf(member) ?? `${member}`)
+      memoryShortageText(this.#dependencies.state.nameOf(member) ?? `${member}`)
     }`
   }
 
@@ -120,12 +122,14 @@ export class FullBrokers {
     if (member === undefined) return undefined
     this.#securityBytesBefore ??= held
     if (held + added <= this.#securityBytesBefore + spareSecurityBytes) return undefined
-    const name = this.#parts.state.nameOf(member) ?? `${member}`
+    const name = this.#dependencies.state.nameOf(member) ?? `${member}`
     return `further users, ACLs and quotas are refused, because ${memoryShortageText(name)}`
   }
 
   get #anyFull (): MemberId | undefined {
-    return [this.#parts.options.member, ...this.#reports.keys()].find(member => this.fullnessOf(member) !== 'room')
+    return [this.#dependencies.options.member, ...this.#reports.keys()].find(member =>
+      this.fullnessOf(member) !== 'room'
+    )
   }
 
   #forget (member: MemberId): void {

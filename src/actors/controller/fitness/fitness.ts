@@ -7,7 +7,7 @@
  */
 import { isHostName } from '../../../base/address.ts'
 import type { MemberId } from '../../../base/ids.ts'
-import { archiveNoteLevel, healthLevel, pacedMovesLevel } from '../../../protocol/domain/versions.ts'
+import { storePointerLevel, healthLevel, moveLimitsLevel } from '../../../protocol/domain/versions.ts'
 import { type UnfitCause, unfitReasons } from '../../../protocol/domain/unfitness.ts'
 import type { ClusterImage } from '../messages.ts'
 import type { MetadataState } from '../metadata/state.ts'
@@ -28,10 +28,10 @@ const verdictMs = 30_000
 /** A broker calls itself unfit when most of its links have worked in one direction only for this long. */
 const oneWayMs = 5000
 
-export interface FitnessParts {
+export interface FitnessDependencies {
   readonly options: Pick<
     ControllerOptions,
-    'member' | 'replica' | 'timing' | 'disk' | 'clock' | 'archive' | 'note' | 'warn'
+    'member' | 'replica' | 'timing' | 'disk' | 'clock' | 'archive' | 'info' | 'warn'
   >
   readonly state: MetadataState
   readonly isReady: () => boolean
@@ -42,7 +42,7 @@ export interface FitnessParts {
 }
 
 export class Fitness {
-  readonly #parts: FitnessParts
+  readonly #dependencies: FitnessDependencies
   readonly #judge: Judge
   readonly #links = new LinkHistory()
   readonly #reports = new Map<MemberId, FitnessReport & { readonly heardAt: number }>()
@@ -61,17 +61,17 @@ export class Fitness {
   #oneWaySince = Infinity
   #sentAt = -Infinity
 
-  constructor (parts: FitnessParts) {
-    this.#parts = parts
-    this.#judge = new Judge(parts.options.member, parts.options.timing.beatMs)
+  constructor (dependencies: FitnessDependencies) {
+    this.#dependencies = dependencies
+    this.#judge = new Judge(dependencies.options.member, dependencies.options.timing.beatMs)
   }
 
   readonly causeOf = (member: MemberId): UnfitCause | undefined => this.#causes.get(member)
   readonly isLost = (member: MemberId): boolean => this.#links.isLost(member)
   /** Unlike unfitness, this needs no verdict, because any number of brokers can be full. */
   readonly isFull = (member: MemberId): boolean => {
-    const { options: { member: self, disk }, state } = this.#parts
-    return state.featureLevel >= pacedMovesLevel &&
+    const { options: { member: self, disk }, state } = this.#dependencies
+    return state.featureLevel >= moveLimitsLevel &&
       (member === self ? disk : this.#reports.get(member))?.isFull === true
   }
   /**
@@ -79,10 +79,10 @@ export class Fitness {
    * still be up. This begins when its last report expires, and unlike a session it outlasts a change of the leader.
    */
   readonly isSilent = (member: MemberId): boolean =>
-    this.#parts.state.featureLevel >= healthLevel && member !== this.#parts.options.member &&
+    this.#dependencies.state.featureLevel >= healthLevel && member !== this.#dependencies.options.member &&
     this.#now - (this.#heardAt.get(member) ?? 0) > reportMs
   readonly isShaky = (member: MemberId): boolean =>
-    this.#parts.state.featureLevel >= healthLevel &&
+    this.#dependencies.state.featureLevel >= healthLevel &&
     (this.#links.isShaky(member, this.#now) || this.#isStartingWithoutLink(member))
 
   /** Marks the unfit brokers in the metadata for the network actors. */
@@ -115,15 +115,15 @@ export class Fitness {
   receive (from: MemberId, report: FitnessReport): void {
     this.#reports.set(from, { ...report, heardAt: this.#now })
     if (report.isStarting) this.#links.restarted(from)
-    if (report.slowestMs > 0) this.#parts.options.disk.probe()
-    if (report.neededBytes > 0) this.#parts.options.disk.measureSpace()
+    if (report.slowestMs > 0) this.#dependencies.options.disk.probe()
+    if (report.neededBytes > 0) this.#dependencies.options.disk.measureSpace()
     this.#adopt(report.verdict)
     this.#update()
     this.#report()
   }
 
   tick (): void {
-    const { options: { member: self, replica, timing, disk }, state, isReady, others, changed } = this.#parts
+    const { options: { member: self, replica, timing, disk }, state, isReady, others, changed } = this.#dependencies
     const [wasStarting, awaitedDns] = [this.#isStarting, this.#awaitsDns]
     const now = this.#now += timing.beatMs
     if (isReady()) this.#readyAt = Math.min(this.#readyAt, now)
@@ -157,7 +157,7 @@ export class Fitness {
   }
 
   get #usesDns (): boolean {
-    return this.#parts.state.brokers.values().some(({ raftHost }) => isHostName(raftHost))
+    return this.#dependencies.state.brokers.values().some(({ raftHost }) => isHostName(raftHost))
   }
 
   /** Whether a start that would be over must go on, because only one end of some link has ever reached the other. */
@@ -179,23 +179,23 @@ export class Fitness {
    * broker may never get a verdict. One that has no sign at all may be the last survivor, and is not to blame.
    */
   #isOneWay (peers: readonly MemberId[]): boolean {
-    if (this.#isStarting || this.#parts.options.replica.leader !== 0) return false
+    if (this.#isStarting || this.#dependencies.options.replica.leader !== 0) return false
     return 2 * peers.filter(peer => this.#links.isUp(peer) !== this.#reports.has(peer)).length > peers.length + 1
   }
 
   #observe (peers: readonly MemberId[]): Observation {
-    const { slowestMs, isQuick, neededBytes, freeBytes } = this.#parts.options.disk
-    const store = this.#parts.state.featureLevel < archiveNoteLevel
+    const { slowestMs, isQuick, neededBytes, freeBytes } = this.#dependencies.options.disk
+    const store = this.#dependencies.state.featureLevel < storePointerLevel
       ? undefined
-      : this.#parts.options.archive?.access?.()
+      : this.#dependencies.options.archive?.access?.()
     return {
       slowestMs,
       isQuick,
       neededBytes,
       freeBytes,
-      ...this.isFull(this.#parts.options.member) && { isFull: true },
+      ...this.isFull(this.#dependencies.options.member) && { isFull: true },
       isStarting: this.#isStarting,
-      ...this.#parts.options.clock.isWrong && { isClockWrong: true },
+      ...this.#dependencies.options.clock.isWrong && { isClockWrong: true },
       ...store && { store },
       down: peers.filter(peer => !this.#links.isUp(peer)),
       flapping: this.#links.flapping(peers, this.#now),
@@ -205,7 +205,7 @@ export class Fitness {
 
   /** Reports to all brokers if any of them sees trouble, at most once for each beat. */
   #report (): void {
-    const { options: { replica }, state, others, send } = this.#parts
+    const { options: { replica }, state, others, send } = this.#dependencies
     if (this.#sentAt === this.#now || state.featureLevel < healthLevel) return
     const peers = others()
     const own = this.#observe(peers)
@@ -226,7 +226,7 @@ export class Fitness {
 
   /** Derives each broker's cause from the verdict, and logs and publishes the changes. */
   #update (): void {
-    const { options: { member: self, note, warn }, state, changed } = this.#parts
+    const { options: { member: self, info, warn }, state, changed } = this.#dependencies
     const { faults } = this.#verdict
     const before = this.#causes
     const causes = this.#causes = new Map<MemberId, UnfitCause>()
@@ -245,7 +245,7 @@ export class Fitness {
       const fields = { broker: state.nodeOf(member), name: nameOf(member) }
       const peers = faults.flatMap(({ unfit, members }) => unfit === member ? members : [])
         .filter(peer => peer !== member).map(nameOf)
-      if (cause === undefined) note(fields, 'broker is fit to lead again')
+      if (cause === undefined) info(fields, 'broker is fit to lead again')
       else warn({ ...fields, cause, peers }, `broker is unfit to lead: ${unfitReasons[cause]}`)
       changed()
     }

@@ -18,7 +18,7 @@ import type { Change, MetadataState, TopicState } from './state.ts'
 import { allBrokers } from '../../../config/replication-rates.ts'
 import { isTiered } from '../../../config/tiering.ts'
 
-export interface ChangedParts {
+export interface ChangedDependencies {
   readonly options: ControllerOptions
   readonly leaders: LeadersTable
   readonly replicas: LocalReplicas
@@ -31,12 +31,12 @@ export interface ChangedParts {
 }
 
 export class CommittedChanges {
-  readonly #parts: ChangedParts
+  readonly #dependencies: ChangedDependencies
   readonly #state: MetadataState
 
-  constructor (parts: ChangedParts) {
-    this.#parts = parts
-    this.#state = parts.options.entries.machine.state
+  constructor (dependencies: ChangedDependencies) {
+    this.#dependencies = dependencies
+    this.#state = dependencies.options.entries.machine.state
   }
 
   /** Places the replicas of the topics that the metadata has when the controller starts. */
@@ -45,7 +45,7 @@ export class CommittedChanges {
   }
 
   applied (record: MetadataRecord, change: Change, out: Outbox): void {
-    const { options, leaders, replicas, publisher, security } = this.#parts
+    const { options, leaders, replicas, publisher, security } = this.#dependencies
     const { topic } = change
     assertFit(record, options.registration)
     if (topic !== undefined) {
@@ -68,7 +68,7 @@ export class CommittedChanges {
 
   /** Catches up after this broker missed log entries and loaded the leader's metadata snapshot instead. */
   replaced (before: ReadonlyMap<TopicId, TopicState>, out: Outbox): void {
-    const { options, replicas, publisher, security, peers } = this.#parts
+    const { options, replicas, publisher, security, peers } = this.#dependencies
     const { topics, featureLevel } = this.#state
     assertLevel(featureLevel, options.registration)
     for (const topic of before.values()) if (!topics.has(topic.id)) this.#deleted(topic, out)
@@ -83,12 +83,12 @@ export class CommittedChanges {
   }
 
   #place (topic: TopicState, out: Outbox): void {
-    this.#parts.leaders.markKnown(topic.id)
-    this.#parts.replicas.assigned(topic, [...topic.partitions.keys()], out)
+    this.#dependencies.leaders.markKnown(topic.id)
+    this.#dependencies.replicas.assigned(topic, [...topic.partitions.keys()], out)
   }
 
   #deleted (topic: TopicState, out: Outbox): void {
-    const { options, leaders, replicas, publisher, creations } = this.#parts
+    const { options, leaders, replicas, publisher, creations } = this.#dependencies
     replicas.deleted(topic, out)
     leaders.forget(topic.id)
     publisher.deleted(topic.id, out)
@@ -99,7 +99,7 @@ export class CommittedChanges {
   }
 
   #brokersChanged (record: MetadataRecord, out: Outbox): void {
-    const { publisher, peers, tellCapacity } = this.#parts
+    const { publisher, peers, tellCapacity } = this.#dependencies
     publisher.cluster(out)
     peers.tell(out)
     tellCapacity()

@@ -46,7 +46,7 @@ export interface BrokerRegistration {
   readonly offsetsRetentionMs?: number | undefined
   /** It is stored from `agreedRetentionLevel` on. A broker that others cannot join omits it. */
   readonly retention?: BrokerRetention | undefined
-  /** A checksum of its `archive.store`, which itself may hold a secret. It is stored from `archiveNoteLevel` on. */
+  /** A checksum of its `archive.store`, which itself may hold a secret. It is stored from `storePointerLevel` on. */
   readonly storeTag?: number | undefined
 }
 

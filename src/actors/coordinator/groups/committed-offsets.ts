@@ -21,16 +21,16 @@ const width = 3
 interface TopicOffsets {
   /** The time of the last commit to any partition of the topic. */
   at: number
-  readonly rows: number[]
+  readonly numbers: number[]
   /** The offset metadata by partition. Empty metadata is not stored. */
-  notes: Map<number, string> | undefined
+  metadataOf: Map<number, string> | undefined
 }
 
 export type SavedTopic = readonly [
   id: TopicId,
   at: number,
-  rows: readonly number[],
-  notes: ReadonlyArray<readonly [partition: number, metadata: string]>
+  numbers: readonly number[],
+  metadataOf: ReadonlyArray<readonly [partition: number, metadata: string]>
 ]
 
 export class CommittedOffsets {
@@ -47,9 +47,9 @@ export class CommittedOffsets {
   /** The estimated memory that these offsets use. It counts against the coordinator's limit. */
   get bytes (): number {
     let bytes = 0
-    for (const { rows, notes } of this.#topics.values()) {
-      bytes += topicBytes + rows.length / width * offsetBytes
-      for (const metadata of notes?.values() ?? []) bytes += bytesOf(metadata)
+    for (const { numbers, metadataOf } of this.#topics.values()) {
+      bytes += topicBytes + numbers.length / width * offsetBytes
+      for (const metadata of metadataOf?.values() ?? []) bytes += bytesOf(metadata)
     }
     return bytes
   }
@@ -61,8 +61,8 @@ export class CommittedOffsets {
   /** Returns the size of the metadata committed for a partition, or undefined if the partition has no offset. */
   metadataBytes (id: TopicId, partition: number): number | undefined {
     const topic = this.#topics.get(id)
-    if (topic?.rows[find(topic.rows, partition)] !== partition) return undefined
-    return bytesOf(topic.notes?.get(partition))
+    if (topic?.numbers[find(topic.numbers, partition)] !== partition) return undefined
+    return bytesOf(topic.metadataOf?.get(partition))
   }
 
   /** Returns a partition's offset, or -1 if it has none. */
@@ -74,21 +74,21 @@ export class CommittedOffsets {
     if (offsets.length === 0) return
     let topic = this.#topics.get(id)
     if (topic === undefined) {
-      this.#topics.set(id, topic = { at, rows: [], notes: undefined })
+      this.#topics.set(id, topic = { at, numbers: [], metadataOf: undefined })
       this.#usage.bytes += topicBytes
     }
     topic.at = at
-    const { rows } = topic
+    const { numbers } = topic
     for (const [partition, offset, leaderEpoch, metadata] of offsets) {
-      const row = find(rows, partition)
-      if (rows[row] === partition) {
-        rows[row + 1] = offset
-        rows[row + 2] = leaderEpoch
+      const index = find(numbers, partition)
+      if (numbers[index] === partition) {
+        numbers[index + 1] = offset
+        numbers[index + 2] = leaderEpoch
       } else {
-        rows.splice(row, 0, partition, offset, leaderEpoch)
+        numbers.splice(index, 0, partition, offset, leaderEpoch)
         this.#count(1)
       }
-      this.#note(topic, partition, metadata)
+      this.#setMetadata(topic, partition, metadata)
     }
   }
 
@@ -96,20 +96,20 @@ export class CommittedOffsets {
     const topic = this.#topics.get(id)
     if (topic === undefined) return
     for (const partition of partitions) {
-      const at = find(topic.rows, partition)
-      if (topic.rows[at] !== partition) continue
-      topic.rows.splice(at, width)
-      this.#note(topic, partition, '')
+      const at = find(topic.numbers, partition)
+      if (topic.numbers[at] !== partition) continue
+      topic.numbers.splice(at, width)
+      this.#setMetadata(topic, partition, '')
       this.#count(-1)
     }
-    if (topic.rows.length === 0) this.deleteTopic(id)
+    if (topic.numbers.length === 0) this.deleteTopic(id)
   }
 
   deleteTopic (id: TopicId): void {
     const topic = this.#topics.get(id)
     if (topic === undefined) return
-    for (const metadata of topic.notes?.values() ?? []) this.#usage.bytes -= bytesOf(metadata)
-    this.#count(-topic.rows.length / width)
+    for (const metadata of topic.metadataOf?.values() ?? []) this.#usage.bytes -= bytesOf(metadata)
+    this.#count(-topic.numbers.length / width)
     this.#usage.bytes -= topicBytes
     this.#topics.delete(id)
   }
@@ -133,7 +133,10 @@ export class CommittedOffsets {
   /** Returns the offsets of the requested partitions, or all offsets if `requested` is null. */
   fetch (requested: OffsetFetch['groups'][number]['topics']): FetchedGroup['topics'] {
     const topics = requested ??
-      Array.from(this.#topics, ([id, { rows }]) => ({ id, partitions: rows.filter((_, index) => index % width === 0) }))
+      Array.from(this.#topics, ([id, { numbers }]) => ({
+        id,
+        partitions: numbers.filter((_, index) => index % width === 0)
+      }))
     return topics.map(({ id, partitions }) => ({
       id,
       partitions: partitions.map(partition => this.#get(this.#topics.get(id), partition))
@@ -141,13 +144,13 @@ export class CommittedOffsets {
   }
 
   #get (topic: TopicOffsets | undefined, partition: number): FetchedGroup['topics'][number]['partitions'][number] {
-    const at = topic === undefined ? 0 : find(topic.rows, partition)
-    if (topic?.rows[at] !== partition) return { partition, offset: -1, leaderEpoch: -1, metadata: '', errorCode: 0 }
+    const at = topic === undefined ? 0 : find(topic.numbers, partition)
+    if (topic?.numbers[at] !== partition) return { partition, offset: -1, leaderEpoch: -1, metadata: '', errorCode: 0 }
     return {
       partition,
-      offset: topic.rows[at + 1]!,
-      leaderEpoch: topic.rows[at + 2]!,
-      metadata: topic.notes?.get(partition) ?? '',
+      offset: topic.numbers[at + 1]!,
+      leaderEpoch: topic.numbers[at + 2]!,
+      metadata: topic.metadataOf?.get(partition) ?? '',
       errorCode: 0
     }
   }
@@ -155,52 +158,57 @@ export class CommittedOffsets {
   /** The number of partitions in which a message waits in its consumer for a retry. */
   get retriesInPlace (): number {
     let count = 0
-    for (const { notes } of this.#topics.values()) {
-      for (const note of notes?.values() ?? []) if (hasRetryingMark(note)) count++
+    for (const { metadataOf } of this.#topics.values()) {
+      for (const metadata of metadataOf?.values() ?? []) if (hasRetryingMark(metadata)) count++
     }
     return count
   }
 
   list (): CommittedGroup['topics'] {
-    return Array.from(this.#topics, ([id, { rows }]) => {
+    return Array.from(this.#topics, ([id, { numbers }]) => {
       const offsets: Array<readonly [number, number]> = []
-      for (let at = 0; at < rows.length; at += width) offsets.push([rows[at]!, rows[at + 1]!])
+      for (let at = 0; at < numbers.length; at += width) offsets.push([numbers[at]!, numbers[at + 1]!])
       return { id, offsets }
     })
   }
 
   save (): SavedTopic[] {
-    return Array.from(this.#topics, ([id, { at, rows, notes }]) => [id, at, rows, [...notes ?? []]])
+    return Array.from(this.#topics, ([id, { at, numbers, metadataOf }]) => [id, at, numbers, [...metadataOf ?? []]])
   }
 
   restore (topics: readonly SavedTopic[]): void {
-    for (const [id, at, rows, notes] of topics) {
-      const topic = { at, rows: [...rows], notes: undefined }
+    for (const [id, at, numbers, metadataOf] of topics) {
+      const topic = { at, numbers: [...numbers], metadataOf: undefined }
       this.#topics.set(id, topic)
       this.#usage.bytes += topicBytes
-      this.#count(rows.length / width)
-      for (const [partition, metadata] of notes) this.#note(topic, partition, metadata)
+      this.#count(numbers.length / width)
+      for (const [partition, metadata] of metadataOf) this.#setMetadata(topic, partition, metadata)
     }
   }
 
   /** @param counted  receives the usage of these offsets */
   checkInvariants (counted: Usage): void {
-    for (const { rows, notes } of this.#topics.values()) {
-      assert(rows.length > 0 && rows.length % width === 0, 'a stored topic has whole offsets')
-      for (let at = width; at < rows.length; at += width) assert(rows[at - width]! < rows[at]!, 'partitions ascend')
-      assert(notes?.size !== 0, 'a topic without metadata has no map for it')
-      for (const [partition, metadata] of notes ?? []) {
-        assert(metadata !== '' && rows[find(rows, partition)] === partition, 'stored metadata belongs to an offset')
+    for (const { numbers, metadataOf } of this.#topics.values()) {
+      assert(numbers.length > 0 && numbers.length % width === 0, 'a stored topic has whole offsets')
+      for (let at = width; at < numbers.length; at += width) {
+        assert(numbers[at - width]! < numbers[at]!, 'partitions ascend')
       }
-      counted.committedPartitions += rows.length / width
+      assert(metadataOf?.size !== 0, 'a topic without metadata has no map for it')
+      for (const [partition, metadata] of metadataOf ?? []) {
+        assert(
+          metadata !== '' && numbers[find(numbers, partition)] === partition,
+          'stored metadata belongs to an offset'
+        )
+      }
+      counted.committedPartitions += numbers.length / width
     }
     counted.bytes += this.bytes
   }
 
-  #note (topic: TopicOffsets, partition: number, metadata: string): void {
-    this.#usage.bytes += bytesOf(metadata) - bytesOf(topic.notes?.get(partition))
-    if (metadata !== '') (topic.notes ??= new Map()).set(partition, metadata)
-    else if (topic.notes?.delete(partition) && topic.notes.size === 0) topic.notes = undefined
+  #setMetadata (topic: TopicOffsets, partition: number, metadata: string): void {
+    this.#usage.bytes += bytesOf(metadata) - bytesOf(topic.metadataOf?.get(partition))
+    if (metadata !== '') (topic.metadataOf ??= new Map()).set(partition, metadata)
+    else if (topic.metadataOf?.delete(partition) && topic.metadataOf.size === 0) topic.metadataOf = undefined
   }
 
   #count (partitions: number): void {
@@ -212,6 +220,6 @@ export class CommittedOffsets {
 const bytesOf = (metadata = ''): number => Buffer.byteLength(metadata)
 
 /** Binary-searches (partition, offset, epoch) triples for the index where a partition is, or would be inserted. */
-function find (rows: readonly number[], partition: number): number {
-  return width * partitionPoint(rows.length / width, index => rows[index * width]! < partition)
+function find (numbers: readonly number[], partition: number): number {
+  return width * partitionPoint(numbers.length / width, index => numbers[index * width]! < partition)
 }

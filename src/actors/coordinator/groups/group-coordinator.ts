@@ -50,11 +50,11 @@ import { OffsetRequests } from './offset-requests.ts'
 import { ReplacedMembers } from './replaced-members.ts'
 import { GroupAdminRequests } from './share/admin-requests.ts'
 import { LockHolders } from './share/lock-holders.ts'
-import type { ShareMembership, SharePorts } from './share/ports.ts'
+import type { ShareMembership, ShareIo } from './share/io.ts'
 import { shareStateLimits, ShareStateRequests } from './share/state-requests.ts'
 import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './transaction-offsets.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
-import type { Holders, NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
+import type { Holders, ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 const groupTimer: GroupTimer = { kind: 'group-timer' }
 /** The most heartbeats whose changes are committed together. They are handled without a pause. */
@@ -73,7 +73,7 @@ export interface GroupCoordinatorOptions extends Dates {
   /** If omitted, members can join only classic groups. */
   readonly catalog?: TopicCatalog
   /** If omitted, the lag of a share group that the log start has passed includes its finished offsets. */
-  readonly countFinished?: SharePorts['countFinished']
+  readonly countFinished?: ShareIo['countFinished']
   /** Whether the log accepts entries. If omitted, it always does. */
   readonly canDecide?: () => boolean
   /**
@@ -142,9 +142,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       noteFetches: (groupId, memberIds, now) => this.#assigned.noteFetches(groupId, memberIds, now),
       membersOn: (groupId, topicId, partition) => table.groups.get(groupId)?.roster?.membersOn(topicId, partition) ?? 0
     }
-    const ports = { ...shared, decisions, membership, countFinished, losses: this.#offsets.losses }
-    this.#shareStates = new ShareStateRequests(ports, new LockHolders(catalog))
-    this.#admin = new GroupAdminRequests(ports)
+    const io = { ...shared, decisions, membership, countFinished, losses: this.#offsets.losses }
+    this.#shareStates = new ShareStateRequests(io, new LockHolders(catalog))
+    this.#admin = new GroupAdminRequests(io)
   }
 
   get groupCount (): number {
@@ -158,16 +158,16 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     return { bytes, committedPartitions, members }
   }
 
-  measureLimits (note: NoteLimit): void {
+  measureLimits (report: ReportLimit): void {
     const { groups, bytes, live, config } = this.#budget
     const by = (amountOf: (group: TableGroup) => number): Holders => () =>
       this.#table.groups.entries().map(([groupId, group]) => [groupId, amountOf(group)] as const)
-    note('groups', groups, config.groupsMax, by(() => 1))
-    note('group_members', live.members, config.allMembersMax, by(group => group.memberCount))
-    note('group_patterns', this.#assigned.patternCount, config.allPatternsMax)
+    report('groups', groups, config.groupsMax, by(() => 1))
+    report('group_members', live.members, config.allMembersMax, by(group => group.memberCount))
+    report('group_patterns', this.#assigned.patternCount, config.allPatternsMax)
     // Offsets reach this limit before the one on their number.
-    note('group_bytes', bytes, config.bytesMax, by(group => group.bytes + group.offsets.bytes))
-    note('share_progress', this.#table.shares.bytes, shareStateLimits.fullBytes)
+    report('group_bytes', bytes, config.bytesMax, by(group => group.bytes + group.offsets.bytes))
+    report('share_progress', this.#table.shares.bytes, shareStateLimits.fullBytes)
   }
 
   /** Restores the groups that have members. Called once, when the replica leads and has applied its whole log. */

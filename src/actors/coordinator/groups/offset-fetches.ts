@@ -112,7 +112,7 @@ export class OffsetFetches {
       requiresStable && staged.hasPartition(groupId, id, partition)
     const topics = offsets.fetch(requested).map(({ id, partitions }) => ({
       id,
-      partitions: partitions.map(row => isUnstable(id, row.partition) ? { ...row, ...unstable } : row)
+      partitions: partitions.map(entry => isUnstable(id, entry.partition) ? { ...entry, ...unstable } : entry)
     }))
     const lacks = isPartial || topics.some(({ partitions }) => partitions.some(({ offset }) => offset === -1))
     const found = new Set(topics.map(({ id }) => id))

@@ -9,7 +9,7 @@
  */
 import type { GroupChanged } from './group-entry.ts'
 
-export interface TopicRow {
+export interface TopicEntry {
   readonly name: string
   readonly partitions: readonly number[]
 }
@@ -17,11 +17,11 @@ export interface TopicRow {
 export interface Subscription {
   readonly topics: ReadonlySet<string>
   readonly hasUserData: boolean
-  readonly owned: readonly TopicRow[]
+  readonly owned: readonly TopicEntry[]
 }
 
 export interface Assignment {
-  readonly topics: readonly TopicRow[]
+  readonly topics: readonly TopicEntry[]
   readonly hasUserData: boolean
 }
 
@@ -51,14 +51,14 @@ export function parseSubscription (metadata: Uint8Array): Subscription | null {
   return parse(metadata, (fields, version) => ({
     topics: fields.names(),
     hasUserData: fields.skipUserData(),
-    owned: version < 1 || fields.isAtEnd ? [] : fields.rows()
+    owned: version < 1 || fields.isAtEnd ? [] : fields.entries()
   }))
 }
 
 /** A member that its leader has omitted has no bytes at all. */
 export function parseAssignment (bytes: Uint8Array): Assignment | null {
   if (bytes.length === 0) return { topics: [], hasUserData: false }
-  return parse(bytes, fields => ({ topics: fields.rows(), hasUserData: fields.skipUserData() }))
+  return parse(bytes, fields => ({ topics: fields.entries(), hasUserData: fields.skipUserData() }))
 }
 
 function parse<Value> (bytes: Uint8Array, read: (fields: Fields, version: number) => Value): Value | null {
@@ -89,7 +89,7 @@ class Fields {
     return new Set(this.#list(() => this.#name()))
   }
 
-  rows (): TopicRow[] {
+  entries (): TopicEntry[] {
     return this.#list(() => ({ name: this.#name(), partitions: this.#list(() => this.integer(4)) }))
   }
 

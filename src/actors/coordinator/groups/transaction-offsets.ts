@@ -16,7 +16,7 @@ import type { ActorId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { AskLeader } from '../../../replication/replica/link-messages.ts'
 import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import type { Outbox, RequestBody, Reply } from '../../../runtime/actor.ts'
-import { hangingPace, Outcomes } from '../../common/participants/outcomes.ts'
+import { hangingTiming, Outcomes } from '../../common/participants/outcomes.ts'
 import type {
   JoinTransaction,
   MarkersWritten,
@@ -191,7 +191,7 @@ export class TransactionOffsets {
    */
   checkHanging (timeoutMsMax: number, out: Outbox, now: number): void {
     const { table: { staged }, wallMs } = this.#options
-    for (const producerId of staged.openSince(wallMs(now) - timeoutMsMax - hangingPace.graceMs)) {
+    for (const producerId of staged.openSince(wallMs(now) - timeoutMsMax - hangingTiming.graceMs)) {
       this.#outcomes?.search(producerId, staged, out)
     }
   }

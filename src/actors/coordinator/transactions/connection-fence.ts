@@ -9,7 +9,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { EndTransaction, InitProducer, JoinTransaction } from './messages.ts'
-import type { TransactionRow } from './transaction-table.ts'
+import type { TransactionMetadata } from './transaction-table.ts'
 
 export type ProducerRequest = InitProducer | JoinTransaction | EndTransaction
 
@@ -31,7 +31,7 @@ export class ConnectionFence {
   }
 
   /** Returns false if the request may be stale and could do harm. It also tracks the producer's newest connection. */
-  admit (request: ProducerRequest, { id, phase }: TransactionRow): boolean {
+  admit (request: ProducerRequest, { id, phase }: TransactionMetadata): boolean {
     // Connection 0 means that a partition sent the request. Partitions detect delayed batches themselves.
     if (request.connection === 0) return true
     const seen = this.#seen.get(id) ?? { connection: this.#inheritedAtMs, isFirstTransaction: false }
@@ -52,8 +52,8 @@ export class ConnectionFence {
     this.#seen.delete(transactionalId)
   }
 
-  checkInvariants (rows: ReadonlyMap<string, TransactionRow>): void {
-    assert(this.#seen.keys().every(id => rows.has(id)), 'connections are tracked only for the ids in the table')
+  checkInvariants (byId: ReadonlyMap<string, TransactionMetadata>): void {
+    assert(this.#seen.keys().every(id => byId.has(id)), 'connections are tracked only for the ids in the table')
   }
 }
 

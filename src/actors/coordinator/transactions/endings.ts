@@ -18,7 +18,7 @@ import type { AskLeader } from '../../../replication/replica/link-messages.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
 import type { MarkersWritten, TransactionMarker, WriteMarkers } from './messages.ts'
-import type { TransactionRow } from './transaction-table.ts'
+import type { TransactionMetadata } from './transaction-table.ts'
 
 export interface EndingLimits {
   readonly requestsMax: number
@@ -92,7 +92,7 @@ export class Endings {
   }
 
   /** Queues a commit or abort record for each partition involved. Raft must have committed the decision already. */
-  begin ({ id, writer, markerEpoch: epoch, number, isCommit, participants }: TransactionRow, out: Outbox): void {
+  begin ({ id, writer, markerEpoch: epoch, number, isCommit, participants }: TransactionMetadata, out: Outbox): void {
     const marker = { producerId: writer!.producerId, epoch, number, isCommit, coordinatorTerm: this.#options.term }
     this.#left.set(id, participants.count)
     for (const [topicId, partitions] of participants.list()) {
@@ -149,7 +149,7 @@ export class Endings {
     return true
   }
 
-  checkInvariants (rows: ReadonlyMap<string, TransactionRow>): void {
+  checkInvariants (byId: ReadonlyMap<string, TransactionMetadata>): void {
     const { requestsMax, retriesMax } = this.#options.limits
     const requests = [...this.#inFlight.values()]
     const requestsOf = Map.groupBy(requests, ({ participant }) => participant)
@@ -168,10 +168,10 @@ export class Endings {
     assert(markersOf.size === this.#left.size, 'exactly the unfinished transactions have markers')
     for (const [id, own] of markersOf) {
       assert(own.length === this.#left.get(id), 'each missing marker is either queued or in flight')
-      const row = rows.get(id)
-      assert(row?.phase === 'ending', 'an id does not move on while markers are missing')
+      const metadata = byId.get(id)
+      assert(metadata?.phase === 'ending', 'an id does not move on while markers are missing')
       assert(
-        own.every(([, { number, isCommit }]) => number === row.number && isCommit === row.isCommit),
+        own.every(([, { number, isCommit }]) => number === metadata.number && isCommit === metadata.isCommit),
         'markers state the committed decision'
       )
     }

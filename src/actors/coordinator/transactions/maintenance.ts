@@ -10,8 +10,8 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
 import type { TransactionConfig } from './transaction-config.ts'
 import type { ProducerGone, TransactionEnded, TransactionEntry } from './transaction-entry.ts'
-import type { TransactionRow, TransactionTable } from './transaction-table.ts'
-import type { NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
+import type { TransactionMetadata, TransactionTable } from './transaction-table.ts'
+import type { ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 /**
  * How long to wait before recording in the log that a transaction has ended. If its producer begins the next
@@ -50,10 +50,10 @@ export class Maintenance {
   /** The number of ids whose removal is proposed but not yet applied to the table. */
   #leaving = 0
   /**
-   * The rows that were idle when the table was last sorted, with the oldest last. Any use replaces an id's row by a
-   * newer one, so the order of the others stays valid.
+   * The metadata of the ids that were idle when the table was last sorted, with the oldest last. Any use replaces an
+   * id's metadata by a newer object, so the order of the others stays valid.
    */
-  #byAge: TransactionRow[] = []
+  #byAge: TransactionMetadata[] = []
 
   constructor (options: MaintenanceOptions) {
     this.#options = options
@@ -66,7 +66,7 @@ export class Maintenance {
   /** Schedules or cancels the expiry check. Call it after any change. */
   settle (now: number): void {
     const { deadlines, table } = this.#options
-    if (table.rows.size === 0) deadlines.clear(this.#expiry)
+    if (table.byId.size === 0) deadlines.clear(this.#expiry)
     else if (this.#expiry.dueMs === Infinity) deadlines.set(this.#expiry, now + expiryCheckMs)
   }
 
@@ -82,7 +82,7 @@ export class Maintenance {
    */
   ensureCapacity (out: Outbox, now: number): boolean {
     const { config: { bytesMax, idsMax }, table } = this.#options
-    if (table.rows.size + this.idsComing - this.#leaving < idsMax && table.bytes < idsShare * bytesMax) return true
+    if (table.byId.size + this.idsComing - this.#leaving < idsMax && table.bytes < idsShare * bytesMax) return true
     const oldest = this.#oldestIdle()
     // Never evict a recently used id: its producer is likely to use it again, and would then get a fatal error.
     if (oldest === undefined || dueMsOf(this.#options, now) - oldest.at <= evictableAfterMs) return false
@@ -90,21 +90,21 @@ export class Maintenance {
     return true
   }
 
-  measureLimits (note: NoteLimit): void {
+  measureLimits (report: ReportLimit): void {
     const { config: { bytesMax, idsMax }, table } = this.#options
-    const ids = () => table.rows.keys().map(id => [id, 1] as const)
-    note('transactional_ids', table.rows.size, idsMax, ids)
-    note('transaction_bytes', table.bytes, idsShare * bytesMax, ids)
+    const ids = () => table.byId.keys().map(id => [id, 1] as const)
+    report('transactional_ids', table.byId.size, idsMax, ids)
+    report('transaction_bytes', table.bytes, idsShare * bytesMax, ids)
   }
 
   /** Removes expired ids. Returns false if more may be left for the next call. */
   expire (out: Outbox, now: number): boolean {
     const { config: { expirationMs }, deadlines } = this.#options
-    // This frees replaced rows, and corrects the order after a jump of the clock.
+    // This frees replaced metadata, and corrects the order after a jump of the clock.
     this.#byAge = []
     const expiryMs = expiryMsOf(this.#options, now, expirationMs)
     const unused = [...this.#idle().filter(({ at }) => expiryMs - at >= expirationMs).take(entriesMax)]
-    for (const row of unused) this.#remove(row, out, now)
+    for (const metadata of unused) this.#remove(metadata, out, now)
     const isAll = unused.length < entriesMax
     deadlines.set(this.#expiry, now + (isAll ? expiryCheckMs : 1000))
     return isAll
@@ -112,33 +112,35 @@ export class Maintenance {
 
   /** @param lacksMarkers  whether a partition has yet to confirm the end of the id's transaction */
   checkInvariants (lacksMarkers: (id: string) => boolean, isSettled: boolean): void {
-    const { rows } = this.#options.table
-    assert((rows.size > 0) === (this.#expiry.dueMs !== Infinity), 'expiry is checked while there are ids')
+    const { byId } = this.#options.table
+    assert((byId.size > 0) === (this.#expiry.dueMs !== Infinity), 'expiry is checked while there are ids')
     assert(this.#ended.size === 0 || this.#endedDeadline.dueMs !== Infinity, 'ended transactions are due to be logged')
     if (!isSettled) return
     assert(this.idsComing === 0 && this.#leaving === 0, 'ids come and go only through uncommitted entries')
-    for (const { id, phase, number } of rows.values()) {
+    for (const { id, phase, number } of byId.values()) {
       if (phase !== 'ending') continue
       assert(lacksMarkers(id) || this.#ended.get(id)?.number === number, 'a decided transaction is being completed')
     }
   }
 
-  #oldestIdle (): TransactionRow | undefined {
+  #oldestIdle (): TransactionMetadata | undefined {
     const { busy, table } = this.#options
-    const index = this.#byAge.findLastIndex(row => table.rows.get(row.id) === row && !busy.isBusy(row.id))
+    const index = this.#byAge.findLastIndex(metadata =>
+      table.byId.get(metadata.id) === metadata && !busy.isBusy(metadata.id)
+    )
     if (index >= 0) this.#byAge.length = index + 1
     else this.#byAge = this.#idle().toArray().sort((a, b) => a.at - b.at).reverse()
     return this.#byAge.at(-1)
   }
 
   /** Returns the state of each transactional id that has no unfinished transaction and no operation in flight. */
-  #idle (): IteratorObject<TransactionRow> {
+  #idle (): IteratorObject<TransactionMetadata> {
     const { busy, table } = this.#options
-    return table.rows.values().filter(({ id, phase }) => (phase === 'none' || phase === 'ended') && !busy.isBusy(id))
+    return table.byId.values().filter(({ id, phase }) => (phase === 'none' || phase === 'ended') && !busy.isBusy(id))
   }
 
   /** Removes an id. Requests for it wait until the removal is committed, and then find no such id. */
-  #remove ({ id, at }: TransactionRow, out: Outbox, now: number): void {
+  #remove ({ id, at }: TransactionMetadata, out: Outbox, now: number): void {
     const entry: ProducerGone = { kind: 'gone', id, at }
     this.#leaving++
     this.#options.busy.decide(
@@ -161,8 +163,10 @@ export class Maintenance {
         break
       }
       this.#ended.delete(id)
-      const row = table.rows.get(id)
-      if (row?.phase === 'ending' && row.number === number) entries.push({ kind: 'ended', id, number, at: wallMs(now) })
+      const metadata = table.byId.get(id)
+      if (metadata?.phase === 'ending' && metadata.number === number) {
+        entries.push({ kind: 'ended', id, number, at: wallMs(now) })
+      }
     }
     if (entries.length > 0) decisions.decide(entries, () => {}, out)
   }

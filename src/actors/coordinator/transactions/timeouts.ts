@@ -2,7 +2,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../../runtime/deadlines.ts'
-import type { TransactionRow, TransactionTable } from './transaction-table.ts'
+import type { TransactionMetadata, TransactionTable } from './transaction-table.ts'
 
 /** If a transaction times out while an operation on its id is in flight, it is checked again after this delay. */
 const busyMs = 100
@@ -17,7 +17,7 @@ export interface TimeoutsOptions {
   readonly deadlines: Deadlines<Outbox>
   /** Whether an operation on the transactional id is in flight. */
   readonly isBusy: (id: string) => boolean
-  readonly timedOut: (row: TransactionRow, out: Outbox, now: number) => void
+  readonly timedOut: (metadata: TransactionMetadata, out: Outbox, now: number) => void
 }
 
 export class Timeouts {
@@ -34,8 +34,8 @@ export class Timeouts {
   }
   /** The start time of the oldest open transaction, or Infinity if none is open. */
   get oldestAt (): number {
-    const { rows } = this.#options.table
-    return this.#open.keys().reduce((oldest, id) => Math.min(oldest, rows.get(id)!.startedAt), Infinity)
+    const { byId } = this.#options.table
+    return this.#open.keys().reduce((oldest, id) => Math.min(oldest, byId.get(id)!.startedAt), Infinity)
   }
 
   /**
@@ -44,13 +44,13 @@ export class Timeouts {
    */
   follow (id: string, now: number, usedMs = 0): void {
     const { table, deadlines } = this.#options
-    const row = table.rows.get(id)
+    const metadata = table.byId.get(id)
     const known = this.#open.get(id)
-    if (row?.phase === 'open') {
-      if (known?.number === row.number) return
+    if (metadata?.phase === 'open') {
+      if (known?.number === metadata.number) return
       const deadline = known?.deadline ?? new Deadline<Outbox>(id, (out, now) => this.#pass(id, out, now))
-      this.#open.set(id, { number: row.number, deadline })
-      deadlines.set(deadline, now + Math.max(0, row.timeoutMs - usedMs))
+      this.#open.set(id, { number: metadata.number, deadline })
+      deadlines.set(deadline, now + Math.max(0, metadata.timeoutMs - usedMs))
     } else if (known !== undefined) {
       deadlines.clear(known.deadline)
       this.#open.delete(id)
@@ -67,7 +67,7 @@ export class Timeouts {
 
   checkInvariants (): void {
     const { table, isBusy } = this.#options
-    const open = [...table.rows.values().filter(({ phase }) => phase === 'open')]
+    const open = [...table.byId.values().filter(({ phase }) => phase === 'open')]
     assert(open.length === this.#open.size, 'only open transactions have timeouts')
     for (const { id, number } of open) {
       const timeout = this.#open.get(id)
@@ -79,6 +79,6 @@ export class Timeouts {
   #pass (id: string, out: Outbox, now: number): void {
     const { table, deadlines, isBusy, timedOut } = this.#options
     if (isBusy(id)) deadlines.set(this.#open.get(id)!.deadline, now + busyMs)
-    else timedOut(table.rows.get(id)!, out, now)
+    else timedOut(table.byId.get(id)!, out, now)
   }
 }

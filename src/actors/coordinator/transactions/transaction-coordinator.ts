@@ -39,11 +39,16 @@ import { identified, joined, reject, rejection, tellDecided } from './replies.ts
 import { Timeouts } from './timeouts.ts'
 import { type TransactionConfig, transactionConfigDefaults } from './transaction-config.ts'
 import type { EndCause, Identity, TransactionEntry } from './transaction-entry.ts'
-import { participantBytes, rowBytes, type TransactionRow, type TransactionTable } from './transaction-table.ts'
+import {
+  participantBytes,
+  metadataBytes,
+  type TransactionMetadata,
+  type TransactionTable
+} from './transaction-table.ts'
 import { type HeldRequest, WaitingRequests } from './waiting-requests.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
 import { MemoryGate, routineBytes } from '../memory-gate.ts'
-import type { NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
+import type { ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 /**
  * How long a request may wait for earlier requests of the same transactional id. Waiting is better than a retriable
@@ -125,7 +130,7 @@ export class TransactionCoordinator {
       table,
       deadlines: this.#deadlines,
       isBusy: id => this.#busy.isBusy(id),
-      timedOut: (row, out, now) => this.#abortOverdue(row, out, now)
+      timedOut: (metadata, out, now) => this.#abortOverdue(metadata, out, now)
     })
     this.#fence = new ConnectionFence(options.inheritedAtMs ?? 0)
     this.#gate = new MemoryGate('transactions', options.stateMemory)
@@ -151,9 +156,9 @@ export class TransactionCoordinator {
 
   /** Starts coordinating. Call it once, when the replica leads and the table is up to date. */
   led (out: Outbox, now: number): void {
-    for (const row of this.#table.rows.values()) {
-      if (row.phase === 'ending') this.#endings.begin(row, out)
-      this.#timeouts.follow(row.id, now, Math.max(0, dueMsOf(this.#options, now) - row.startedAt))
+    for (const metadata of this.#table.byId.values()) {
+      if (metadata.phase === 'ending') this.#endings.begin(metadata, out)
+      this.#timeouts.follow(metadata.id, now, Math.max(0, dueMsOf(this.#options, now) - metadata.startedAt))
     }
     this.#producerIds.fill(out)
     this.settle(out, now)
@@ -169,7 +174,7 @@ export class TransactionCoordinator {
   }
 
   receive (message: TransactionMessage, out: Outbox, now: number): void {
-    const { rows } = this.#table
+    const { byId } = this.#table
     const lacksMarkers = (id: string): boolean => this.#endings.has(id)
     switch (message.kind) {
       case 'init-producer':
@@ -182,14 +187,14 @@ export class TransactionCoordinator {
           kind: 'outcome-known',
           correlation: message.correlation,
           errorCode: ErrorCode.NONE,
-          ...outcomeOf(message, rows)
+          ...outcomeOf(message, byId)
         }, out)
         break
       case 'describe-transactions':
         this.#tellConfirmed(message, {
           kind: 'transactions-described',
           correlation: message.correlation,
-          transactions: message.transactionalIds.map(id => describe(id, rows, lacksMarkers))
+          transactions: message.transactionalIds.map(id => describe(id, byId, lacksMarkers))
         }, out)
         break
       case 'list-transactions':
@@ -197,7 +202,7 @@ export class TransactionCoordinator {
           kind: 'transactions-listed',
           correlation: message.correlation,
           errorCode: ErrorCode.NONE,
-          transactions: list(message, rows, lacksMarkers, this.#options.wallMs(now))
+          transactions: list(message, byId, lacksMarkers, this.#options.wallMs(now))
         }, out)
         break
       case 'transaction-timer':
@@ -228,8 +233,8 @@ export class TransactionCoordinator {
     return counts
   }
 
-  measureLimits (note: NoteLimit): void {
-    this.#maintenance.measureLimits(note)
+  measureLimits (report: ReportLimit): void {
+    this.#maintenance.measureLimits(report)
   }
 
   /** Sends the commit and abort markers that were queued during this event loop turn. */
@@ -255,9 +260,9 @@ export class TransactionCoordinator {
 
   /** @param isSettled  whether all proposed entries are committed */
   checkInvariants (isSettled = false): void {
-    const { rows } = this.#table
-    this.#fence.checkInvariants(rows)
-    this.#endings.checkInvariants(rows)
+    const { byId } = this.#table
+    this.#fence.checkInvariants(byId)
+    this.#endings.checkInvariants(byId)
     this.#timeouts.checkInvariants()
     this.#producerIds.checkInvariants()
     this.#maintenance.checkInvariants(id => this.#endings.has(id), isSettled)
@@ -265,13 +270,16 @@ export class TransactionCoordinator {
     let joiningCount = 0
     for (const [id, { number, steps, partitions }] of this.#joining) {
       assert(steps > 0 && partitions >= steps && this.#busy.isBusy(id), 'partitions join through uncommitted entries')
-      const row = rows.get(id)!
-      assert(number === row.number + (row.phase === 'open' ? 0 : 1), 'partitions join the open or the next transaction')
+      const metadata = byId.get(id)!
+      assert(
+        number === metadata.number + (metadata.phase === 'open' ? 0 : 1),
+        'partitions join the open or the next transaction'
+      )
       joiningCount += partitions
     }
     assert(joiningCount === this.#joiningCount, 'the total of joining partitions matches their transactions')
     if (!isSettled) return
-    for (const id of rows.keys()) {
+    for (const id of byId.keys()) {
       assert(this.#busy.isBusy(id) === this.#waiting.isHolding(id), 'only an entry or a held request blocks an id')
     }
   }
@@ -309,9 +317,9 @@ export class TransactionCoordinator {
    */
   #isMember (request: ProducerRequest): boolean {
     if (request.kind !== 'join-transaction' || request.adds) return false
-    const row = this.#table.rows.get(request.transactionalId)
-    return row?.phase === 'open' && isSame(request, row.identity) &&
-      row.participants.without(request.topics).length === 0
+    const metadata = this.#table.byId.get(request.transactionalId)
+    return metadata?.phase === 'open' && isSame(request, metadata.identity) &&
+      metadata.participants.without(request.topics).length === 0
   }
 
   /**
@@ -323,7 +331,7 @@ export class TransactionCoordinator {
   }
 
   #resume (id: string, out: Outbox, now: number): void {
-    if (!this.#table.rows.has(id)) this.#fence.forget(id)
+    if (!this.#table.byId.has(id)) this.#fence.forget(id)
     this.#timeouts.follow(id, now)
     const next = (): HeldRequest | undefined => this.#waiting.take(id, held => this.#canRunAlongside(held))
     for (let held = next(); held !== undefined; held = next()) this.#handle(held, out, now)
@@ -333,25 +341,27 @@ export class TransactionCoordinator {
 
   #handle (held: HeldRequest, out: Outbox, now: number): void {
     const { request } = held
-    const row = this.#table.rows.get(request.transactionalId)
+    const metadata = this.#table.byId.get(request.transactionalId)
     // An unknown or expired id is assigned afresh to any producer that initializes it.
-    const ownership = row === undefined && request.kind === 'init-producer'
+    const ownership = metadata === undefined && request.kind === 'init-producer'
       ? 'new'
-      : ownershipOf(request, row ?? noOwners)
+      : ownershipOf(request, metadata ?? noOwners)
     if (ownership === 'older') return this.#rejectConfirmed(request, ErrorCode.PRODUCER_FENCED, out)
     if (ownership === 'unknown' || (ownership === 'new' && request.kind !== 'init-producer')) {
       return this.#rejectConfirmed(request, ErrorCode.INVALID_PRODUCER_ID_MAPPING, out)
     }
-    if (row !== undefined && !this.#fence.admit(request, row)) return reject(request, ErrorCode.NETWORK_EXCEPTION, out)
+    if (metadata !== undefined && !this.#fence.admit(request, metadata)) {
+      return reject(request, ErrorCode.NETWORK_EXCEPTION, out)
+    }
     switch (request.kind) {
       case 'init-producer':
-        this.#initialize(held, ownership, row, out, now)
+        this.#initialize(held, ownership, metadata, out, now)
         break
       case 'join-transaction':
-        this.#join(held as HeldRequest<JoinTransaction>, ownership, row!, out, now)
+        this.#join(held as HeldRequest<JoinTransaction>, ownership, metadata!, out, now)
         break
       case 'end-transaction':
-        this.#end(held as HeldRequest<EndTransaction>, ownership, row!, out, now)
+        this.#end(held as HeldRequest<EndTransaction>, ownership, metadata!, out, now)
         break
       default:
         unreachable(request)
@@ -365,7 +375,7 @@ export class TransactionCoordinator {
   #initialize (
     held: HeldRequest,
     requester: Requester,
-    row: TransactionRow | undefined,
+    metadata: TransactionMetadata | undefined,
     out: Outbox,
     now: number
   ): void {
@@ -373,35 +383,36 @@ export class TransactionCoordinator {
     const { transactionalId: id } = request
     if (this.#endings.has(id)) return this.#waiting.hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     // A producer that still uses its previous id and epoch has missed an update, so send it the current values.
-    if (requester === 'previous' && row!.identity !== null) {
-      return this.#tellConfirmed(request, identified(request, row!.identity!), out)
+    if (requester === 'previous' && metadata!.identity !== null) {
+      return this.#tellConfirmed(request, identified(request, metadata!.identity!), out)
     }
-    if (row?.phase === 'open') {
+    if (metadata?.phase === 'open') {
       if (this.#busy.isFull) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
       const succession = end(
         requester === 'new' ? 'never' : 'raised',
-        row.identity!,
-        row.previous,
+        metadata.identity!,
+        metadata.previous,
         this.#config.epochMax
       )
-      this.#decideEnd(row, { ...succession, isCommit: false, cause: 'replaced' }, () => {}, out, now)
+      this.#decideEnd(metadata, { ...succession, isCommit: false, cause: 'replaced' }, () => {}, out, now)
       return this.#waiting.wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, true)
     }
-    const { next, previous } = initialize(requester, row ?? noOwners, this.#config.epochMax)
+    const { next, previous } = initialize(requester, metadata ?? noOwners, this.#config.epochMax)
     if (
-      row === undefined && !(this.#hasMemoryFor(id, rowBytes + id.length) && this.#maintenance.ensureCapacity(out, now))
+      metadata === undefined &&
+      !(this.#hasMemoryFor(id, metadataBytes + id.length) && this.#maintenance.ensureCapacity(out, now))
     ) {
       return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
     const identity = next ?? this.#newIdentity(id, out)
     if (identity === undefined) return this.#waiting.hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
-    if (row === undefined) this.#maintenance.idsComing++
-    const timeoutMs = request.kind === 'init-producer' ? request.timeoutMs : row!.timeoutMs
+    if (metadata === undefined) this.#maintenance.idsComing++
+    const timeoutMs = request.kind === 'init-producer' ? request.timeoutMs : metadata!.timeoutMs
     this.#busy.decide(
       id,
       [{ kind: 'producer', id, ...identity, previous, timeoutMs, at: this.#options.wallMs(now) }],
       (committed, out) => {
-        if (row === undefined) this.#maintenance.idsComing--
+        if (metadata === undefined) this.#maintenance.idsComing--
         this.#fence.beginEpoch(request)
         tellDecided(request, identified(request, identity), committed, out)
       },
@@ -411,7 +422,7 @@ export class TransactionCoordinator {
   }
 
   #hasMemoryFor (id: string, bytes: number, isRoutine = false): boolean {
-    const comingBytes = this.#maintenance.idsComing * rowBytes + this.#joiningCount * participantBytes
+    const comingBytes = this.#maintenance.idsComing * metadataBytes + this.#joiningCount * participantBytes
     return this.#gate.refusal(this.#table.bytes + comingBytes, bytes, isRoutine, id) === undefined
   }
 
@@ -424,7 +435,7 @@ export class TransactionCoordinator {
   #join (
     held: HeldRequest<JoinTransaction>,
     requester: Requester,
-    row: TransactionRow,
+    metadata: TransactionMetadata,
     out: Outbox,
     now: number
   ): void {
@@ -433,22 +444,22 @@ export class TransactionCoordinator {
     if (requester === 'previous') {
       return this.#rejectConfirmed(
         request,
-        row.previous!.by === 'timeout' ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.PRODUCER_FENCED,
+        metadata.previous!.by === 'timeout' ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.PRODUCER_FENCED,
         out
       )
     }
-    const isOpen = row.phase === 'open'
-    const participants = isOpen ? row.participants : noParticipants
+    const isOpen = metadata.phase === 'open'
+    const participants = isOpen ? metadata.participants : noParticipants
     const missing = participants.without(topics)
     if (missing.length === 0) {
-      const reply = joined(request, { number: row.number })
+      const reply = joined(request, { number: metadata.number })
       // If this coordinator was deposed without knowing it, the reply may be about an earlier transaction. A partition
       // (connection 0) can tell from the transaction's number. A client cannot, and would write into the wrong
       // transaction, so confirm the leadership before replying to a client.
       return request.connection === 0 ? out.tell(request.replyTo, reply) : this.#tellConfirmed(request, reply, out)
     }
-    if (!adds) return this.#tellConfirmed(request, joined(request, { number: row.number, missing }), out)
-    const joining = this.#joining.get(id) ?? { number: row.number + (isOpen ? 0 : 1), steps: 0, partitions: 0 }
+    if (!adds) return this.#tellConfirmed(request, joined(request, { number: metadata.number, missing }), out)
+    const joining = this.#joining.get(id) ?? { number: metadata.number + (isOpen ? 0 : 1), steps: 0, partitions: 0 }
     if (!isOpen && joining.steps === 0 && this.#endings.has(id)) {
       return this.#waiting.hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     }
@@ -484,25 +495,36 @@ export class TransactionCoordinator {
     if (joining.steps === 0) this.#joining.delete(id)
   }
 
-  #end (held: HeldRequest<EndTransaction>, requester: Requester, row: TransactionRow, out: Outbox, now: number): void {
+  #end (
+    held: HeldRequest<EndTransaction>,
+    requester: Requester,
+    metadata: TransactionMetadata,
+    out: Outbox,
+    now: number
+  ): void {
     const { request } = held
     const { isCommit, raisesEpoch, transactionalId: id } = request
-    if (requester === 'previous') return this.#endAgain(held, row, out, now)
-    if (row.phase !== 'open') {
-      const isRepeated = row.phase !== 'none' && isSame(row.writer, row.identity)
-        ? isCommit === row.isCommit
+    if (requester === 'previous') return this.#endAgain(held, metadata, out, now)
+    if (metadata.phase !== 'open') {
+      const isRepeated = metadata.phase !== 'none' && isSame(metadata.writer, metadata.identity)
+        ? isCommit === metadata.isCommit
         : !isCommit
-      if (!raisesEpoch && isRepeated) return this.#tellConfirmed(request, identified(request, row.identity!), out)
+      if (!raisesEpoch && isRepeated) return this.#tellConfirmed(request, identified(request, metadata.identity!), out)
       if (!raisesEpoch || isCommit) return this.#rejectConfirmed(request, ErrorCode.INVALID_TXN_STATE, out)
       // No transaction is open, so this abort only gives the producer a new epoch. It must wait until the previous
       // transaction's commit or abort record has reached all of its partitions.
       if (this.#endings.has(id)) return this.#waiting.hold(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, now)
     }
-    const succession = end(raisesEpoch ? 'raised' : 'same', row.identity!, row.previous, this.#config.epochMax)
+    const succession = end(
+      raisesEpoch ? 'raised' : 'same',
+      metadata.identity!,
+      metadata.previous,
+      this.#config.epochMax
+    )
     const next = succession.next ?? this.#newIdentity(id, out)
     if (next === undefined) return this.#waiting.hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
     this.#decideEnd(
-      row,
+      metadata,
       { ...succession, next, isCommit, cause: 'asked' },
       (committed, out) => {
         if (raisesEpoch) this.#fence.beginEpoch(request)
@@ -514,9 +536,9 @@ export class TransactionCoordinator {
   }
 
   /** Handles an end request from a producer that has not learned that its transaction has already ended. */
-  #endAgain (held: HeldRequest<EndTransaction>, row: TransactionRow, out: Outbox, now: number): void {
+  #endAgain (held: HeldRequest<EndTransaction>, metadata: TransactionMetadata, out: Outbox, now: number): void {
     const { request } = held
-    const { by, isCommit } = row.previous!
+    const { by, isCommit } = metadata.previous!
     if (by !== 'asked' && by !== 'timeout') return this.#rejectConfirmed(request, ErrorCode.PRODUCER_FENCED, out)
     if (isCommit !== request.isCommit) {
       return this.#rejectConfirmed(
@@ -525,21 +547,21 @@ export class TransactionCoordinator {
         out
       )
     }
-    if (row.identity === null) return this.#initialize(held, 'previous', row, out, now)
-    this.#tellConfirmed(request, identified(request, row.identity!), out)
+    if (metadata.identity === null) return this.#initialize(held, 'previous', metadata, out, now)
+    this.#tellConfirmed(request, identified(request, metadata.identity!), out)
   }
 
   // ---- Ending transactions
 
   #decideEnd (
-    row: TransactionRow,
+    metadata: TransactionMetadata,
     ending: Succession & { markerEpoch: number, isCommit: boolean, cause: EndCause },
     decided: (committed: boolean, out: Outbox) => void,
     out: Outbox,
     now: number
   ): void {
-    const { id, phase } = row
-    const number = phase === 'open' ? row.number : row.number + 1
+    const { id, phase } = metadata
+    const number = phase === 'open' ? metadata.number : metadata.number + 1
     this.#busy.decide(
       id,
       [{ kind: 'ending', id, number, ...ending, at: this.#options.wallMs(now) }],
@@ -547,7 +569,7 @@ export class TransactionCoordinator {
         decided(committed, out)
         if (!committed || phase !== 'open') return
         this.#endedCounts[ending.isCommit ? 'committed' : 'aborted']++
-        this.#endings.begin(this.#table.rows.get(id)!, out)
+        this.#endings.begin(this.#table.byId.get(id)!, out)
       },
       out,
       now
@@ -556,13 +578,13 @@ export class TransactionCoordinator {
 
   /** Called when every partition of the transaction has its commit or abort marker. */
   #ended (id: string, now: number): void {
-    this.#maintenance.ended(id, this.#table.rows.get(id)!.number, now)
+    this.#maintenance.ended(id, this.#table.byId.get(id)!.number, now)
     this.#waiting.release(id)
   }
 
-  #abortOverdue (row: TransactionRow, out: Outbox, now: number): void {
-    const succession = end('raised', row.identity!, row.previous, this.#config.epochMax)
-    this.#decideEnd(row, { ...succession, isCommit: false, cause: 'timeout' }, () => {}, out, now)
+  #abortOverdue (metadata: TransactionMetadata, out: Outbox, now: number): void {
+    const succession = end('raised', metadata.identity!, metadata.previous, this.#config.epochMax)
+    this.#decideEnd(metadata, { ...succession, isCommit: false, cause: 'timeout' }, () => {}, out, now)
   }
 
   #passDeadlines (out: Outbox, now: number): void {

@@ -26,11 +26,11 @@ import type {
 type Phase = 'none' | 'open' | 'ending' | 'ended'
 
 /** The estimated bytes per transactional id, without its name and partitions, and (below) per partition. */
-export const rowBytes = 400
+export const metadataBytes = 400
 export const participantBytes = 20
 
 /** A transactional id, with its newest transaction. */
-export interface TransactionRow extends Owners {
+export interface TransactionMetadata extends Owners {
   readonly id: string
   readonly timeoutMs: number
   /** The time of the last activity. */
@@ -49,7 +49,7 @@ export interface TransactionRow extends Owners {
 }
 
 type SavedIdentity = readonly [producerId: number, epoch: number] | null
-export type SavedRow = readonly [
+export type SavedMetadata = readonly [
   id: string,
   timeoutMs: number,
   at: number,
@@ -63,41 +63,41 @@ export type SavedRow = readonly [
   markerEpoch: number,
   participants: Participants
 ]
-type Snapshot = readonly [rows: readonly SavedRow[]]
+type Snapshot = readonly [byId: readonly SavedMetadata[]]
 
 export class TransactionTable implements StateMachine<TransactionEntry> {
   readonly form = 'transactions-1'
-  #rows = new Map<string, TransactionRow>()
+  #byId = new Map<string, TransactionMetadata>()
   #nameBytes = 0
   #participants = 0
 
-  get rows (): ReadonlyMap<string, TransactionRow> {
-    return this.#rows
+  get byId (): ReadonlyMap<string, TransactionMetadata> {
+    return this.#byId
   }
   /** The estimated size of the table. */
   get bytes (): number {
-    return this.#rows.size * rowBytes + this.#nameBytes + this.#participants * participantBytes
+    return this.#byId.size * metadataBytes + this.#nameBytes + this.#participants * participantBytes
   }
 
   apply (entry: TransactionEntry): void {
-    const row = this.#rows.get(entry.id)
+    const metadata = this.#byId.get(entry.id)
     switch (entry.kind) {
       case 'producer':
-        this.#initialize(row, entry)
+        this.#initialize(metadata, entry)
         break
       case 'joined':
-        if (row !== undefined) this.#join(row, entry)
+        if (metadata !== undefined) this.#join(metadata, entry)
         break
       case 'ending':
-        if (row !== undefined) this.#end(row, entry)
+        if (metadata !== undefined) this.#end(metadata, entry)
         break
       case 'ended':
-        if (row?.phase === 'ending' && row.number === entry.number) {
-          this.#put({ ...row, phase: 'ended', at: entry.at, participants: new ParticipantSet() })
+        if (metadata?.phase === 'ending' && metadata.number === entry.number) {
+          this.#put({ ...metadata, phase: 'ended', at: entry.at, participants: new ParticipantSet() })
         }
         break
       case 'gone':
-        if (row?.at === entry.at) this.#remove(row)
+        if (metadata?.at === entry.at) this.#remove(metadata)
         break
       default:
         unreachable(entry)
@@ -105,24 +105,25 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
   }
 
   snapshot (): Snapshot {
-    return [Array.from(this.#rows.values(), (row): SavedRow => [
-      row.id,
-      row.timeoutMs,
-      row.at,
-      saved(row.identity),
-      row.previous && [row.previous.producerId, row.previous.epoch, row.previous.by, row.previous.isCommit],
-      row.number,
-      row.phase,
-      saved(row.writer),
-      row.startedAt,
-      row.isCommit,
-      row.markerEpoch,
-      row.participants.list()
+    return [Array.from(this.#byId.values(), (metadata): SavedMetadata => [
+      metadata.id,
+      metadata.timeoutMs,
+      metadata.at,
+      saved(metadata.identity),
+      metadata.previous &&
+      [metadata.previous.producerId, metadata.previous.epoch, metadata.previous.by, metadata.previous.isCommit],
+      metadata.number,
+      metadata.phase,
+      saved(metadata.writer),
+      metadata.startedAt,
+      metadata.isCommit,
+      metadata.markerEpoch,
+      metadata.participants.list()
     ])]
   }
 
-  restore ([rows]: Snapshot): void {
-    for (const row of this.#rows.values()) this.#remove(row)
+  restore ([byId]: Snapshot): void {
+    for (const metadata of this.#byId.values()) this.#remove(metadata)
     for (
       const [
         id,
@@ -137,7 +138,7 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
         isCommit,
         markerEpoch,
         participants
-      ] of rows
+      ] of byId
     ) {
       this.#put({
         id,
@@ -161,10 +162,10 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
   checkInvariants (): void {
     let nameBytes = 0
     let participants = 0
-    for (const row of this.#rows.values()) {
-      checkRowInvariants(row)
-      nameBytes += row.id.length
-      participants += row.participants.count
+    for (const metadata of this.#byId.values()) {
+      checkMetadata(metadata)
+      nameBytes += metadata.id.length
+      participants += metadata.participants.count
     }
     assert(nameBytes === this.#nameBytes, 'the size of the names matches the rows')
     assert(participants === this.#participants, 'the total of participants matches the rows')
@@ -175,43 +176,47 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
    * the previous pair is already stored, its original reason is kept.
    */
   #initialize (
-    row: TransactionRow | undefined,
+    metadata: TransactionMetadata | undefined,
     { id, producerId, epoch, previous, timeoutMs, at }: ProducerInitialized
   ): void {
-    const isKept = row !== undefined && isSame(row.previous, previous)
+    const isKept = metadata !== undefined && isSame(metadata.previous, previous)
     this.#put({
       number: 0,
       writer: null,
       startedAt: -1,
       isCommit: false,
       markerEpoch: -1,
-      ...row,
+      ...metadata,
       id,
       timeoutMs,
       at,
       identity: { producerId, epoch },
-      previous: isKept ? row.previous : previous === null ? null : { ...previous, by: 'producer', isCommit: false },
+      previous: isKept
+        ? metadata.previous
+        : previous === null
+        ? null
+        : { ...previous, by: 'producer', isCommit: false },
       phase: 'none',
       participants: new ParticipantSet()
     })
   }
 
-  #join (row: TransactionRow, { number, topics, at }: PartitionsJoined): void {
-    if (number > row.number) {
+  #join (metadata: TransactionMetadata, { number, topics, at }: PartitionsJoined): void {
+    if (number > metadata.number) {
       this.#put({
-        ...row,
+        ...metadata,
         number,
         phase: 'open',
-        writer: row.identity,
+        writer: metadata.identity,
         startedAt: at,
         at,
         participants: new ParticipantSet(topics)
       })
-    } else if (number === row.number && row.phase === 'open') {
-      const { count } = row.participants
-      row.participants.add(topics)
-      this.#participants += row.participants.count - count
-      this.#put({ ...row, at })
+    } else if (number === metadata.number && metadata.phase === 'open') {
+      const { count } = metadata.participants
+      metadata.participants.add(topics)
+      this.#participants += metadata.participants.count - count
+      this.#put({ ...metadata, at })
     }
   }
 
@@ -219,38 +224,41 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
    * Applies the decision to commit or abort a transaction. If none is open, this records an empty transaction, whose
    * only effect is to change the producer's epoch or id.
    */
-  #end (row: TransactionRow, { number, isCommit, cause, markerEpoch, next, previous, at }: TransactionEnding): void {
-    const isNew = number > row.number
-    if (!isNew && (number !== row.number || row.phase !== 'open')) return
-    const isKept = isSame(row.previous, previous)
+  #end (
+    metadata: TransactionMetadata,
+    { number, isCommit, cause, markerEpoch, next, previous, at }: TransactionEnding
+  ): void {
+    const isNew = number > metadata.number
+    if (!isNew && (number !== metadata.number || metadata.phase !== 'open')) return
+    const isKept = isSame(metadata.previous, previous)
     this.#put({
-      ...row,
-      ...isNew ? { number, writer: row.identity, startedAt: at, participants: new ParticipantSet() } : {},
+      ...metadata,
+      ...isNew ? { number, writer: metadata.identity, startedAt: at, participants: new ParticipantSet() } : {},
       phase: isNew ? 'ended' : 'ending',
       identity: next,
-      previous: isKept ? row.previous : previous === null ? null : { ...previous, by: cause, isCommit },
+      previous: isKept ? metadata.previous : previous === null ? null : { ...previous, by: cause, isCommit },
       isCommit,
       markerEpoch,
       at
     })
   }
 
-  #put (row: TransactionRow): void {
-    const old = this.#rows.get(row.id)
-    this.#participants += row.participants.count - (old?.participants.count ?? 0)
-    if (old === undefined) this.#nameBytes += row.id.length
-    this.#rows.set(row.id, row)
+  #put (metadata: TransactionMetadata): void {
+    const old = this.#byId.get(metadata.id)
+    this.#participants += metadata.participants.count - (old?.participants.count ?? 0)
+    if (old === undefined) this.#nameBytes += metadata.id.length
+    this.#byId.set(metadata.id, metadata)
   }
 
-  #remove (row: TransactionRow): void {
-    this.#rows.delete(row.id)
-    this.#nameBytes -= row.id.length
-    this.#participants -= row.participants.count
+  #remove (metadata: TransactionMetadata): void {
+    this.#byId.delete(metadata.id)
+    this.#nameBytes -= metadata.id.length
+    this.#participants -= metadata.participants.count
   }
 }
 
-function checkRowInvariants (
-  { identity, previous, number, phase, writer, markerEpoch, participants }: TransactionRow
+function checkMetadata (
+  { identity, previous, number, phase, writer, markerEpoch, participants }: TransactionMetadata
 ): void {
   participants.checkInvariants()
   const isUnfinished = phase === 'open' || phase === 'ending'

@@ -1,34 +1,34 @@
-/** Works out from a replica's log and rows what waits for an upload, and what has expired. */
+/** Works out from a replica's log and extents what waits for an upload, and what has expired. */
 import type { ArchiveRequests, UploadedSegment } from '../../../storage/tiering/requests.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { expiryMsOf } from '../../../base/timing/dates.ts'
-import type { ArchiveRow } from '../../../protocol/domain/archive.ts'
+import type { ArchiveExtent } from '../../../protocol/domain/archive.ts'
 import { noneAborted } from '../../../storage/log/aborted-range.ts'
 import type { Expired } from '../../../storage/log/segments/retention.ts'
-import type { ArchiveParts } from './parts.ts'
+import type { ArchiveDependencies } from './dependencies.ts'
 
 /**
- * An upload extends the last row while that holds less than `1 / rows` of the archive, so the list grows far slower
- * than the archive. A row expires as a whole, so it spans about `1 / spans` of the retention at most.
+ * An upload extends the last extent while that holds less than `1 / extents` of the archive, so the list grows far
+ * slower than the archive. An extent expires as a whole, so it spans about `1 / spans` of the retention at most.
  */
-export const rowLimits = { rows: 1000, spans: 100, uploadedSegments: 256 } // lower in simulations
+export const extentLimits = { extents: 1000, spans: 100, uploadedSegments: 256 } // lower in simulations
 
-export const bytesOf = (rows: readonly ArchiveRow[]): number => rows.reduce((sum, { bytes }) => sum + bytes, 0)
+export const bytesOf = (extents: readonly ArchiveExtent[]): number => extents.reduce((sum, { bytes }) => sum + bytes, 0)
 
 /** Returns the partition's start as it will be when the deletions in progress have ended. */
-export function nextStart ({ replica: { log }, state: { archive, starts } }: ArchiveParts): number {
-  if (archive?.hasRows === true) return starts.last
+export function nextStart ({ replica: { log }, state: { archive, starts } }: ArchiveDependencies): number {
+  if (archive?.hasExtents === true) return starts.last
   return Math.max(starts.last, log.knownVisibleEnd(log.wantedStartOffset) ?? log.visibleEnd(log.wantedStartOffset))
 }
 
-const uploadStart = (parts: ArchiveParts): Offset =>
-  Math.max(nextStart(parts), parts.state.archive?.known.end ?? 0) as Offset
+const uploadStart = (dependencies: ArchiveDependencies): Offset =>
+  Math.max(nextStart(dependencies), dependencies.state.archive?.known.end ?? 0) as Offset
 
 /** Yields the closed segments that may hold messages which are not archived. */
-function* waitingSegments (parts: ArchiveParts) {
-  const { log } = parts.replica
+function* waitingSegments (dependencies: ArchiveDependencies) {
+  const { log } = dependencies.replica
   const { segments, closedEnd } = log
-  const first = log.skipHidden(uploadStart(parts))
+  const first = log.skipHidden(uploadStart(dependencies))
   for (let i = Math.max(0, segments.findLastIndex(({ base }) => base <= first)); segments[i]!.base < closedEnd; i++) {
     const [{ base, size }, { base: end, firstMs: closedMs }] = [segments[i]!, segments[i + 1]!]
     yield { base, end, size, closedMs, bytes: Math.ceil(size * (end - Math.max(base, first)) / (end - base)) }
@@ -36,20 +36,24 @@ function* waitingSegments (parts: ArchiveParts) {
 }
 
 /** Returns their size, which is an estimate if a part of the oldest is archived, and the date when that was closed. */
-export function backlogOf (parts: ArchiveParts): { readonly bytes: number, readonly closedMs: number } {
-  const waiting = [...waitingSegments(parts)]
+export function backlogOf (dependencies: ArchiveDependencies): { readonly bytes: number, readonly closedMs: number } {
+  const waiting = [...waitingSegments(dependencies)]
   return { bytes: waiting.reduce((sum, { bytes }) => sum + bytes, 0), closedMs: waiting[0]?.closedMs ?? Infinity }
 }
 
 /** Only segments below the last stable offset are uploaded, because an index must know how transactions ended. */
-export function planUpload (parts: ArchiveParts, folder: string, now: number): ArchiveRequests['upload'] | undefined {
-  const { replica, offsets, state: { archive, transactions } } = parts
+export function planUpload (
+  dependencies: ArchiveDependencies,
+  folder: string,
+  now: number
+): ArchiveRequests['upload'] | undefined {
+  const { replica, offsets, state: { archive, transactions } } = dependencies
   const stableEnd = transactions?.lastStableOffset(offsets.readableEnd) ?? offsets.readableEnd
-  const start = uploadStart(parts)
-  const { retentionMs, retentionBytes } = parts.limits()
-  let roomBytes = retentionBytes < 0 ? Infinity : retentionBytes / rowLimits.spans
+  const start = uploadStart(dependencies)
+  const { retentionMs, retentionBytes } = dependencies.limits()
+  let roomBytes = retentionBytes < 0 ? Infinity : retentionBytes / extentLimits.spans
   const segments: UploadedSegment[] = []
-  for (const { base, end, size } of waitingSegments(parts).take(rowLimits.uploadedSegments)) {
+  for (const { base, end, size } of waitingSegments(dependencies).take(extentLimits.uploadedSegments)) {
     if (end > stableEnd || roomBytes < 0) break
     roomBytes -= size
     const first = Math.max(base, start, replica.log.logStartOffset)
@@ -61,37 +65,41 @@ export function planUpload (parts: ArchiveParts, folder: string, now: number): A
     })
   }
   if (segments.length === 0) return undefined
-  const rows = archive?.committed.rows ?? []
-  const last = rows.at(-1)
+  const extents = archive?.committed.rows ?? []
+  const last = extents.at(-1)
   return {
     folder,
     directory: replica.log.directory,
     segments,
     start,
-    extended: last?.end === start && last.bytes * rowLimits.rows < bytesOf(rows) ? last : undefined,
-    spanMs: retentionMs < 0 ? Infinity : retentionMs / rowLimits.spans,
-    wallMs: parts.wallMs(now)
+    extended: last?.end === start && last.bytes * extentLimits.extents < bytesOf(extents) ? last : undefined,
+    spanMs: retentionMs < 0 ? Infinity : retentionMs / extentLimits.spans,
+    wallMs: dependencies.wallMs(now)
   }
 }
 
 /** Returns the local bytes that `retention.bytes` counts. It omits a partly archived segment, so none counts twice. */
-export function unarchivedBytes ({ replica, state, pending }: ArchiveParts): number {
+export function unarchivedBytes ({ replica, state, pending }: ArchiveDependencies): number {
   const end = state.archive?.known.end ?? 0
   const bytes = replica.log.readableSegments.reduce((sum, { base, size }) => base >= end ? sum + size : sum, 0)
   return Math.max(0, bytes - pending.hiddenBytes)
 }
 
-/** Returns the rows that exceed the topic's retention, as far as they end at or below `endMax`. */
-export function expiredRows (parts: ArchiveParts, now: number, endMax = Infinity): Expired & { readonly end: number } {
-  const { archive, starts } = parts.state
-  const rows = archive?.known.rows.filter(({ end }) => end > starts.last) ?? []
-  const { retentionMs, retentionBytes } = parts.limits()
+/** Returns the extents that exceed the topic's retention, as far as they end at or below `endMax`. */
+export function expiredExtents (
+  dependencies: ArchiveDependencies,
+  now: number,
+  endMax = Infinity
+): Expired & { readonly end: number } {
+  const { archive, starts } = dependencies.state
+  const extents = archive?.known.rows.filter(({ end }) => end > starts.last) ?? []
+  const { retentionMs, retentionBytes } = dependencies.limits()
   // A timestamp beyond an estimated date may be true, whereas the time of its file is not.
-  const wallMs = parts.isDateEstimated?.() === true ? Infinity : parts.wallMs(now)
-  const oldestMs = expiryMsOf(parts, now, retentionMs) - retentionMs
-  const totalBytes = bytesOf(rows) + unarchivedBytes(parts)
+  const wallMs = dependencies.isDateEstimated?.() === true ? Infinity : dependencies.wallMs(now)
+  const oldestMs = expiryMsOf(dependencies, now, retentionMs) - retentionMs
+  const totalBytes = bytesOf(extents) + unarchivedBytes(dependencies)
   const expired = { end: starts.last, segments: 0, bytes: 0, tooOld: 0 }
-  for (const { end, bytes, maxTimestamp, newestMs } of rows) {
+  for (const { end, bytes, maxTimestamp, newestMs } of extents) {
     // A timestamp seemed to lie in the future if the uploader's clock was behind, so it counts once it is in the past.
     const isOld = retentionMs >= 0 && Math.max(newestMs, maxTimestamp <= wallMs ? maxTimestamp : -1) < oldestMs
     const isTooMuch = retentionBytes >= 0 && totalBytes - expired.bytes - bytes >= retentionBytes

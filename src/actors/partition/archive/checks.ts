@@ -1,6 +1,6 @@
 /**
- * Compares a replica's rows with the store, has lost objects stored again, and remembers the losses that remain. The
- * leader checks all rows, and a follower those of which it has files.
+ * Compares a replica's extents with the store, has lost objects stored again, and remembers the losses that remain. The
+ * leader checks all extents, and a follower those of which it has files.
  */
 import type { ArchiveFailure, ArchiveRequests, CheckDepth, RunArchiveJob } from '../../../storage/tiering/requests.ts'
 import { backOffMs } from '../../../base/back-off.ts'
@@ -9,7 +9,7 @@ import { archiveRepairLevel } from '../../../protocol/domain/versions.ts'
 import {
   type ArchiveCheck,
   type ArchiveLoss,
-  type ArchiveRow,
+  type ArchiveExtent,
   type CheckStep,
   endInName,
   partitionFolder,
@@ -17,13 +17,13 @@ import {
 } from '../../../protocol/domain/archive.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { type ArchiveDone, JobSlot } from './job-slot.ts'
-import type { ArchiveParts } from './parts.ts'
+import type { ArchiveDependencies } from './dependencies.ts'
 
 /** Tests and simulations lower these. */
 export const checkLimits = {
   intervalMs: 24 * 3_600_000,
-  /** The most rows of one job, and of one retry. */
-  rows: 250,
+  /** The most extents of one job, and of one retry. */
+  extents: 250,
   retry: { firstMs: 5000, msMax: 600_000 },
   reportedLosses: 1000
 }
@@ -33,9 +33,9 @@ const depths: readonly CheckDepth[] = ['names', 'sizes', 'bytes']
 export class Checks extends JobSlot<'check'> {
   /** Is called when doubted objects have turned out to be intact, perhaps because their index has changed. */
   onIntact = (): void => {}
-  readonly #parts: ArchiveParts
+  readonly #dependencies: ArchiveDependencies
   readonly #wake: () => void
-  /** These two know a row by its start, which stays when an upload extends it. */
+  /** These two know an extent by its start, which stays when an upload extends it. */
   readonly #due = new Map<number, { readonly depth: CheckDepth, readonly doubted: string | undefined }>()
   readonly #losses = new Map<number, readonly ArchiveLoss[]>()
   #folder = ''
@@ -48,56 +48,58 @@ export class Checks extends JobSlot<'check'> {
   #hasTried = false
   #hasTimer = false
 
-  constructor (parts: ArchiveParts, run: RunArchiveJob, wake: () => void) {
+  constructor (dependencies: ArchiveDependencies, run: RunArchiveJob, wake: () => void) {
     super('check', run)
-    this.#parts = parts
+    this.#dependencies = dependencies
     this.#wake = wake
   }
 
-  get #rows (): readonly ArchiveRow[] {
-    const { state, offsets: { unloggedEnd } } = this.#parts
-    const rows = state.archive?.known.rows ?? []
-    return unloggedEnd === 0 ? rows : rows.filter(({ end }) => end > unloggedEnd)
+  get #extents (): readonly ArchiveExtent[] {
+    const { state, offsets: { unloggedEnd } } = this.#dependencies
+    const extents = state.archive?.known.rows ?? []
+    return unloggedEnd === 0 ? extents : extents.filter(({ end }) => end > unloggedEnd)
   }
 
-  /** A lost index counts until its whole row has expired. */
-  #lossesAbove (start = this.#parts.state.starts.last): IteratorObject<ArchiveLoss> {
+  /** A lost index counts until its whole extent has expired. */
+  #lossesAbove (start = this.#dependencies.state.starts.last): IteratorObject<ArchiveLoss> {
     return this.#losses.values().flatMap(losses => losses).filter(({ name }) => endInName(name) > start)
   }
 
   get loss (): ArchiveFailure | undefined {
-    const loss = this.#lossesAbove().find(({ isDeleted }) => isDeleted !== true || this.#parts.replica.readable)
+    const loss = this.#lossesAbove().find(({ isDeleted }) => isDeleted !== true || this.#dependencies.replica.readable)
     return loss && { problem: 'missing', message: loss.message }
   }
 
   /** Returns how far no object is lost or doubted, from `start` on. */
   intactEnd (start: number): number {
-    const doubted = this.#rows.find(row => row.end > start && this.#due.get(row.start)?.doubted !== undefined)
+    const doubted = this.#extents.find(extent =>
+      extent.end > start && this.#due.get(extent.start)?.doubted !== undefined
+    )
     return this.#lossesAbove(start).reduce(
       (end, { name }) => Math.min(end, partsOfName(name)!.start),
       doubted?.start ?? Infinity
     )
   }
 
-  /** Has an object checked if a read or a look has found it in another state than the last check. */
+  /** Has an object checked if a read or an existence check has found it in another state than the last check. */
   note (name: string, isLost: boolean): void {
     if (!isLost && this.#losses.size === 0) return
     const end = endInName(name)
-    const row = this.#rows.find(row => row.start < end && end <= row.end)
-    if (row === undefined || this.#due.get(row.start)?.doubted !== undefined) return
-    if (isLost === (this.#losses.get(row.start) ?? []).some(loss => loss.name === name)) return
-    this.#want(row.start, 'sizes', name)
+    const extent = this.#extents.find(extent => extent.start < end && end <= extent.end)
+    if (extent === undefined || this.#due.get(extent.start)?.doubted !== undefined) return
+    if (isLost === (this.#losses.get(extent.start) ?? []).some(loss => loss.name === name)) return
+    this.#want(extent.start, 'sizes', name)
     this.#wake()
   }
 
-  want (rows: readonly ArchiveRow[]): void {
-    for (const { start } of rows) this.#want(start, 'sizes')
+  want (extents: readonly ArchiveExtent[]): void {
+    for (const { start } of extents) this.#want(start, 'sizes')
   }
 
   /** Wraps the downloads of indexes and chunks, in order to {@link note} their outcomes. */
   watchReads (run: RunArchiveJob): RunArchiveJob {
     return async (job, request) => {
-      const read = request as ArchiveRequests['index' | 'thaw']
+      const read = request as ArchiveRequests['index' | 'download']
       const outcome = await run(job, request)
       const isLost = outcome.failure?.problem === 'missing'
       if (isLost || outcome.failure === undefined) this.note('chunk' in read ? read.chunk.name : read.row.index, isLost)
@@ -114,7 +116,7 @@ export class Checks extends JobSlot<'check'> {
     }
     return {
       folder: this.#folder,
-      leads: this.#parts.replica.readable,
+      leads: this.#dependencies.replica.readable,
       dueRows: this.#due.size,
       repaired: this.#repaired,
       error: this.#hasTried && this.state === 'pausing' ? this.failure?.message ?? null : null,
@@ -129,7 +131,7 @@ export class Checks extends JobSlot<'check'> {
   }
 
   step (folder: string, out: Outbox, now: number): void {
-    const { replica, state: { starts } } = this.#parts
+    const { replica, state: { starts } } = this.#dependencies
     if (folder !== this.#folder || starts.committed !== this.#start) this.#forget(folder)
     // A new leader cannot know when the last check was, nor what it has found.
     if (now >= this.#checkAt || (replica.readable && replica.term !== this.#ledTerm)) {
@@ -139,10 +141,10 @@ export class Checks extends JobSlot<'check'> {
     }
     if (now >= this.#retry.at) {
       this.#retry = { at: Infinity, count: this.#retry.count + 1 }
-      for (const start of this.#losses.keys().take(checkLimits.rows)) this.#want(start, 'sizes')
+      for (const start of this.#losses.keys().take(checkLimits.extents)) this.#want(start, 'sizes')
     }
     if (this.#due.size === 0) this.rest()
-    else if (this.isWaiting && this.#parts.isConfirmed(out, now)) this.confirmed(out)
+    else if (this.isWaiting && this.#dependencies.isConfirmed(out, now)) this.confirmed(out)
     // An idle partition's next step is far away, and a reader may be waiting for a retry or a failed confirmation.
     if (this.#hasTimer || !(this.isWaiting || this.#losses.size > 0)) return
     this.#hasTimer = true
@@ -151,7 +153,7 @@ export class Checks extends JobSlot<'check'> {
 
   /** A check waits for current settings, or a broker that was away could upload a topic that has been deleted. */
   get isWaiting (): boolean {
-    const { limits, topicId, partition } = this.#parts
+    const { limits, topicId, partition } = this.#dependencies
     return this.state === 'free' && this.#due.size > 0 &&
       this.#folder === partitionFolder(topicId, limits().archive?.generation ?? 0, partition)
   }
@@ -160,20 +162,20 @@ export class Checks extends JobSlot<'check'> {
     if (this.isWaiting) this.#check(out)
   }
 
-  /** Forgets the rows that are gone. A deletion may also have removed what kept the first row from its repair. */
+  /** Forgets the extents that are gone. A deletion may also have removed what kept the first extent from its repair. */
   #forget (folder: string): void {
-    const first = folder === this.#folder ? this.#rows[0]?.start ?? Infinity : Infinity
+    const first = folder === this.#folder ? this.#extents[0]?.start ?? Infinity : Infinity
     for (const map of [this.#due, this.#losses]) {
       for (const start of map.keys()) if (start < first) map.delete(start)
     }
     if (this.#losses.has(first)) this.#want(first, 'sizes')
     this.#folder = folder
-    this.#start = this.#parts.state.starts.committed
+    this.#start = this.#dependencies.state.starts.committed
   }
 
   #wantAll (depth: CheckDepth): void {
-    const { readable, log } = this.#parts.replica
-    for (const { start, end } of this.#rows) {
+    const { readable, log } = this.#dependencies.replica
+    for (const { start, end } of this.#extents) {
       if (this.#losses.has(start)) this.#want(start, 'sizes')
       if (readable || end > log.visibleStart) this.#want(start, depth)
     }
@@ -185,19 +187,21 @@ export class Checks extends JobSlot<'check'> {
     this.#due.set(start, { depth: depths.findLast(one => one === depth || one === earlier)!, doubted })
   }
 
-  /** The newest rows come first: local files wait for them, and they tell how the transactions of older ones ended. */
+  /**
+   * The newest extents come first: local files wait for them, and they tell how the transactions of older ones ended.
+   */
   #check (out: Outbox): void {
-    const { replica: { log, readable }, state, offsets, removeFiles } = this.#parts
-    const due = this.#rows.filter(({ start }) => this.#due.has(start)).reverse()
+    const { replica: { log, readable }, state, offsets, removeFiles } = this.#dependencies
+    const due = this.#extents.filter(({ start }) => this.#due.has(start)).reverse()
     if (due.length === 0) {
-      // The entries of these rows were truncated.
+      // The entries of these extents were truncated.
       for (const start of this.#due.keys()) this.#losses.delete(start)
       return this.#due.clear()
     }
     const [folder, { depth }] = [this.#folder, this.#due.get(due[0]!.start)!]
-    const rows = due.filter(({ start }) => this.#due.get(start)!.depth === depth).slice(0, checkLimits.rows)
-    const wanted = rows.map(({ start }) => this.#due.get(start))
-    const doubts = rows.map(({ start }) =>
+    const extents = due.filter(({ start }) => this.#due.get(start)!.depth === depth).slice(0, checkLimits.extents)
+    const wanted = extents.map(({ start }) => this.#due.get(start))
+    const doubts = extents.map(({ start }) =>
       (this.#losses.get(start) ?? []).map(({ name }) => name).concat(this.#due.get(start)!.doubted ?? [])
     )
     const doubted = doubts.flat()
@@ -208,25 +212,29 @@ export class Checks extends JobSlot<'check'> {
     const start = Math.max(state.starts.committed, offsets.unloggedEnd)
     const range = { start, end: Infinity, localStart: log.visibleStart }
     const mayRepair = readable || offsets.featureLevel >= archiveRepairLevel
-    const sources = { mayRepair, allRows: this.#rows, directory: log.directory, segments }
+    const sources = { mayRepair, allExtents: this.#extents, directory: log.directory, segments }
     this.#hasTried = true
-    this.start({ folder, rows, depth, doubted, ...range, ...sources }, out, ({ losses, repaired }, out, now) => {
-      if (folder !== this.#folder) return
-      this.#repaired += repaired.length
-      for (const [at, left] of losses.entries()) this.#checked(rows[at]!, left, wanted[at])
-      // A job may end before its last row.
-      const isBetter = doubts.slice(0, losses.length).flat().length > losses.flat().length
-      const count = isBetter ? 0 : this.#retry.count
-      if (this.#losses.size === 0) this.#retry = { at: Infinity, count: 0 }
-      else this.#retry = { at: Math.min(this.#retry.at, now + backOffMs(checkLimits.retry, count + 1)), count }
-      if (!isBetter) return
-      this.onIntact()
-      removeFiles(out, now)
-    })
+    this.start(
+      { folder, rows: extents, depth, doubted, ...range, ...sources },
+      out,
+      ({ losses, repaired }, out, now) => {
+        if (folder !== this.#folder) return
+        this.#repaired += repaired.length
+        for (const [at, left] of losses.entries()) this.#checked(extents[at]!, left, wanted[at])
+        // A job may end before its last extent.
+        const isBetter = doubts.slice(0, losses.length).flat().length > losses.flat().length
+        const count = isBetter ? 0 : this.#retry.count
+        if (this.#losses.size === 0) this.#retry = { at: Infinity, count: 0 }
+        else this.#retry = { at: Math.min(this.#retry.at, now + backOffMs(checkLimits.retry, count + 1)), count }
+        if (!isBetter) return
+        this.onIntact()
+        removeFiles(out, now)
+      }
+    )
   }
 
-  #checked ({ start }: ArchiveRow, losses: readonly ArchiveLoss[], wanted: object | undefined): void {
-    // The row goes to the map's end, so that all take turns at the retries.
+  #checked ({ start }: ArchiveExtent, losses: readonly ArchiveLoss[], wanted: object | undefined): void {
+    // The extent goes to the map's end, so that all take turns at the retries.
     this.#losses.delete(start)
     if (losses.length > 0 && this.#due.has(start)) this.#losses.set(start, losses)
     if (this.#due.get(start) === wanted) this.#due.delete(start)

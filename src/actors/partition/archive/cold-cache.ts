@@ -39,16 +39,16 @@ export const coldLimits = {
    */
   finishedBytesMax: 32 << 20,
   indexBytesMax: 16 << 20,
-  /** Thawed files leave this much of the disk free, which is more than a leader needs to accept producers. */
+  /** Downloaded files leave this much of the disk free, which is more than a leader needs to accept producers. */
   freeBytesMin: 320 << 20,
   /** DeleteRecords waits this long for a chunk, and then does without it. */
   deletionMs: 2000,
-  /** The age of a message waits this long for an index, and then comes from the row. */
+  /** The age of a message waits this long for an index, and then comes from the extent. */
   datingMs: 2000,
   searchMs: 5000
 }
 
-export interface CachePorts {
+export interface CacheIo {
   readonly clock: Clock
   every(periodMs: number, callback: () => void): () => void
 }
@@ -95,7 +95,7 @@ export class ColdCache<Value> {
   /** The cache exceeds this only with a single entry, or until entries may go after it was lowered. */
   bytesMax: number
   bytes = 0
-  readonly #ports: CachePorts
+  readonly #io: CacheIo
   readonly #entryBytesMin: number
   readonly #entries = new Map<string, CacheEntry<Value>>()
   readonly #lanes = new Map<string, Set<CacheEntry<Value>>>()
@@ -104,8 +104,8 @@ export class ColdCache<Value> {
   #loadingCount = 0
   #stopTicks: (() => void) | undefined
 
-  constructor (ports: CachePorts, bytesMax: number) {
-    this.#ports = ports
+  constructor (io: CacheIo, bytesMax: number) {
+    this.#io = io
     this.bytesMax = bytesMax
     this.#entryBytesMin = Math.ceil(bytesMax / coldLimits.entriesMax)
   }
@@ -167,7 +167,7 @@ export class ColdCache<Value> {
   }
 
   get #now (): number {
-    return this.#ports.clock.monotonicMs()
+    return this.#io.clock.monotonicMs()
   }
 
   #queue (entry: CacheEntry<Value>): void {
@@ -176,7 +176,7 @@ export class ColdCache<Value> {
     entry.usedAt = this.#now
     this.#entries.set(key, entry)
     this.#lanes.set(lane, (this.#lanes.get(lane) ?? new Set()).add(entry))
-    this.#stopTicks ??= this.#ports.every(coldLimits.tickMs, () => this.#tick())
+    this.#stopTicks ??= this.#io.every(coldLimits.tickMs, () => this.#tick())
     this.#startDownloads()
   }
 

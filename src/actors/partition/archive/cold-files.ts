@@ -1,5 +1,5 @@
 /**
- * The thawed chunks and the indexes that the partitions of one thread share. All threads' files lie in one folder.
+ * The downloaded chunks and the indexes that the partitions of one thread share. All threads' files lie in one folder.
  * Their numbers never repeat, so a read of an evicted file finds none, and a late download disturbs no partition.
  */
 import type { RunArchiveJob } from '../../../storage/tiering/requests.ts'
@@ -9,9 +9,9 @@ import { AbortedRanges } from '../../../storage/log/aborted-ranges.ts'
 import type { TimestampFound, TimestampPlan } from '../../../storage/log/reading/timestamp-search.ts'
 import { Segment, segmentPath } from '../../../storage/log/segments/segment.ts'
 import { VisibleSpans } from '../../../storage/log/visible-spans.ts'
-import { type CachePorts, ColdCache, coldLimits } from './cold-cache.ts'
+import { type CacheIo, ColdCache, coldLimits } from './cold-cache.ts'
 
-export interface ColdFilesOptions extends CachePorts {
+export interface ColdFilesOptions extends CacheIo {
   readonly directory: string
   /** The limit for the files of all threads. */
   readonly bytesMax: number
@@ -25,7 +25,7 @@ export interface ColdFilesOptions extends CachePorts {
   onSize(bytes: number): void
 }
 
-export interface ThawedChunk {
+export interface DownloadedChunk {
   /** The file is named like a segment with this base. */
   readonly number: Offset
   readonly segment: Segment
@@ -35,7 +35,7 @@ export interface ThawedChunk {
 
 export class ColdFiles {
   readonly options: ColdFilesOptions
-  readonly chunks: ColdCache<ThawedChunk>
+  readonly chunks: ColdCache<DownloadedChunk>
   readonly indexes: ColdCache<readonly ArchiveChunk[]>
   /** Resolves when all evicted files are gone. */
   removals = Promise.resolve()
@@ -50,12 +50,12 @@ export class ColdFiles {
     this.indexes = new ColdCache(options, coldLimits.indexBytesMax)
   }
 
-  async thaw (run: RunArchiveJob, folder: string, chunk: ArchiveChunk): Promise<ThawedChunk | undefined> {
+  async download (run: RunArchiveJob, folder: string, chunk: ArchiveChunk): Promise<DownloadedChunk | undefined> {
     const { directory, thread, threads } = this.options
     const number = this.#count++ * threads + thread as Offset
     // The new file takes the space of the evicted ones.
     await this.removals
-    const { result, failure } = await run('thaw', { folder, chunk, path: segmentPath(directory, number, 'log') })
+    const { result, failure } = await run('download', { folder, chunk, path: segmentPath(directory, number, 'log') })
     if (result === undefined) {
       if (failure.problem === 'local') this.chunks.bytesMax = 0
       this.#remove(number)
@@ -73,7 +73,7 @@ export class ColdFiles {
     return { number, segment, spans: new VisibleSpans(result.spans), aborted: AbortedRanges.from(result.aborted) }
   }
 
-  discard ({ number, segment }: ThawedChunk): void {
+  discard ({ number, segment }: DownloadedChunk): void {
     this.#bytes -= segment.size
     this.options.onSize(this.#bytes)
     this.#remove(number)

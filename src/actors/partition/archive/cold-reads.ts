@@ -2,13 +2,13 @@
 import type { RunArchiveJob } from '../../../storage/tiering/requests.ts'
 import { partitionPoint } from '../../../base/collections/partition-point.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { type ArchiveChunk, type ArchiveRow, partitionFolder } from '../../../protocol/domain/archive.ts'
+import { type ArchiveChunk, type ArchiveExtent, partitionFolder } from '../../../protocol/domain/archive.ts'
 import { abortedRangesMax, noneAborted } from '../../../storage/log/aborted-range.ts'
 import { planRead, type ReadPlan } from '../../../storage/log/reading/read-plan.ts'
 import { type CacheEntry, type CacheOwner, coldLimits, type Download } from './cold-cache.ts'
-import type { ColdFiles, ThawedChunk } from './cold-files.ts'
+import type { ColdFiles, DownloadedChunk } from './cold-files.ts'
 import { ColdSearches } from './cold-searches.ts'
-import type { ArchiveParts } from './parts.ts'
+import type { ArchiveDependencies } from './dependencies.ts'
 
 /** The memory for one chunk of an index. */
 const listedChunkBytes = 300
@@ -17,18 +17,18 @@ export class ColdReads implements CacheOwner {
   readonly searches: ColdSearches
   /** Tells the partition to look at its waiting fetches. */
   onProgress = (): void => {}
-  readonly #parts: ArchiveParts
+  readonly #dependencies: ArchiveDependencies
   readonly #run: RunArchiveJob
   readonly #files: ColdFiles
   /** The chunks whose latest plan may reach their end, with the offsets at which the reader then continues. */
-  readonly #ending = new Map<CacheEntry<ThawedChunk>, { readonly from: number, readonly to: number }>()
+  readonly #ending = new Map<CacheEntry<DownloadedChunk>, { readonly from: number, readonly to: number }>()
 
-  constructor (parts: ArchiveParts, run: RunArchiveJob, files: ColdFiles) {
-    this.#parts = parts
+  constructor (dependencies: ArchiveDependencies, run: RunArchiveJob, files: ColdFiles) {
+    this.#dependencies = dependencies
     this.#run = run
     this.#files = files
-    this.searches = new ColdSearches(parts, files, {
-      index: row => this.#wantIndex(row),
+    this.searches = new ColdSearches(dependencies, files, {
+      index: extent => this.#wantIndex(extent),
       chunk: chunk => files.chunks.want(this.#downloadOf(chunk, 0))
     })
   }
@@ -47,14 +47,14 @@ export class ColdReads implements CacheOwner {
     return true
   }
 
-  /** Returns undefined until the chunk is thawed. */
+  /** Returns undefined until the chunk is downloaded. */
   plan (offset: Offset, bytesMax: number, readableEnd: Offset, committedOnly: boolean): ReadPlan | undefined {
     const chunk = this.#chunkAt(offset)
     if (chunk === undefined) return undefined
     const entry = this.#files.chunks.want(this.#downloadOf(chunk, bytesMax))
     if (entry.value === undefined) return undefined
     const { number, segment, spans, aborted } = entry.value
-    const coldEnd = Math.min(chunk.end, readableEnd, this.#parts.replica.log.visibleStart) as Offset
+    const coldEnd = Math.min(chunk.end, readableEnd, this.#dependencies.replica.log.visibleStart) as Offset
     const { ranges, end } = committedOnly
       ? aborted.touching(offset, coldEnd, abortedRangesMax)
       : { ranges: noneAborted, end: coldEnd }
@@ -72,7 +72,9 @@ export class ColdReads implements CacheOwner {
   /** Frees the chunk that a reader has left, if that reader is the last to have used it. */
   reached (position: number): void {
     for (const [entry, { from, to }] of this.#ending) {
-      if (entry.status === 'ready' && (position > to || this.#parts.replica.log.skipHidden(position) < from)) continue
+      if (entry.status === 'ready' && (position > to || this.#dependencies.replica.log.skipHidden(position) < from)) {
+        continue
+      }
       this.#ending.delete(entry)
       this.#files.chunks.finish(entry)
     }
@@ -95,7 +97,7 @@ export class ColdReads implements CacheOwner {
   }
 
   get #folder (): string {
-    const { topicId, state, partition } = this.#parts
+    const { topicId, state, partition } = this.#dependencies
     return partitionFolder(topicId, state.archive!.known.generation, partition)
   }
 
@@ -106,8 +108,8 @@ export class ColdReads implements CacheOwner {
   }
 
   #indexAt (offset: number): CacheEntry<readonly ArchiveChunk[]> | undefined {
-    const row = holding(this.#parts.state.archive?.known.rows ?? [], offset)
-    return row && this.#wantIndex(row)
+    const extent = holding(this.#dependencies.state.archive?.known.rows ?? [], offset)
+    return extent && this.#wantIndex(extent)
   }
 
   #chunkAt (offset: number): ArchiveChunk | undefined {
@@ -116,63 +118,65 @@ export class ColdReads implements CacheOwner {
 
   #readAhead ({ end }: ArchiveChunk): void {
     const { chunks, indexes } = this.#files
-    const rows = this.#ahead(this.#parts.state.archive!.known.rows, end, 2).map(row => this.#indexDownloadOf(row))
+    const extents = this.#ahead(this.#dependencies.state.archive!.known.rows, end, 2).map(extent =>
+      this.#indexDownloadOf(extent)
+    )
     const listed: ArchiveChunk[] = []
-    for (const { key } of rows) {
+    for (const { key } of extents) {
       const index = indexes.peek(key)
       if (index === undefined) break
       listed.push(...this.#ahead(index, end))
     }
     for (const chunk of this.#ahead(listed, end)) chunks.wantAhead(this.#downloadOf(chunk, Infinity))
-    for (const row of rows) indexes.wantAhead(row)
+    for (const extent of extents) indexes.wantAhead(extent)
   }
 
   /** Returns the ranges from `offset` on that lie within `factor` times the limits for reading ahead. */
-  #ahead<Range extends ArchiveRow | ArchiveChunk> (ranges: readonly Range[], offset: number, factor = 1): Range[] {
+  #ahead<Range extends ArchiveExtent | ArchiveChunk> (ranges: readonly Range[], offset: number, factor = 1): Range[] {
     const first = partitionPoint(ranges.length, index => ranges[index]!.end <= offset)
     const taken: Range[] = []
     let roomBytes = factor * coldLimits.aheadBytes
     for (const range of ranges.slice(first, first + factor * coldLimits.aheadChunks)) {
-      if (roomBytes <= 0 || Math.max(range.start, offset) >= this.#parts.replica.log.visibleStart) break
+      if (roomBytes <= 0 || Math.max(range.start, offset) >= this.#dependencies.replica.log.visibleStart) break
       taken.push(range)
-      // The row that the reader is in may be nearly finished, however large it is.
+      // The extent that the reader is in may be nearly finished, however large it is.
       if (range.start >= offset) roomBytes -= range.bytes
     }
     return taken
   }
 
-  #wantIndex (row: ArchiveRow): CacheEntry<readonly ArchiveChunk[]> {
-    return this.#files.indexes.want(this.#indexDownloadOf(row))
+  #wantIndex (extent: ArchiveExtent): CacheEntry<readonly ArchiveChunk[]> {
+    return this.#files.indexes.want(this.#indexDownloadOf(extent))
   }
 
-  #indexDownloadOf (row: ArchiveRow): Download<readonly ArchiveChunk[]> {
+  #indexDownloadOf (extent: ArchiveExtent): Download<readonly ArchiveChunk[]> {
     const folder = this.#folder
     return {
-      key: folder + row.index,
+      key: folder + extent.index,
       owner: this,
-      lane: this.#parts.topicId,
+      lane: this.#dependencies.topicId,
       bytes: 0,
-      load: () => this.#run('index', { folder, row }).then(({ result }) => result),
+      load: () => this.#run('index', { folder, row: extent }).then(({ result }) => result),
       measure: chunks => chunks.reduce((sum, { aborting }) => sum + listedChunkBytes + 8 * aborting.length, 0)
     }
   }
 
-  #downloadOf (chunk: ArchiveChunk, bytesMax: number): Download<ThawedChunk> {
+  #downloadOf (chunk: ArchiveChunk, bytesMax: number): Download<DownloadedChunk> {
     const isGlance = bytesMax <= coldLimits.glanceBytes
     const folder = this.#folder
     return {
       key: folder + chunk.name,
       owner: this,
-      lane: isGlance ? 'glances' : this.#parts.topicId,
+      lane: isGlance ? 'glances' : this.#dependencies.topicId,
       isGlance,
       bytes: chunk.bytes,
-      load: () => this.#files.thaw(this.#run, folder, chunk),
-      discard: thawed => this.#files.discard(thawed)
+      load: () => this.#files.download(this.#run, folder, chunk),
+      discard: downloaded => this.#files.discard(downloaded)
     }
   }
 }
 
-function holding<Range extends ArchiveRow | ArchiveChunk> (
+function holding<Range extends ArchiveExtent | ArchiveChunk> (
   ranges: readonly Range[],
   offset: number
 ): Range | undefined {

@@ -8,7 +8,7 @@
  */
 import { BoundedMap } from '../../../base/collections/bounded.ts'
 import type { Offset } from '../../../base/ids.ts'
-import type { ArchiveChunk, ArchiveRow } from '../../../protocol/domain/archive.ts'
+import type { ArchiveChunk, ArchiveExtent } from '../../../protocol/domain/archive.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import {
   planTimestampSearch,
@@ -18,8 +18,8 @@ import {
 import { segmentPath } from '../../../storage/log/segments/segment.ts'
 import { baseOffsetOf, isHidden, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
 import { type CacheEntry, coldLimits } from './cold-cache.ts'
-import type { ColdFiles, ThawedChunk } from './cold-files.ts'
-import type { ArchiveParts } from './parts.ts'
+import type { ColdFiles, DownloadedChunk } from './cold-files.ts'
+import type { ArchiveDependencies } from './dependencies.ts'
 
 const runningMax = 1000
 const rememberedMax = 8
@@ -32,8 +32,8 @@ export interface SearchResult {
 }
 
 interface Downloads {
-  index(row: ArchiveRow): CacheEntry<readonly ArchiveChunk[]>
-  chunk(chunk: ArchiveChunk): CacheEntry<ThawedChunk>
+  index(extent: ArchiveExtent): CacheEntry<readonly ArchiveChunk[]>
+  chunk(chunk: ArchiveChunk): CacheEntry<DownloadedChunk>
 }
 
 /** A search of the offsets that only the archive has. */
@@ -48,7 +48,7 @@ interface Search {
 class NotYet extends Error {}
 
 export class ColdSearches {
-  readonly #parts: ArchiveParts
+  readonly #dependencies: ArchiveDependencies
   readonly #files: ColdFiles
   readonly #downloads: Downloads
   /** Some clients repeat a request for all partitions if one was late. Their chunks may not fit into the cache. */
@@ -57,15 +57,15 @@ export class ColdSearches {
   #runningCount = 0
   #isClosed = false
 
-  constructor (parts: ArchiveParts, files: ColdFiles, downloads: Downloads) {
-    this.#parts = parts
+  constructor (dependencies: ArchiveDependencies, files: ColdFiles, downloads: Downloads) {
+    this.#dependencies = dependencies
     this.#files = files
     this.#downloads = downloads
   }
 
   /** @param timestamp  Infinity finds the message with the largest timestamp */
   async find (timestamp: number, end: Offset): Promise<SearchResult> {
-    const { replica: { log }, offsets } = this.#parts
+    const { replica: { log }, offsets } = this.#dependencies
     const deadline = this.#now + coldLimits.searchMs
     while (this.#runningCount < runningMax && this.#now < deadline && !this.#isClosed) {
       const [start, localStart] = [offsets.logStart, log.logStartOffset]
@@ -90,11 +90,11 @@ export class ColdSearches {
   async findVisibleEnd (offset: Offset): Promise<Offset | undefined> {
     const { walkBatches, directory } = this.#files.options
     const wait = { deadline: this.#now + coldLimits.deletionMs }
-    // Rows and chunks end with a visible batch.
-    const isAround = ({ start, end }: ArchiveRow | ArchiveChunk): boolean => start < offset && offset < end
+    // Extents and chunks end with a visible batch.
+    const isAround = ({ start, end }: ArchiveExtent | ArchiveChunk): boolean => start < offset && offset < end
     try {
-      const row = this.#parts.state.archive?.known.rows.find(isAround)
-      const chunk = row && (await this.#load(() => this.#downloads.index(row), wait))[0].find(isAround)
+      const extent = this.#dependencies.state.archive?.known.rows.find(isAround)
+      const chunk = extent && (await this.#load(() => this.#downloads.index(extent), wait))[0].find(isAround)
       if (chunk === undefined) return offset
       const [{ segment, number }] = await this.#load(() => this.#downloads.chunk(chunk), wait)
       const from = segment.index!.floorPosition(offset - 1 as Offset)
@@ -115,18 +115,19 @@ export class ColdSearches {
    * Returns -1 if there may be no such message, because only the markers of transactions follow.
    */
   async findLatestTime (offset: number): Promise<number> {
-    const { state, replica: { log } } = this.#parts
-    const isAhead = ({ end, maxTimestamp }: ArchiveRow | ArchiveChunk): boolean => end > offset && maxTimestamp >= 0
-    const [row, nextRow] = state.archive?.known.rows.values().filter(isAhead) ?? []
-    if (row === undefined) return -1
+    const { state, replica: { log } } = this.#dependencies
+    const isAhead = ({ end, maxTimestamp }: ArchiveExtent | ArchiveChunk): boolean => end > offset && maxTimestamp >= 0
+    const [extent, nextExtent] = state.archive?.known.rows.values().filter(isAhead) ?? []
+    if (extent === undefined) return -1
     const wait = { deadline: this.#now + (this.#runningCount++ < runningMax ? coldLimits.datingMs : 0) }
-    const [range, next] = await this.#load(() => this.#downloads.index(row), wait)
-      .then(([chunks]) => chunks.filter(isAhead), () => [row])
+    const [range, next] = await this.#load(() => this.#downloads.index(extent), wait)
+      .then(([chunks]) => chunks.filter(isAhead), () => [extent])
     this.#runningCount--
     if (range === undefined) return -1
-    const hasMessage = state.transactions === undefined || offset <= range.start || (next ?? nextRow) !== undefined ||
+    const hasMessage = state.transactions === undefined || offset <= range.start ||
+      (next ?? nextExtent) !== undefined ||
       log.readableSegments.some(({ maxTimestamp = -1 }) => maxTimestamp >= 0)
-    return hasMessage ? Math.floor(Math.min(range.maxTimestamp, row.newestMs)) : -1
+    return hasMessage ? Math.floor(Math.min(range.maxTimestamp, extent.newestMs)) : -1
   }
 
   wake (): void {
@@ -144,20 +145,20 @@ export class ColdSearches {
 
   async #search (search: Search, local: TimestampPlan): Promise<Found> {
     const isMax = search.timestamp === Infinity
-    const rows = this.#parts.state.archive?.known.rows ?? []
+    const extents = this.#dependencies.state.archive?.known.rows ?? []
     let best = isMax ? await this.#files.options.search(local) : undefined
     const beats = (timestamp: number, offset: number): boolean => {
       if (best === undefined) return timestamp >= (isMax ? 0 : search.timestamp)
       return isMax && (timestamp > best.timestamp || (timestamp === best.timestamp && offset < best.offset))
     }
     /** Yields each range that may improve the result. Its largest timestamp may be that of a deleted message. */
-    function* candidates<Range extends ArchiveRow | ArchiveChunk> (ranges: readonly Range[]): Iterable<Range> {
+    function* candidates<Range extends ArchiveExtent | ArchiveChunk> (ranges: readonly Range[]): Iterable<Range> {
       const within = ranges.filter(({ start, end }) => Math.max(start, search.start) < Math.min(end, search.end))
       if (isMax) within.sort((a, b) => b.maxTimestamp - a.maxTimestamp)
       for (const range of within) if (beats(range.maxTimestamp, range.start)) yield range
     }
-    for (const row of candidates(rows)) {
-      const [chunks] = await this.#load(() => this.#downloads.index(row), search)
+    for (const extent of candidates(extents)) {
+      const [chunks] = await this.#load(() => this.#downloads.index(extent), search)
       for (const chunk of candidates(chunks)) {
         const found = await this.#findInChunk(chunk, search)
         if (found !== undefined && beats(found.timestamp, found.offset)) best = found

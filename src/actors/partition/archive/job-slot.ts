@@ -15,7 +15,7 @@ export interface ArchiveDone extends Message {
   readonly resume: (out: Outbox, now: number) => void
 }
 
-export const retryPace = { pauseMsMin: 1000, pauseMsMax: 30_000 } // shorter in simulations
+export const retryBackoff = { pauseMsMin: 1000, pauseMsMax: 30_000 } // shorter in simulations
 
 export class JobSlot<Job extends ArchiveJob> {
   state: 'free' | 'running' | 'pausing' = 'free'
@@ -55,7 +55,7 @@ export class JobSlot<Job extends ArchiveJob> {
   }
 
   #ended (failure: ArchiveFailure | undefined, out: Outbox): void {
-    const { pauseMsMin, pauseMsMax } = retryPace
+    const { pauseMsMin, pauseMsMax } = retryBackoff
     this.#pauseMs = this.failure === undefined ? pauseMsMin : Math.min(2 * this.#pauseMs, pauseMsMax)
     this.failure = failure
     this.state = failure === undefined ? 'free' : 'pausing'

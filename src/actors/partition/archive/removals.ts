@@ -3,11 +3,11 @@ import { GraceTimer } from '../../common/grace-timer.ts'
 import type { RemovalFacts, RunArchiveJob } from '../../../storage/tiering/requests.ts'
 import { noGrace } from '../../../config/agreed-retention.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import { type ArchiveDone, JobSlot, retryPace } from './job-slot.ts'
-import type { ArchiveParts } from './parts.ts'
+import { type ArchiveDone, JobSlot, retryBackoff } from './job-slot.ts'
+import type { ArchiveDependencies } from './dependencies.ts'
 
 /** How long objects stay that are put back after their removal. */
-export const removalPace = { returnedMs: 86_400_000 } // shorter in simulations
+export const removalTiming = { returnedMs: 86_400_000 } // shorter in simulations
 
 interface Progress {
   readonly folder: string
@@ -21,25 +21,25 @@ interface Progress {
 }
 
 export class Removals extends JobSlot<'remove'> {
-  readonly #parts: ArchiveParts
+  readonly #dependencies: ArchiveDependencies
   readonly #run: RunArchiveJob
   /** Each generation and term gets a new object, so that a job of the previous one changes nothing. */
   #progress: Progress | undefined
 
-  constructor (parts: ArchiveParts, run: RunArchiveJob) {
+  constructor (dependencies: ArchiveDependencies, run: RunArchiveJob) {
     super('remove', run)
-    this.#parts = parts
+    this.#dependencies = dependencies
     this.#run = run
   }
 
   /** A sole replica on a full disk serves without an entry in its term. */
   get #leads (): boolean {
-    const { readable, established, isAlone, log } = this.#parts.replica
+    const { readable, established, isAlone, log } = this.#dependencies.replica
     return readable && (established || (isAlone && log.rejection === 'full'))
   }
 
   get #hasRules (): boolean {
-    return this.#parts.deletions.namesReasons
+    return this.#dependencies.deletions.namesReasons
   }
 
   /** The start may have passed some or all of an upload meanwhile, after the last removal. */
@@ -50,7 +50,7 @@ export class Removals extends JobSlot<'remove'> {
 
   /** Tells the controller through the store where the log ended, because that clears the folder. */
   generationEnded (out: Outbox): void {
-    const { readable, log: { logEndOffset } } = this.#parts.replica
+    const { readable, log: { logEndOffset } } = this.#dependencies.replica
     const folder = this.#progress?.folder
     this.#progress = undefined
     if (folder === undefined || !readable || !this.#hasRules) return
@@ -58,7 +58,7 @@ export class Removals extends JobSlot<'remove'> {
   }
 
   step (folder: string, out: Outbox, now: number): void {
-    const { replica, deletions, limits, wallMs } = this.#parts
+    const { replica, deletions, limits, wallMs } = this.#dependencies
     if (this.state !== 'free') return
     if (!this.#leads) return this.rest()
     const { term } = replica
@@ -71,11 +71,11 @@ export class Removals extends JobSlot<'remove'> {
     const end = Math.max(...Object.values(ends))
     const subject = JSON.stringify([ends, grace, this.#hasRules])
     if (late === undefined && !timer.isDue(subject, now)) return this.rest()
-    // A grace cannot be counted without notes.
+    // A grace cannot be counted without manifests.
     if (!this.#hasRules && (end === 0 || grace.setMs > 0)) return this.rest()
     if (doubt !== undefined && !replica.isAlone && replica.confirmedRound < doubt.round) return
     const log = { end: replica.log.logEndOffset, foreignEnd: doubt?.foreignEnd, lateFrom: late?.from }
-    const facts: RemovalFacts = { ends, grace, ...removalPace, wallMs: wallMs(now), seen: timer.seen(now), log }
+    const facts: RemovalFacts = { ends, grace, ...removalTiming, wallMs: wallMs(now), seen: timer.seen(now), log }
     progress.end = end
     progress.doubt = undefined
     this.start({ folder, end, ...this.#hasRules && { facts } }, out, (result, out, now) => {
@@ -86,10 +86,10 @@ export class Removals extends JobSlot<'remove'> {
   }
 
   #doubt (progress: Progress, storeEnd: number, out: Outbox): void {
-    const { replica } = this.#parts
+    const { replica } = this.#dependencies
     if (!this.#leads || replica.term !== progress.term) return
     const foreignEnd = storeEnd > replica.log.logEndOffset ? storeEnd : 0
     progress.doubt = { foreignEnd, round: replica.isAlone ? 0 : replica.readIndex(out) }
-    out.timer<ArchiveDone>(retryPace.pauseMsMin, { kind: 'archive-done', resume: () => {} })
+    out.timer<ArchiveDone>(retryBackoff.pauseMsMin, { kind: 'archive-done', resume: () => {} })
   }
 }

@@ -2,11 +2,11 @@
 import type { Message } from '../../../base/effect.ts'
 import type { LocalRetention } from '../../../storage/log/segments/retention.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { ArchiveThawed } from '../reading/fetches.ts'
+import type { ArchiveDownloaded } from '../reading/fetches.ts'
 import type { ArchiveSearched } from '../reading/reads.ts'
 import type { Archiver, ArchiverMessage } from './archiver.ts'
 import type { ColdReads } from './cold-reads.ts'
-import type { ArchiveParts } from './parts.ts'
+import type { ArchiveDependencies } from './dependencies.ts'
 
 export interface LoadedArchive {
   readonly archiver: Archiver
@@ -14,30 +14,30 @@ export interface LoadedArchive {
 }
 
 /** Returns undefined if the code cannot be loaded now. */
-export type LoadArchive = (parts: ArchiveParts) => Promise<LoadedArchive | undefined>
+export type LoadArchive = (dependencies: ArchiveDependencies) => Promise<LoadedArchive | undefined>
 
 interface ArchiveLoaded extends Message {
   readonly kind: 'archive-loaded'
   readonly loaded: LoadedArchive | undefined
 }
-export type TieringMessage = ArchiveLoaded | ArchiverMessage | ArchiveThawed | ArchiveSearched
+export type TieringMessage = ArchiveLoaded | ArchiverMessage | ArchiveDownloaded | ArchiveSearched
 
 const keepAll: LocalRetention = { retentionMs: -1, retentionBytes: -1, end: 0 }
 
 export class Tiering {
   archiver: Archiver | undefined
-  readonly #parts: ArchiveParts
+  readonly #dependencies: ArchiveDependencies
   readonly #load: LoadArchive | undefined
   #isLoading = false
 
-  constructor (parts: ArchiveParts, load: LoadArchive | undefined) {
-    this.#parts = parts
+  constructor (dependencies: ArchiveDependencies, load: LoadArchive | undefined) {
+    this.#dependencies = dependencies
     this.#load = load
   }
 
-  /** Returns what takes the place of the topic's retention for the local files, while the archive has rows. */
+  /** Returns what takes the place of the topic's retention for the local files, while the archive has extents. */
   localRetention (now: number): LocalRetention | undefined {
-    if (this.#parts.state.archive?.hasRows !== true) return undefined
+    if (this.#dependencies.state.archive?.hasExtents !== true) return undefined
     return this.archiver === undefined ? keepAll : this.archiver.localRetention(now)
   }
 
@@ -45,12 +45,12 @@ export class Tiering {
   step (out: Outbox, now: number): void {
     this.#commit()
     if (this.archiver !== undefined) return this.archiver.step(out, now)
-    const { limits, state } = this.#parts
+    const { limits, state } = this.#dependencies
     const load = this.#load
-    if (this.#isLoading || load === undefined || !(limits().archive?.isEnabled || state.archive?.hasRows)) return
+    if (this.#isLoading || load === undefined || !(limits().archive?.isEnabled || state.archive?.hasExtents)) return
     this.#isLoading = true
     out.effect({
-      run: post => load(this.#parts).then(loaded => post<ArchiveLoaded>({ kind: 'archive-loaded', loaded }))
+      run: post => load(this.#dependencies).then(loaded => post<ArchiveLoaded>({ kind: 'archive-loaded', loaded }))
     })
   }
 
@@ -59,9 +59,9 @@ export class Tiering {
     if (this.#commit() || this.archiver?.isOutdated === true) this.step(out, now)
   }
 
-  /** Returns whether the committed rows have changed. An entry counts only once this replica has synced it too. */
+  /** Returns whether the committed extents have changed. An entry counts only once this replica has synced it too. */
   #commit (): boolean {
-    const { state: { archive, starts }, offsets, limits } = this.#parts
+    const { state: { archive, starts }, offsets, limits } = this.#dependencies
     const before = archive?.committed
     archive?.commit(offsets.readableEnd, starts.committed, limits().archive?.generation ?? 0)
     return archive?.committed !== before

@@ -91,7 +91,7 @@ export class Deletions {
   }
 
   get #isArchived (): boolean {
-    return this.#state.archive?.hasRows === true
+    return this.#state.archive?.hasExtents === true
   }
 
   /** The start that would hold after a restart. */
@@ -154,7 +154,8 @@ export class Deletions {
   freeSpace (end: number, out: Outbox, reason?: RemovalReason): void {
     // A follower is not told why its leader has deleted.
     if (end > this.#freedEnd) [this.#freedEnd, this.#freedReason] = [end, reason ?? 'files']
-    // A single broker's archive may be what fills its disk. The log is synced up to the rows' end in every flush mode.
+    // A single broker's archive may be what fills its disk. The log is synced up to the extents' end in every flush
+    // mode.
     const archivedEnd = Math.min(end, this.#state.archive?.known.end ?? 0)
     if (reason && this.#replica.isAlone && this.namesReasons && archivedEnd > (this.#unlogged?.[reason] ?? 0)) {
       this.#unlogged = { ...this.#unlogged, [reason]: archivedEnd }

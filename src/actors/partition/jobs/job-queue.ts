@@ -18,8 +18,8 @@ import type { Message } from '../../../base/effect.ts'
 import { featureRange } from '../../../protocol/domain/versions.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { Outbox, TimerId } from '../../../runtime/actor.ts'
-import type { BusyRows } from '../pending/busy-rows.ts'
-import type { PendingReplica } from '../pending/ports.ts'
+import type { BusySlots } from '../pending/busy-slots.ts'
+import type { PendingReplica } from '../pending/io.ts'
 import type { PendingReads } from '../pending/reads.ts'
 import { Cancellations } from './flows/cancellations.ts'
 import { Claims, type ClaimOver, type JobAgain, type RateDue, type ReadsDue } from './queue/claims.ts'
@@ -35,12 +35,12 @@ import { JobEntries } from './queue/job-entries.ts'
 import { JobHistories } from './queue/job-histories.ts'
 import { followMemory, type JobLimits, jobLimitsOf } from './job-limits.ts'
 import type { QueueTime } from '../pending/queue-time.ts'
-import type { JobTables, QueueHost } from './job-parts.ts'
+import type { JobTables, QueueHost } from './job-dependencies.ts'
 import { JobResponses } from './job-responses.ts'
 import { JobRuns } from './queue/job-runs.ts'
 import { JobViews } from './queue/job-views.ts'
 import { Kicks } from './queue/kicks.ts'
-import { LimitRows } from './limits/limit-rows.ts'
+import { LimitSlots } from './limits/limit-slots.ts'
 import { type FromClient, isRepeatable, type JobMessage, type JobRequest, type JobsPut, reject } from './messages.ts'
 import { NewJobs, type NewJobsOptions, type Put } from './queue/new-jobs.ts'
 import { Pauses } from './queue/pauses.ts'
@@ -52,7 +52,7 @@ import { Results } from './flows/results.ts'
 import { Statuses } from './flows/statuses.ts'
 import { type JobCounts, Tubes } from './queue/tubes.ts'
 import { Waiters, type WaitOver } from './flows/waiters.ts'
-import type { NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
+import type { ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 /** The maximum number of expired reservations that are ended in one pass, so that other work is not held up. */
 const overduePerTurn = 8192
@@ -106,7 +106,7 @@ export class JobQueue {
   readonly placement: Placement
   readonly runs: JobRuns
   readonly #replica: PendingReplica
-  readonly #busy: BusyRows
+  readonly #busy: BusySlots
   readonly #access: JobAccess
   readonly #entries: JobEntries
   readonly #bodies: JobBodies
@@ -121,7 +121,7 @@ export class JobQueue {
   readonly #commands: JobCommands
   readonly #handlers: Handlers
   readonly #pauses: Pauses
-  readonly #limitRows: LimitRows
+  readonly #limitSlots: LimitSlots
   readonly #progress: Progress
   readonly #results: Results
   readonly #waiters: Waiters
@@ -139,7 +139,7 @@ export class JobQueue {
 
   constructor (
     options: JobQueueOptions,
-    busy: BusyRows,
+    busy: BusySlots,
     time: QueueTime,
     { isDiskFull, isDiskLow, expiryMs }: QueueHost
   ) {
@@ -151,10 +151,10 @@ export class JobQueue {
     const tables = this.#tables
     this.#time = time
     this.#hasManualClock = options.hasManualClock === true
-    const deadlineOf = (row: number) => time.now + tables.rows.jobs!.ttrMs(row)
+    const deadlineOf = (slot: number) => time.now + tables.slots.jobs!.ttrMs(slot)
     const reservations = this.#reservations
     const access = this.#access = new JobAccess(options.tubeRights)
-    const entries = this.#entries = new JobEntries(replica, busy, () => tables.rows)
+    const entries = this.#entries = new JobEntries(replica, busy, () => tables.slots)
     const bodies = this.#bodies = new JobBodies(replica, reads, options.stateMemory?.isShortAnywhere)
     const responses = this.#responses = new JobResponses(replica)
     const histories = this.#histories = new JobHistories(jobLimits.historiesMax)
@@ -179,7 +179,7 @@ export class JobQueue {
       bodies,
       reservations,
       inherited,
-      recordUsage: limiter => limitRows.recordUsage(limiter)
+      recordUsage: limiter => limitSlots.recordUsage(limiter)
     })
     const results = this.#results = new Results(
       { busy, jobLimits, tables, time, entries, isDiskLow, expiryMs, removed: (...job) => waiters.removed(...job) }
@@ -214,7 +214,7 @@ export class JobQueue {
       results,
       statuses
     })
-    const refund: LimitRows['refund'] = (tube, chargedAt) => limitRows.refund(tube, chargedAt)
+    const refund: LimitSlots['refund'] = (tube, chargedAt) => limitSlots.refund(tube, chargedAt)
     const changes = this.#changes = new JobChanges(
       { jobLimits, tables, time, featureLevel, entries, bodies, histories, reservations, results, waiters, refund }
     )
@@ -244,7 +244,7 @@ export class JobQueue {
     const pauses = this.#pauses = new Pauses(
       { replica, busy, jobLimits, tables, time, responses, entries, newJobs, receipts }
     )
-    const limitRows = this.#limitRows = new LimitRows(
+    const limitSlots = this.#limitSlots = new LimitSlots(
       { replica, busy, jobLimits, tables, time, featureLevel, responses, entries, claims, newJobs, receipts }
     )
     const placement = this.placement = new Placement({
@@ -263,7 +263,7 @@ export class JobQueue {
       cancellations,
       flowCancels,
       receipts,
-      limitRows
+      limitSlots
     })
     this.#commands = new JobCommands({
       featureLevel,
@@ -291,7 +291,7 @@ export class JobQueue {
       ...flowCancels.handlers,
       ...kicks.handlers,
       ...pauses.handlers,
-      ...limitRows.handlers,
+      ...limitSlots.handlers,
       ...views.handlers,
       ...statuses.handlers
     }
@@ -317,10 +317,10 @@ export class JobQueue {
 
   begin (store: PendingStore, out: Outbox): void {
     this.#tables.store = store
-    this.#tables.rows = store.rows
-    this.#forgetRows()
+    this.#tables.slots = store.slots
+    this.#forgetSlots()
     this.#views.begin()
-    this.#placeRows(out)
+    this.#placeSlots(out)
   }
 
   get #isReady (): boolean {
@@ -328,17 +328,17 @@ export class JobQueue {
   }
 
   /** Resets the in-memory indexes of tubes, flows and debounced jobs, which only a leader maintains. */
-  #forgetRows (): void {
-    const flows = this.#tables.flows = new Flows(this.#tables.rows, row => this.placement.refresh(row))
-    const debounces = this.#tables.debounces = new Debounces(this.#tables.rows, row => this.placement.refresh(row))
-    this.#tables.tubes = new Tubes(this.#tables.rows, {
-      heldAs: row => flows.heldAs(row) ?? debounces.heldAs(row),
+  #forgetSlots (): void {
+    const flows = this.#tables.flows = new Flows(this.#tables.slots, slot => this.placement.refresh(slot))
+    const debounces = this.#tables.debounces = new Debounces(this.#tables.slots, slot => this.placement.refresh(slot))
+    this.#tables.tubes = new Tubes(this.#tables.slots, {
+      heldAs: slot => flows.heldAs(slot) ?? debounces.heldAs(slot),
       now: () => this.#hasManualClock ? this.#time.wallMs : this.#time.now,
-      keyOpened: tube => this.#claims.slotFreed(tube)
+      keyOpened: tube => this.#claims.capacityFreed(tube)
     })
   }
 
-  #placeRows (out: Outbox): void {
+  #placeSlots (out: Outbox): void {
     this.placement.step(out)
     if (this.#isReady) this.#processDue(out)
     else out.timer<JobsBegin>(0, { kind: 'jobs-begin' })
@@ -351,7 +351,7 @@ export class JobQueue {
     this.#responses.stop(out)
     this.#inherited.stop()
     this.#pauses.stop()
-    this.#limitRows.stop()
+    this.#limitSlots.stop()
     this.#newJobs.stop()
     this.#entries.clear()
     this.#bodies.stop()
@@ -362,12 +362,12 @@ export class JobQueue {
     this.#cancellations.stop()
     this.#flowCancels.stop()
     this.#receipts.stop()
-    this.#forgetRows()
+    this.#forgetSlots()
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timer = undefined
     this.#timeAt = Infinity
     for (let next = this.#reservations.next; next !== undefined; next = this.#reservations.next) {
-      this.#reservations.end(next.row)
+      this.#reservations.end(next.slot)
     }
   }
 
@@ -395,7 +395,7 @@ export class JobQueue {
   }
 
   #respondToPut ({ request, ids, known }: Put, out: Outbox): void {
-    if (request.kind === 'set-limits') return this.#limitRows.stored(request, out)
+    if (request.kind === 'set-limits') return this.#limitSlots.stored(request, out)
     if (request.kind !== 'put-jobs') return this.#pauses.stored(request, out)
     const reply: JobsPut = { kind: 'jobs-put', correlation: request.correlation, errorCode: ErrorCode.NONE, ids, known }
     this.#responses.send(request, reply, out)
@@ -429,7 +429,7 @@ export class JobQueue {
   received (message: JobEvent, out: Outbox): void {
     switch (message.kind) {
       case 'jobs-begin':
-        if (this.placement.isRunning) this.#placeRows(out)
+        if (this.placement.isRunning) this.#placeSlots(out)
         break
       case 'job-bodies-read':
         this.#bodies.received(message)
@@ -447,8 +447,8 @@ export class JobQueue {
         this.#claims.readsDue(out)
         break
       case 'job-again':
-        if (this.#isReady && this.#tables.rows.find(message.id) === message.row && !this.#busy.has(message.row)) {
-          this.placement.place(message.row, out)
+        if (this.#isReady && this.#tables.slots.find(message.id) === message.slot && !this.#busy.has(message.slot)) {
+          this.placement.place(message.slot, out)
         }
         break
       case 'jobs-time':
@@ -476,7 +476,7 @@ export class JobQueue {
       // The expired reservation cannot be ended while the job has an uncommitted change, or its worker awaits the
       // response. So extend the deadline a little first, which makes this loop try again soon.
       this.#reservations.extend(next, this.#time.now + busyMs)
-      if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
+      if (!this.#busy.has(next.slot) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
     }
     this.#cancellations.processDue(out)
     this.#flowCancels.processDue(out)
@@ -508,9 +508,9 @@ export class JobQueue {
     this.#timer = out.timer<JobsTime>(waitMs, { kind: 'jobs-time' })
   }
 
-  measureLimits (note: NoteLimit): void {
+  measureLimits (report: ReportLimit): void {
     if (!this.#isReady) return
-    for (const part of [this.#newJobs, this.#claims, this.#waiters, this.#limitRows]) part.measureLimits(note)
+    for (const part of [this.#newJobs, this.#claims, this.#waiters, this.#limitSlots]) part.measureLimits(report)
   }
 
   checkInvariants (): void {
@@ -519,20 +519,20 @@ export class JobQueue {
       assert(this.isIdle && this.#claims.count + this.#waiters.idCount === 0, 'only a ready leader holds requests')
       return
     }
-    const { rows, tubes, flows, debounces } = this.#tables
+    const { slots, tubes, flows, debounces } = this.#tables
     assert(!this.#busy.has(-1), 'nothing waits for a job that does not exist')
     tubes.checkInvariants(this.#busy)
     flows.checkInvariants()
     debounces.checkInvariants(this.#busy)
-    this.#reservations.checkInvariants(rows)
-    this.#progress.checkInvariants(row => this.#reservations.of(row) !== undefined)
+    this.#reservations.checkInvariants(slots)
+    this.#progress.checkInvariants(slot => this.#reservations.of(slot) !== undefined)
     const parts = [
       this.#claims,
       this.#responses,
       this.#newJobs,
       this.#bodies,
       this.#views,
-      this.#limitRows,
+      this.#limitSlots,
       this.#results,
       this.#waiters,
       this.#cancellations,

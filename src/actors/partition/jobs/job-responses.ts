@@ -6,7 +6,7 @@ import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { ReadIndexQueue } from '../../../replication/replica/read-index-queue.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
-import type { PendingReplica } from '../pending/ports.ts'
+import type { PendingReplica } from '../pending/io.ts'
 import {
   emptyReply,
   isRepeatable,

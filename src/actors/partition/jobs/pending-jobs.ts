@@ -9,11 +9,11 @@ import type { Offset } from '../../../base/ids.ts'
 import type { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Pending, type PendingOptions } from '../pending/pending.ts'
-import type { PendingRetry } from '../pending/row-bodies.ts'
+import type { PendingRetry } from '../pending/slot-bodies.ts'
 import { type JobEvent, JobQueue, type JobQueueOptions, type QueueCounts } from './job-queue.ts'
 import type { JobRuns } from './queue/job-runs.ts'
 import { isJobMessage, reject, type JobMessage } from './messages.ts'
-import type { NoteLimit } from '../../../runtime/metrics/shared-limits.ts'
+import type { ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 export class PendingJobs extends Pending {
   readonly #queue: JobQueue
@@ -31,8 +31,8 @@ export class PendingJobs extends Pending {
   get counts (): QueueCounts | undefined {
     return this.isReady ? this.#queue.counts : undefined
   }
-  measureLimits (note: NoteLimit): void {
-    if (this.isReady) this.#queue.measureLimits(note)
+  measureLimits (report: ReportLimit): void {
+    if (this.isReady) this.#queue.measureLimits(report)
   }
   get isIdle (): boolean {
     return this.#queue.isIdle
@@ -84,17 +84,17 @@ export class PendingJobs extends Pending {
     if (this.#isServing) this.#queue.endTurn(out)
   }
 
-  set (row: number): void {
-    this.noteDoubt(row)
+  set (slot: number): void {
+    this.trackJumpDelay(slot)
     if (!this.#isServing) return
-    this.#queue.placement.set(row, this.out)
-    this.busy.free(row, this.out)
+    this.#queue.placement.set(slot, this.out)
+    this.busy.free(slot, this.out)
   }
 
-  ended (row: number, id: number, outcome: PendingStatus): void {
+  ended (slot: number, id: number, outcome: PendingStatus): void {
     if (!this.#isServing) return
-    this.#queue.placement.ended(row, id, this.out)
-    this.busy.free(row, this.out, outcome)
+    this.#queue.placement.ended(slot, id, this.out)
+    this.busy.free(slot, this.out, outcome)
   }
 
   override checkInvariants (): void {
@@ -124,12 +124,12 @@ export class PendingJobs extends Pending {
     // Compacting renumbers the stored jobs. Skip it during a leadership transfer, when the queue would not be told.
     if (this.isReady && !this.#isServing) return
     const { placement } = this.#queue
-    this.moveRows({ canMove: row => placement.canMove(row), moved: (from, to) => placement.moved(from, to) }, out)
+    this.moveSlots({ canMove: slot => placement.canMove(slot), moved: (from, to) => placement.moved(from, to) }, out)
     placement.shrunk()
   }
 
-  protected override corrected (row: number): void {
-    this.#queue.placement.corrected(row)
+  protected override corrected (slot: number): void {
+    this.#queue.placement.corrected(slot)
   }
 
   protected scheduleRuns (): JobRuns {

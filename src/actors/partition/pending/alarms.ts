@@ -1,21 +1,21 @@
 /**
  * Sets timers for pending messages in the thread's timing wheel, which notifies the leader when they are due. Only
- * messages that are due soon get a timer. The others stay in the store, one row each, until a periodic scan finds that
+ * messages that are due soon get a timer. The others stay in the store, one slot each, until a periodic scan finds that
  * their time is near.
  *
  * ```
  *           now              next scan           until
  *  time  ----|--------------------|----------------|------------------------->
- *            |   rows here are in the wheel        |  rows here are only in the store
+ *            |   slots here are in the wheel       |  slots here are only in the store
  * ```
  * The scan is started by a timer in the same wheel, so it runs on time even if the wall clock jumps.
  *
- * A due message takes several times the memory of its row. If memory is short, a scan therefore times only a *portion*
+ * A due message takes several times the memory of its slot. If memory is short, a scan therefore times only a *portion*
  * of the earliest messages, and the next scan follows when those are due and their delivery keeps up.
  */
 import type { ActorId } from '../../../base/ids.ts'
 import { dueRankOf } from '../../../storage/pending/conditions.ts'
-import { RowState, type Rows } from '../../../storage/pending/rows.ts'
+import { SlotState, type PendingSlots } from '../../../storage/pending/slots.ts'
 import { type Outbox, reportProgressAt } from '../../../runtime/actor.ts'
 import type { WheelAdd, WheelForget, WheelWatch } from '../../timing-wheel/messages.ts'
 
@@ -42,14 +42,14 @@ interface PortionEnd {
 
 /** Whether a stored item in this state needs a timer in the timing wheel. Schedules use a separate timer. */
 const isTimed = (state: number): boolean =>
-  state !== 0 && state !== RowState.inDoubt && state !== RowState.open && state !== RowState.signal &&
-  state !== RowState.schedule
+  state !== 0 && state !== SlotState.inDoubt && state !== SlotState.open && state !== SlotState.signal &&
+  state !== SlotState.schedule
 
 export class Alarms {
   readonly #wheel: ActorId
-  readonly #rows: () => Rows
+  readonly #slots: () => PendingSlots
   readonly #isCrowded: () => boolean
-  readonly #dueOf: (row: number) => number
+  readonly #dueOf: (slot: number) => number
   /** All messages that are due up to this time (inclusive) are in the timing wheel, unless they are deferred. */
   #until = -Infinity
   #portionEnd: PortionEnd | undefined
@@ -67,17 +67,17 @@ export class Alarms {
   #watch = 0
   #hasEnded = false
 
-  /** @param dueOf  returns a row's due time by the wheel's date. If that changes unasked, call {@link begin}. */
+  /** @param dueOf  returns a slot's due time by the wheel's date. If that changes unasked, call {@link begin}. */
   constructor (
     wheel: ActorId,
-    rows: () => Rows,
+    slots: () => PendingSlots,
     isCrowded = (): boolean => false,
-    dueOf = (row: number): number => rows().due(row)
+    dueOf = (slot: number): number => slots().due(slot)
   ) {
     this.#dueOf = dueOf
     this.#isCrowded = isCrowded
     this.#wheel = wheel
-    this.#rows = rows
+    this.#slots = slots
   }
 
   /** Clears all timers, even any left by an earlier term or actor instance, and schedules a scan to set new ones. */
@@ -89,11 +89,11 @@ export class Alarms {
   }
 
   /** Registers a message with the timing wheel if it is due soon, and otherwise leaves it to a later scan. */
-  set (row: number): void {
-    if (!isTimed(this.#rows().state(row)) || this.#isDeferred(row, this.#portionEnd)) return
-    const due = this.#dueOf(row)
+  set (slot: number): void {
+    if (!isTimed(this.#slots().state(slot)) || this.#isDeferred(slot, this.#portionEnd)) return
+    const due = this.#dueOf(slot)
     if (due <= this.#until) {
-      this.#add(row, due)
+      this.#add(slot, due)
       this.#unchecked++
     } else if (!this.#isScanScheduled) this.#scheduleNextScan()
   }
@@ -127,7 +127,7 @@ export class Alarms {
       this.#scheduleScan(this.#portionEnd!.due)
     }
     // Entries of cancelled messages stay in the timing wheel. If there are too many, clear and refill it.
-    if (this.#stale > this.#rows().count + staleMax) this.begin(out)
+    if (this.#stale > this.#slots().count + staleMax) this.begin(out)
     if (this.#unchecked > 4 * this.#portion) {
       this.#unchecked = 0
       if (this.#isCrowded()) this.begin(out)
@@ -176,13 +176,13 @@ export class Alarms {
   }
 
   get #portion (): number {
-    return Math.max(portionMin, this.#rows().count / portions)
+    return Math.max(portionMin, this.#slots().count / portions)
   }
 
   /** Whether a message is left to a later portion. More urgent ones never are, because they overtake the backlog. */
-  #isDeferred (row: number, end: PortionEnd | undefined): boolean {
-    return end !== undefined && (this.#dueOf(row) - end.due || this.#rows().id(row) - end.id) > 0 &&
-      dueRankOf(this.#rows(), row) >= end.priority
+  #isDeferred (slot: number, end: PortionEnd | undefined): boolean {
+    return end !== undefined && (this.#dueOf(slot) - end.due || this.#slots().id(slot) - end.id) > 0 &&
+      dueRankOf(this.#slots(), slot) >= end.priority
   }
 
   #add (item: number, due: number): void {
@@ -198,19 +198,19 @@ export class Alarms {
   /** Scans the store, and registers the messages that are now due within {@link aheadMs} with the timing wheel. */
   #scan (nowMs: number, out: Outbox): void {
     this.#isScanScheduled = false
-    const rows = this.#rows()
+    const slots = this.#slots()
     const [scheduledUntil, scheduledEnd] = [this.#until, this.#portionEnd]
     // Messages due by `#until` are already in the wheel. Never lower it, even if the wall clock was set back, or a
     // later scan would add them again.
     const until = this.#until = Math.max(scheduledUntil, nowMs + aheadMs)
-    const lacksTimer = (row: number): boolean =>
-      isTimed(rows.state(row)) && (this.#dueOf(row) > scheduledUntil || this.#isDeferred(row, scheduledEnd))
+    const lacksTimer = (slot: number): boolean =>
+      isTimed(slots.state(slot)) && (this.#dueOf(slot) > scheduledUntil || this.#isDeferred(slot, scheduledEnd))
     const end = this.#portionEnd = this.#endOfPortion(lacksTimer, out)
     let isMore = false
-    for (let row = 0; row < rows.end; row++) {
-      reportProgressAt(row, out)
-      if (!lacksTimer(row) || this.#isDeferred(row, end)) continue
-      if (this.#dueOf(row) <= until) this.#add(row, this.#dueOf(row))
+    for (let slot = 0; slot < slots.end; slot++) {
+      reportProgressAt(slot, out)
+      if (!lacksTimer(slot) || this.#isDeferred(slot, end)) continue
+      if (this.#dueOf(slot) <= until) this.#add(slot, this.#dueOf(slot))
       else isMore = true
     }
     if (end !== undefined) this.#scheduleScan(end.due)
@@ -218,20 +218,20 @@ export class Alarms {
   }
 
   /** Returns undefined if all messages up to `#until` can get a timer. */
-  #endOfPortion (lacksTimer: (row: number) => boolean, out: Outbox): PortionEnd | undefined {
-    const rows = this.#rows()
-    if (rows.count <= portionMin) return undefined
+  #endOfPortion (lacksTimer: (slot: number) => boolean, out: Outbox): PortionEnd | undefined {
+    const slots = this.#slots()
+    if (slots.count <= portionMin) return undefined
     const sample: number[] = []
-    for (let row = 0, count = 0; row < rows.end; row++) {
-      reportProgressAt(row, out)
-      if (this.#dueOf(row) <= this.#until && lacksTimer(row) && ++count % sampleEvery === 0) sample.push(row)
+    for (let slot = 0, count = 0; slot < slots.end; slot++) {
+      reportProgressAt(slot, out)
+      if (this.#dueOf(slot) <= this.#until && lacksTimer(slot) && ++count % sampleEvery === 0) sample.push(slot)
     }
     const place = Math.floor(this.#portion / sampleEvery)
     if (place >= sample.length || !this.#isCrowded()) return undefined
-    const last = sample.sort((a, b) => this.#dueOf(a) - this.#dueOf(b) || rows.id(a) - rows.id(b))[place]!
+    const last = sample.sort((a, b) => this.#dueOf(a) - this.#dueOf(b) || slots.id(a) - slots.id(b))[place]!
     const priority = this.#portionEnd?.priority ??
-      Float64Array.from(sample, row => dueRankOf(rows, row)).sort()[sample.length >> 1]!
-    return { due: this.#dueOf(last), id: rows.id(last), priority }
+      Float64Array.from(sample, slot => dueRankOf(slots, slot)).sort()[sample.length >> 1]!
+    return { due: this.#dueOf(last), id: slots.id(last), priority }
   }
 
   /** Schedules the next scan. Scans are half of {@link aheadMs} apart, because each must read the whole store. */

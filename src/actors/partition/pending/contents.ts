@@ -14,10 +14,10 @@ import { createdMsOf, messageBatch } from '../../../storage/pending/body.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { PendingMessage } from '../messages.ts'
-import { statusOf } from './describe-row.ts'
-import type { PendingReplica } from './ports.ts'
+import { statusOf } from './describe-slot.ts'
+import type { PendingReplica } from './io.ts'
 import type { PendingReads } from './reads.ts'
-import { placeToRead, readBodies, type RowBodies } from './row-bodies.ts'
+import { placeToRead, readBodies, type SlotBodies } from './slot-bodies.ts'
 
 /** The limit for the contents of one reply. Its first message may exceed it. */
 const replyBytesMax = 1 << 20
@@ -28,7 +28,7 @@ interface Wanted {
   readonly done: (out: Outbox) => void
 }
 
-export interface ContentsRead extends Message, RowBodies {
+export interface ContentsRead extends Message, SlotBodies {
   readonly kind: 'pending-contents-read'
   readonly wanted: Wanted
   /** One element per body: the message's index in the reply, and the body's segment at the start of the read. */
@@ -57,11 +57,11 @@ export class Contents {
   bodiesRead ({ wanted, sources, bodies }: ContentsRead, out: Outbox): void {
     // Ignore a read that began before a leader change. The query that asked for it has already been rejected.
     if (wanted !== this.#queue[0]) return
-    const { rows } = this.#store()
+    const { slots } = this.#store()
     for (const [i, { index, segment }] of sources.entries()) {
       const [message, body] = [wanted.messages[index]!, bodies[i]]
-      const row = rows.find(message.offset)
-      const isInPlace = statusOf(rows, row) !== undefined && rows.place(row).segment === segment
+      const slot = slots.find(message.offset)
+      const isInPlace = statusOf(slots, slot) !== undefined && slots.place(slot).segment === segment
       wanted.messages[index] = body === undefined
         ? { ...message, contentError: isInPlace ? ErrorCode.KAFKA_STORAGE_ERROR : askAgain }
         : { ...message, content: messageBatch([body], createdMsOf(body)) }
@@ -77,29 +77,29 @@ export class Contents {
   #readNext (out: Outbox): void {
     while (this.#queue.length > 0) {
       const read = this.#plan(this.#queue[0]!)
-      if (read.rows.length > 0) return out.effect(readBodies(read, this.#store(), this.#replica, this.#reads, read))
+      if (read.slots.length > 0) return out.effect(readBodies(read, this.#store(), this.#replica, this.#reads, read))
       this.#queue.shift()!.done(out)
     }
   }
 
   #plan (wanted: Wanted): ContentsRead {
-    const { rows: table } = this.#store()
-    const rows: number[] = []
+    const { slots: table } = this.#store()
+    const slots: number[] = []
     const sources: Array<ContentsRead['sources'][number]> = []
     let bytes = 0
     for (const [index, message] of wanted.messages.entries()) {
       if (!isPending(message)) continue
-      const row = table.find(message.offset)
-      const place = statusOf(table, row) === undefined ? undefined : placeToRead(table, row)
-      if (place !== undefined) bytes += Math.max(place.bytes, table.bodyBytes(row))
-      if (place === undefined || (bytes > replyBytesMax && rows.length > 0)) {
+      const slot = table.find(message.offset)
+      const place = statusOf(table, slot) === undefined ? undefined : placeToRead(table, slot)
+      if (place !== undefined) bytes += Math.max(place.bytes, table.bodyBytes(slot))
+      if (place === undefined || (bytes > replyBytesMax && slots.length > 0)) {
         wanted.messages[index] = { ...message, contentError: askAgain }
         continue
       }
-      rows.push(row)
+      slots.push(slot)
       sources.push({ index, segment: place.segment })
     }
-    return { kind: 'pending-contents-read', wanted, sources, rows, bodies: [] }
+    return { kind: 'pending-contents-read', wanted, sources, slots, bodies: [] }
   }
 }
 

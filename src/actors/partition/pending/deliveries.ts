@@ -1,11 +1,11 @@
 /**
  * Delivers due messages on the leader. It reads their bodies and appends them as one batch, preceded by the `deliver`
- * entry that removes their rows from the store of pending messages.
+ * entry that removes their slots from the store of pending messages.
  *
  * ```
- *  due -> picked -> bodies read -> [ deliver | messages ] appended -> committed, applied: the rows are removed
+ *  due -> picked -> bodies read -> [ deliver | messages ] appended -> committed, applied: the slots are removed
  *           ^            |                     |
- *           +--- unreadable body               +--- deposed or truncated: the next leader starts from its own rows
+ *           +--- unreadable body               +--- deposed or truncated: the next leader starts from its own slots
  * ```
  * A message is locked (busy) once it is picked. Up to two deliveries are in flight, and are appended in the order of
  * picking. Some messages wait for another message to release them, and expire otherwise. Expiries share the delivery
@@ -19,16 +19,16 @@ import { createdMsOf, recordBytesMax, writeRecord } from '../../../storage/pendi
 import { carriedSignalOf, dueRankOf, putSignal } from '../../../storage/pending/conditions.ts'
 import { EntryWriter, joinedFlag } from '../../../storage/pending/entries.ts'
 import { isDelayed } from '../../../storage/pending/listing.ts'
-import { RowState } from '../../../storage/pending/rows.ts'
+import { SlotState } from '../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import { frameRecords } from '../../../protocol/record/frame-records.ts'
 import { batchHeaderBytes, setLogAppendTime } from '../../../protocol/record/record-batch.ts'
-import type { PendingReplica, PendingState } from './ports.ts'
+import type { PendingReplica, PendingState } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { BusyRows } from './busy-rows.ts'
+import type { BusySlots } from './busy-slots.ts'
 import type { PendingReads } from './reads.ts'
 import type { DiskSpace } from './disk-space.ts'
-import { readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
+import { readBodies, reportUnread, retryLater, type SlotBodies } from './slot-bodies.ts'
 import type { SignalMetrics, Signals } from './signals.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
@@ -40,16 +40,16 @@ const messagesBytesMax = 2 << 20
  * Limits the number of messages whose delivery has begun but is not yet committed and applied. More would only lengthen
  * the part of the log that is held in memory. Tests lower it.
  */
-export const deliveryLimits = { busyRowsMax: 65_536 }
+export const deliveryLimits = { busySlotsMax: 65_536 }
 /** How long deliveries pause when they must wait for earlier writes to reach the disk, or for a free space check. */
 const waitMs = 5
 
 /** A queued due message. It is sorted by copies of its priority and due time, because the originals may change. */
-interface DueRow extends HeapItem {
-  readonly row: number
+interface DueSlot extends HeapItem {
+  readonly slot: number
 }
 
-interface Delivery extends RowBodies {
+interface Delivery extends SlotBodies {
   bytes: number
   isRead: boolean
 }
@@ -93,17 +93,17 @@ export class Deliveries {
   readonly #replica: PendingReplica
   readonly #state: PendingState
   readonly #reads: PendingReads
-  readonly #busy: BusyRows
+  readonly #busy: BusySlots
   readonly #space: DiskSpace
   readonly #signals: Signals
   readonly #share: TurnShare
-  /** Returns a row's due time by the date for deliveries. */
-  readonly #dueOf: (row: number) => number
+  /** Returns a slot's due time by the date for deliveries. */
+  readonly #dueOf: (slot: number) => number
   readonly #limits: DeliveriesOptions['limits']
   /** Whether a {@link PendingDeliver} timer is running. */
   #hasTimer = false
   readonly #metrics: PendingMetrics
-  readonly #due = new Heap<DueRow>()
+  readonly #due = new Heap<DueSlot>()
   /** Whether the timing wheel has more due messages to report, which may have to go before those already queued. */
   #isPartial = false
   #committed: number[] = []
@@ -113,10 +113,10 @@ export class Deliveries {
 
   constructor (
     options: DeliveriesOptions,
-    busy: BusyRows,
+    busy: BusySlots,
     space: DiskSpace,
     signals: Signals,
-    dueOf: (row: number) => number
+    dueOf: (slot: number) => number
   ) {
     this.#dueOf = dueOf
     const { replica, state, reads, metrics, share, limits } = options
@@ -143,12 +143,12 @@ export class Deliveries {
   }
 
   /** Queues the given messages for delivery if they are due. The list may contain stale or repeated store indexes. */
-  due (rows: readonly number[], nowMs: number, { rows: table }: PendingStore): void {
-    for (const row of rows) {
-      const due = table.due(row)
-      const state = table.state(row)
-      if (!isDelayed(state) || this.#dueOf(row) > nowMs) continue
-      this.#due.add({ row, rank: dueRankOf(table, row), subrank: due, id: table.id(row) })
+  due (slots: readonly number[], nowMs: number, { slots: table }: PendingStore): void {
+    for (const slot of slots) {
+      const due = table.due(slot)
+      const state = table.state(slot)
+      if (!isDelayed(state) || this.#dueOf(slot) > nowMs) continue
+      this.#due.add({ slot, rank: dueRankOf(table, slot), subrank: due, id: table.id(slot) })
     }
   }
 
@@ -164,10 +164,10 @@ export class Deliveries {
 
   /**
    * Queues a message that its producer has just committed, ahead of all due messages. The caller must have locked the
-   * message in {@link BusyRows}. If the delivery fails, the message is unlocked.
+   * message in {@link BusySlots}. If the delivery fails, the message is unlocked.
    */
-  commit (row: number): void {
-    this.#committed.push(row)
+  commit (slot: number): void {
+    this.#committed.push(slot)
   }
 
   /**
@@ -185,7 +185,7 @@ export class Deliveries {
       if (!this.#replica.canAppend) return
       // Limit the number of locked messages, but do not count the ones that a producer has just committed. Only
       // delivery unlocks those, so counting them could block delivery forever.
-      if (this.#busy.count - this.#committed.length >= deliveryLimits.busyRowsMax) return
+      if (this.#busy.count - this.#committed.length >= deliveryLimits.busySlotsMax) return
       if (this.#share.isSpent) return this.#wait(0, out)
       if (!this.window.isOpen || !this.#space.allowsDelivery) return this.#wait(waitMs, out)
       const delivery = this.#pick(store)
@@ -231,19 +231,19 @@ export class Deliveries {
   }
 
   checkInvariants (): void {
-    const rows = [...this.#committed, ...this.#open.flatMap(delivery => delivery.rows)]
-    assert(rows.every(row => this.#busy.has(row)), 'a message is locked while it is delivered')
-    assert(new Set(rows).size === rows.length, 'a message is in one delivery at most')
+    const slots = [...this.#committed, ...this.#open.flatMap(delivery => delivery.slots)]
+    assert(slots.every(slot => this.#busy.has(slot)), 'a message is locked while it is delivered')
+    assert(new Set(slots).size === slots.length, 'a message is in one delivery at most')
     assert(this.#open.length <= deliveriesMax, 'the deliveries in flight are bounded')
     assert(this.#open[0]?.isRead !== true, 'the oldest delivery is appended as soon as it is read')
     this.window.checkInvariants(this.#open.reduce((sum, { bytes }) => sum + bytes, 0))
   }
 
-  #pick ({ rows: table }: PendingStore): Delivery | undefined {
-    const rows: number[] = []
-    const take = (row: number): void => {
-      this.#share.spend(table.bodyBytes(row), rows.length > 0 && table.id(row) === table.id(rows.at(-1)!) + 1)
-      rows.push(row)
+  #pick ({ slots: table }: PendingStore): Delivery | undefined {
+    const slots: number[] = []
+    const take = (slot: number): void => {
+      this.#share.spend(table.bodyBytes(slot), slots.length > 0 && table.id(slot) === table.id(slots.at(-1)!) + 1)
+      slots.push(slot)
     }
     // Take messages until this event loop turn's byte budget is spent. That budget always fits into one batch.
     while (!this.#share.isSpent) {
@@ -254,54 +254,54 @@ export class Deliveries {
       }
       const due = this.#due.first
       if (due === undefined || this.#isPartial) break
-      const { row, id } = due
+      const { slot, id } = due
       // Skip a message that is gone, was rescheduled, or is queued twice. Also skip one that a client has asked to
       // cancel or release, because that request may wait for a transaction. The message is queued again afterwards.
-      const isStale = !isDelayed(table.state(row)) || table.id(row) !== id || table.due(row) !== due.subrank ||
-        rows.at(-1) === row || this.#signals.blocks(row)
+      const isStale = !isDelayed(table.state(slot)) || table.id(slot) !== id || table.due(slot) !== due.subrank ||
+        slots.at(-1) === slot || this.#signals.blocks(slot)
       // If a change to this message is being written, stop here so that later messages cannot overtake it. It may still
       // be due afterwards, for example if the change only moves its body.
-      if (!isStale && this.#busy.has(row)) break
+      if (!isStale && this.#busy.has(slot)) break
       this.#due.remove(due)
       if (isStale) continue
-      this.#busy.add(row)
-      take(row)
+      this.#busy.add(slot)
+      take(slot)
     }
-    const bytes = rows.reduce((sum, row) => sum + recordBytesMax(table.bodyBytes(row)), 0)
-    return rows.length === 0 ? undefined : { rows, bodies: [], bytes, isRead: false }
+    const bytes = slots.reduce((sum, slot) => sum + recordBytesMax(table.bodyBytes(slot)), 0)
+    return slots.length === 0 ? undefined : { slots, bodies: [], bytes, isRead: false }
   }
 
   #append (delivery: Delivery, store: PendingStore, wallMs: number, out: Outbox): void {
-    const { rows, bodies } = delivery
+    const { slots, bodies } = delivery
     if (!this.#replica.canAppend) return this.#putBack([delivery, ...this.#open.splice(0)], store, out)
-    const unread = rows.filter((_, i) => bodies[i] === undefined)
-    if (unread.length < rows.length) this.#write(delivery, store, wallMs, out)
+    const unread = slots.filter((_, i) => bodies[i] === undefined)
+    if (unread.length < slots.length) this.#write(delivery, store, wallMs, out)
     this.window.appended(delivery.bytes)
     if (unread.length === 0) return
     this.#release(unread, out)
-    reportUnread(unread, store.rows, this.#replica, out)
+    reportUnread(unread, store.slots, this.#replica, out)
   }
 
-  #write ({ rows, bodies }: Delivery, { rows: table }: PendingStore, wallMs: number, out: Outbox): void {
+  #write ({ slots, bodies }: Delivery, { slots: table }: PendingStore, wallMs: number, out: Outbox): void {
     let size = batchHeaderBytes
     for (const body of bodies) if (body !== undefined) size += recordBytesMax(body.length)
     if (this.#messages.length < size) this.#messages = new Uint8Array(size)
     let at = batchHeaderBytes
     let count = 0
     const entries = this.#entries
-    for (const [i, row] of rows.entries()) {
+    for (const [i, slot] of slots.entries()) {
       const body = bodies[i]
       if (body === undefined) continue
-      if (this.#signals.blocksAppend(row)) {
-        this.#busy.free(row, out)
+      if (this.#signals.blocksAppend(slot)) {
+        this.#busy.free(slot, out)
         continue
       }
-      if (table.state(row) === RowState.held) {
-        entries.finish(table.id(row), PendingStatus.expired, 0)
+      if (table.state(slot) === SlotState.held) {
+        entries.finish(table.id(slot), PendingStatus.expired, 0)
         continue
       }
-      entries.deliver(table.id(row))
-      const signal = carriedSignalOf(table, row)
+      entries.deliver(table.id(slot))
+      const signal = carriedSignalOf(table, slot)
       if (signal !== undefined) {
         putSignal(entries, count, signal, wallMs)
         // This message cancels or releases another one. Register that now, under the offset that this message will get,
@@ -311,7 +311,7 @@ export class Deliveries {
       at = writeRecord(body, count++, this.#messages, at)
       // Record how late the delivery is. For a delayed message, count from its due time, or from its creation if that
       // is later. A message that waited for its producer's commit is never late.
-      const dueMs = table.state(row) === RowState.waiting ? Math.max(this.#dueOf(row), createdMsOf(body)) : wallMs
+      const dueMs = table.state(slot) === SlotState.waiting ? Math.max(this.#dueOf(slot), createdMsOf(body)) : wallMs
       this.#metrics.delivered(Math.max(0, wallMs - dueMs))
     }
     if (entries.count === 0) return
@@ -329,18 +329,18 @@ export class Deliveries {
    * Their order is kept, because this replica must still deliver them if the transfer fails.
    */
   #putBack (deliveries: readonly Delivery[], store: PendingStore, out: Outbox): void {
-    for (const { rows, bytes } of deliveries) {
+    for (const { slots, bytes } of deliveries) {
       this.window.appended(bytes)
-      this.due(rows, Infinity, store)
-      this.#release(rows, out)
+      this.due(slots, Infinity, store)
+      this.#release(slots, out)
     }
   }
 
   /** Gives up delivering these messages for now and retries a little later, so that they do not block others. */
-  #release (rows: readonly number[], out: Outbox): void {
-    this.failed += rows.length
-    this.#metrics.undelivered(rows.length)
-    for (const row of rows) this.#busy.free(row, out)
-    retryLater(rows, this.#replica, out)
+  #release (slots: readonly number[], out: Outbox): void {
+    this.failed += slots.length
+    this.#metrics.undelivered(slots.length)
+    for (const slot of slots) this.#busy.free(slot, out)
+    retryLater(slots, this.#replica, out)
   }
 }

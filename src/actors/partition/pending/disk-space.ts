@@ -13,7 +13,7 @@
  */
 import type { Message } from '../../../base/effect.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
-import type { PendingReplica } from './ports.ts'
+import type { PendingReplica } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { TurnShare } from './turn-share.ts'
 
@@ -161,10 +161,10 @@ export class DiskSpace {
   }
 
   /** Measures the free space now, unless a measurement is in flight. */
-  measure ({ rows }: PendingStore, now: number, out: Outbox): void {
+  measure ({ slots }: PendingStore, now: number, out: Outbox): void {
     if (this.#isMeasuring) return
     this.#checkedAt = now
-    if (rows.count === 0) {
+    if (slots.count === 0) {
       this.#floor = this.#reserve = 0
       this.#free = Infinity
       this.#measuredAt = now
@@ -172,7 +172,7 @@ export class DiskSpace {
     }
     const { log } = this.#replica
     let largest = 0
-    for (const { base, size } of log.segments) if (size > largest && rows.usageOf(base) !== undefined) largest = size
+    for (const { base, size } of log.segments) if (size > largest && slots.usageOf(base) !== undefined) largest = size
     this.#floor = Math.max(spaceLimits.floorBytesMin, 2 * largest)
     this.#reserve = Math.max(this.#floor / 2, 1.25 * largest)
     this.#isMeasuring = true

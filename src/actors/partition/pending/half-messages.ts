@@ -14,16 +14,16 @@ import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { messageBatch } from '../../../storage/pending/body.ts'
 import { Changed, EntryWriter } from '../../../storage/pending/entries.ts'
 import { producerGroupOf } from '../../../storage/pending/half-terms.ts'
-import { RowState } from '../../../storage/pending/rows.ts'
+import { SlotState } from '../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import { ControlType } from '../../../protocol/record/control-types.ts'
-import type { PendingReplica } from './ports.ts'
+import type { PendingReplica } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { rejection, type HalfPoll, type HalfPolled, type HalfPollEnd, type PendingMessage } from '../messages.ts'
-import type { BusyRows } from './busy-rows.ts'
-import { describeRow } from './describe-row.ts'
+import type { BusySlots } from './busy-slots.ts'
+import { describeSlot } from './describe-slot.ts'
 import type { PendingReads } from './reads.ts'
-import { readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
+import { readBodies, reportUnread, retryLater, type SlotBodies } from './slot-bodies.ts'
 import type { QueueTime } from './queue-time.ts'
 
 const pollsMax = 1000
@@ -37,7 +37,7 @@ interface Group {
   readonly polls: HalfPoll[]
   readonly due: Set<number>
 }
-interface Check extends RowBodies {
+interface Check extends SlotBodies {
   readonly poll: HalfPoll
 }
 
@@ -61,7 +61,7 @@ export interface HalfMessagesOptions {
 export class HalfMessages {
   readonly #options: HalfMessagesOptions
   readonly #replica: PendingReplica
-  readonly #busy: BusyRows
+  readonly #busy: BusySlots
   readonly #groups = new Map<string, Group>()
   /** The overdue messages that no producer has been asked about yet. Maps each one's store index to its group. */
   readonly #due = new Map<number, Group>()
@@ -69,7 +69,7 @@ export class HalfMessages {
   readonly #changes = new EntryWriter()
   #polls = 0
 
-  constructor (options: HalfMessagesOptions, busy: BusyRows) {
+  constructor (options: HalfMessagesOptions, busy: BusySlots) {
     this.#options = options
     this.#replica = options.replica
     this.#busy = busy
@@ -95,24 +95,24 @@ export class HalfMessages {
   }
 
   /** Queues overdue messages so that producers are asked about them. Stale or repeated store indexes are harmless. */
-  due (rows: readonly number[], nowMs: number, store: PendingStore, out: Outbox): void {
-    const { rows: table } = store
+  due (slots: readonly number[], nowMs: number, store: PendingStore, out: Outbox): void {
+    const { slots: table } = store
     const { halfChecksMax } = this.#options.limits()
     const late = new Set<number>()
     const groups = new Set<Group>()
-    for (const row of rows) {
+    for (const slot of slots) {
       // Skip a message while a change to it is being written. If it is still neither committed nor rolled back
       // afterwards, the timing wheel reports it as due again.
-      if (table.state(row) !== RowState.prepared || table.due(row) > nowMs || this.#busy.has(row)) continue
-      const { attempts, idempotencyKey } = table.rare(row)
+      if (table.state(slot) !== SlotState.prepared || table.due(slot) > nowMs || this.#busy.has(slot)) continue
+      const { attempts, idempotencyKey } = table.rare(slot)
       if (attempts >= halfChecksMax) {
-        this.forget(row)
-        late.add(row)
+        this.forget(slot)
+        late.add(slot)
         continue
       }
       const group = this.#group(producerGroupOf(idempotencyKey))
-      group.due.add(row)
-      this.#due.set(row, group)
+      group.due.add(slot)
+      this.#due.set(slot, group)
       groups.add(group)
     }
     if (late.size > 0) this.#markInDoubt([...late], nowMs, store, out)
@@ -127,22 +127,22 @@ export class HalfMessages {
     const messages: PendingMessage[] = []
     const bodies: Uint8Array[] = []
     const takes = this.#replica.canAppend
-    for (const [i, row] of check.rows.entries()) {
+    for (const [i, slot] of check.slots.entries()) {
       const body = check.bodies[i]
       if (body === undefined || !takes) {
-        unread.push(row)
+        unread.push(slot)
         continue
       }
-      const message = describeRow(row, store)
+      const message = describeSlot(slot, store)
       const [attempts, next] = [message.attempts + 1, time.after(halfCheckMs)]
       this.#changes.change(message.offset, Changed.due | Changed.attempts, { ...next, attempts })
       messages.push({ ...message, attempts, dueMs: next.due })
       bodies.push(body)
     }
     if (unread.length > 0) {
-      for (const row of unread) this.#busy.free(row, out)
+      for (const slot of unread) this.#busy.free(slot, out)
       retryLater(unread, this.#replica, out)
-      if (takes) reportUnread(unread, store.rows, this.#replica, out)
+      if (takes) reportUnread(unread, store.slots, this.#replica, out)
     }
     // There is nothing to send. Respond anyway instead of waiting for more messages, because the client may have ended
     // its long poll while the bodies were being read.
@@ -153,11 +153,11 @@ export class HalfMessages {
   }
 
   /** Stops asking producers to commit or roll back this message, because it is decided or left to an operator. */
-  forget (row: number): void {
-    const group = this.#due.get(row)
+  forget (slot: number): void {
+    const group = this.#due.get(slot)
     if (group === undefined) return
-    this.#due.delete(row)
-    group.due.delete(row)
+    this.#due.delete(slot)
+    group.due.delete(slot)
     this.#leave(group)
   }
 
@@ -173,20 +173,22 @@ export class HalfMessages {
     for (const poll of polls) out.tell(poll.replyTo, rejection(poll, ErrorCode.NOT_LEADER_OR_FOLLOWER))
   }
 
-  checkInvariants ({ rows }: PendingStore): void {
+  checkInvariants ({ slots }: PendingStore): void {
     let [pollCount, dueCount] = [this.#checks.size, 0]
     for (const group of this.#groups.values()) {
       assert(group.polls.length + group.due.size > 0, 'a producer group is kept only for its polls and due messages')
-      for (const row of group.due) {
-        assert(this.#due.get(row) === group, 'a due message leads to its producer group')
-        assert(rows.state(row) === RowState.prepared, 'producers are asked only about prepared messages')
+      for (const slot of group.due) {
+        assert(this.#due.get(slot) === group, 'a due message leads to its producer group')
+        assert(slots.state(slot) === SlotState.prepared, 'producers are asked only about prepared messages')
       }
       pollCount += group.polls.length
       dueCount += group.due.size
     }
     assert(this.#due.size === dueCount, 'each due message is in its producer group')
     assert(this.#polls === pollCount && pollCount <= pollsMax, 'the open polls are counted, and bounded')
-    for (const check of this.#checks) assert(check.rows.every(row => this.#busy.has(row)), 'a check locks its messages')
+    for (const check of this.#checks) {
+      assert(check.slots.every(slot => this.#busy.has(slot)), 'a check locks its messages')
+    }
   }
 
   #group (name: string): Group {
@@ -202,9 +204,9 @@ export class HalfMessages {
   /** Hands a producer group's overdue, undecided messages to its polling producers, to commit or roll back. */
   #serve (group: Group, store: PendingStore, out: Outbox): void {
     while (group.polls.length > 0 && this.#replica.canAppend) {
-      const rows = this.#pick(group, Math.min(group.polls[0]!.limit, checksMax), store)
-      if (rows.length === 0) break
-      const check: Check = { poll: group.polls.shift()!, rows, bodies: [] }
+      const slots = this.#pick(group, Math.min(group.polls[0]!.limit, checksMax), store)
+      if (slots.length === 0) break
+      const check: Check = { poll: group.polls.shift()!, slots, bodies: [] }
       this.#checks.add(check)
       const finished: HalfBodiesRead = { kind: 'half-bodies-read', check }
       out.effect(readBodies(check, store, this.#replica, this.#options.reads, finished))
@@ -212,28 +214,28 @@ export class HalfMessages {
     this.#leave(group)
   }
 
-  #pick (group: Group, limit: number, { rows: table }: PendingStore): number[] {
-    const rows: number[] = []
+  #pick (group: Group, limit: number, { slots: table }: PendingStore): number[] {
+    const slots: number[] = []
     let bytes = 0
-    for (const row of group.due) {
-      if (rows.length >= limit || bytes >= checkedBytesMax) break
+    for (const slot of group.due) {
+      if (slots.length >= limit || bytes >= checkedBytesMax) break
       // Skip the message if its commit or rollback is already being written.
-      if (this.#busy.has(row)) continue
-      group.due.delete(row)
-      this.#due.delete(row)
-      this.#busy.add(row)
-      rows.push(row)
-      bytes += table.bodyBytes(row)
+      if (this.#busy.has(slot)) continue
+      group.due.delete(slot)
+      this.#due.delete(slot)
+      this.#busy.add(slot)
+      slots.push(slot)
+      bytes += table.bodyBytes(slot)
     }
-    return rows
+    return slots
   }
 
   /** Stops asking producers about these messages. They become "in doubt": an operator must commit or roll back. */
-  #markInDoubt (rows: readonly number[], nowMs: number, { rows: table }: PendingStore, out: Outbox): void {
-    if (!this.#replica.canAppend) return retryLater(rows, this.#replica, out)
-    for (const row of rows) {
-      this.#busy.add(row)
-      this.#changes.change(table.id(row), Changed.state, { state: RowState.inDoubt })
+  #markInDoubt (slots: readonly number[], nowMs: number, { slots: table }: PendingStore, out: Outbox): void {
+    if (!this.#replica.canAppend) return retryLater(slots, this.#replica, out)
+    for (const slot of slots) {
+      this.#busy.add(slot)
+      this.#changes.change(table.id(slot), Changed.state, { state: SlotState.inDoubt })
     }
     this.#append(nowMs, out)
   }

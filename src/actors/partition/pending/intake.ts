@@ -31,11 +31,11 @@ import {
   producerIdOf
 } from '../../../protocol/record/record-batch.ts'
 import { RecordError } from '../../../protocol/record/records.ts'
-import type { PendingReplica, PendingState } from './ports.ts'
+import type { PendingReplica, PendingState } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Signals } from './signals.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
-import { type Doubt, dueAfter } from '../../../storage/pending/deadlines.ts'
+import { type ClockJump, dueAfter } from '../../../storage/pending/deadlines.ts'
 
 const unpackedBytesMax = 32 * 1024 * 1024
 /**
@@ -53,7 +53,7 @@ const extraSignalsMax = 65_536
 export interface IntakeLimits {
   readonly delayMsMax: number
   /** The maximum number of pending messages. */
-  readonly pendingRowsMax: number
+  readonly pendingMax: number
   readonly holdsFailures?: boolean
   /** How long a prepared message waits by default before producers are asked whether to commit or roll it back. */
   readonly halfTimeoutMs: number
@@ -74,7 +74,7 @@ export interface Taken extends AppendRejection {
 /** A batch of delayed messages that is in the log, but not yet in the table of pending messages. */
 interface InFlight {
   readonly end: number
-  readonly rows: number
+  readonly slots: number
   readonly idempotencyKeys: readonly string[]
 }
 
@@ -96,7 +96,7 @@ export class Intake {
   readonly #entries = new EntryWriter()
   readonly #batch = new DelayedBatch(this.#entries)
   #inFlight: InFlight[] = []
-  #rows = 0
+  #slots = 0
   readonly #idempotencyKeys = new Set<string>()
   /** The cluster's feature level; 0 until this thread knows it. */
   featureLevel = 0
@@ -108,9 +108,9 @@ export class Intake {
     this.#state = state
   }
 
-  /** Reports whether the date from which new delays count is in doubt. */
-  setDoubt (doubt: Doubt | undefined): void {
-    this.#batch.schedule.doubt = doubt
+  /** Reports whether new delays begin during a clock jump. */
+  setJump (jump: ClockJump | undefined): void {
+    this.#batch.schedule.jump = jump
   }
 
   /**
@@ -154,7 +154,7 @@ export class Intake {
     const batch = this.#batch
     const problem = withPayload(records, unpackedBytesMax, payload => {
       if (!prepares) return mayDelay(payload) ? batch.split(records, payload, nowMs, limits) : undefined
-      return batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs, batch.schedule.doubt))
+      return batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs, batch.schedule.jump))
     })
     if (problem === undefined) return undefined
     if (problem !== AppendProblem.none) return rejection(appendErrorCode(problem), problem, batch.badRecord)
@@ -168,8 +168,8 @@ export class Intake {
       return rejection(ErrorCode.MESSAGE_TOO_LARGE, AppendProblem.tooLarge)
     }
     this.#settle(store)
-    const held = (store?.rows.count ?? 0) + this.#rows
-    const free = limits.pendingRowsMax - held
+    const held = (store?.slots.count ?? 0) + this.#slots
+    const free = limits.pendingMax - held
     if (batch.delayed > Math.max(0, free)) return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooMany)
     if (this.#entries.count > free + extraSignalsMax) {
       return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooManySignals)
@@ -229,7 +229,7 @@ export class Intake {
     const seen = new Set<string>()
     const taken = idempotencyKeys.findIndex(id =>
       seen.size === seen.add(id).size || this.#idempotencyKeys.has(id) ||
-      (store !== undefined && (prepares ? store.rows.findHalf(id) : store.rows.findByKey(id)) !== -1)
+      (store !== undefined && (prepares ? store.slots.findHalf(id) : store.slots.findByKey(id)) !== -1)
     )
     if (taken === -1) return undefined
     // The key may belong to an aborted transaction whose abort the store has not applied yet, so let the client retry.
@@ -238,7 +238,7 @@ export class Intake {
     }
     return rejection(
       ErrorCode.DUPLICATE_RESOURCE,
-      prepares ? AppendProblem.transactionTaken : AppendProblem.ownIdTaken,
+      prepares ? AppendProblem.transactionTaken : AppendProblem.idempotencyKeyTaken,
       idempotencyKeyRecords[taken]
     )
   }
@@ -252,12 +252,12 @@ export class Intake {
   /** Called on loss of leadership or log truncation. Batches that are still in the log reach the store by replay. */
   stop (): void {
     this.#inFlight = []
-    this.#rows = 0
+    this.#slots = 0
     this.#idempotencyKeys.clear()
   }
 
   checkInvariants (): void {
-    assert(this.#rows === this.#inFlight.reduce((sum, { rows }) => sum + rows, 0), 'the rows in flight are counted')
+    assert(this.#slots === this.#inFlight.reduce((sum, { slots }) => sum + slots, 0), 'the rows in flight are counted')
     const keys = this.#inFlight.flatMap(({ idempotencyKeys }) => idempotencyKeys)
     const areTaken = keys.length === this.#idempotencyKeys.size && keys.every(key => this.#idempotencyKeys.has(key))
     assert(areTaken, 'each idempotency key in flight is taken, by one message')
@@ -265,7 +265,7 @@ export class Intake {
 
   #append (records: Uint8Array, codec: Codec, timestampMs: number, out: Outbox): Taken {
     const { idempotencyKeys, signals, rest, firstDueMs, schedule } = this.#batch
-    const rows = this.#entries.count
+    const slots = this.#entries.count
     const { log } = this.#replica
     const putOffset = log.logEndOffset
     const type = ControlType.put
@@ -287,11 +287,11 @@ export class Intake {
       this.#state.remember(rest, putOffset + 1)
     }
     const baseOffset = rest === undefined ? putOffset : putOffset + 1 as Offset
-    this.#inFlight.push({ end: endOffset, rows, idempotencyKeys })
-    this.#rows += rows
+    this.#inFlight.push({ end: endOffset, slots, idempotencyKeys })
+    this.#slots += slots
     for (const signal of signals) this.#signals.add(baseOffset + signal.index, signal)
     for (const id of idempotencyKeys) this.#idempotencyKeys.add(id)
-    const hasDue = firstDueMs <= dueAfter(0, timestampMs, schedule.doubt).due
+    const hasDue = firstDueMs <= dueAfter(0, timestampMs, schedule.jump).due
     return { errorCode: ErrorCode.NONE, problem: AppendProblem.none, badRecords: [], baseOffset, endOffset, hasDue }
   }
 
@@ -305,8 +305,8 @@ export class Intake {
     if (store === undefined) return
     let count = 0
     while (count < this.#inFlight.length && this.#inFlight[count]!.end <= store.end) {
-      const { rows, idempotencyKeys } = this.#inFlight[count++]!
-      this.#rows -= rows
+      const { slots, idempotencyKeys } = this.#inFlight[count++]!
+      this.#slots -= slots
       for (const id of idempotencyKeys) this.#idempotencyKeys.delete(id)
     }
     this.#inFlight.splice(0, count)

@@ -4,7 +4,7 @@
  * loss could bring a message back without its body.
  */
 import type { PendingStore } from '../../../storage/pending/store.ts'
-import type { PendingLog } from './ports.ts'
+import type { PendingLog } from './io.ts'
 import type { PendingReads } from './reads.ts'
 
 /** A planned release of the segment files below offset `from`, which waits until the log is fsynced up to `end`. */
@@ -61,7 +61,7 @@ export class KeptFiles {
       this.#waiting = undefined
     }
     // A segment must be kept if it holds a pending message, or a log entry that the store has not applied yet.
-    const from = Math.min(store.rows.oldestSegment, store.settledEnd)
+    const from = Math.min(store.slots.oldestSegment, store.settledEnd)
     if (syncedEndOffset >= store.end) {
       this.#state.bodiesFrom = from
       return

@@ -1,23 +1,23 @@
 /**
  * Applies a partition's log to its store of pending messages or jobs, as far as the log is committed and locally
  * durable. Every replica uses this one path, whether it leads, follows, starts, changes threads or catches up. Appends
- * and fetches never wait for the replay. A *rows file* is a snapshot of the store.
+ * and fetches never wait for the replay. A *store snapshot* is a `.rows` file.
  *
  * ```
- *  newest rows file -> replay from its start offset -> … -> periodically write a new file, one piece per turn -> …
- *  no rows file, or the log begins after it: replay from the log's first segment
+ *  newest snapshot -> replay from its start offset -> … -> periodically write a new file, one piece per turn -> …
+ *  no snapshot, or the log begins after it: replay from the log's first segment
  * ```
  */
 import { assert } from '../../../base/assert.ts'
 import type { Message } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { isUint8Array } from '../../../base/host/realms.ts'
-import { rowsInPartsLevel } from '../../../protocol/domain/versions.ts'
-import type { RowsPart, SavedRows } from '../../../storage/log/recovery/state-snapshots.ts'
+import { storeInPartsLevel } from '../../../protocol/domain/versions.ts'
+import type { StorePart, SavedStore } from '../../../storage/log/recovery/state-snapshots.ts'
 import type { ReadPlan } from '../../../storage/log/reading/read-plan.ts'
 import { FreshEntries } from '../../../storage/pending/fresh-entries.ts'
-import { RowsReader, RowsWriter } from '../../../storage/pending/rows-file.ts'
-import { type RowMover, shrinkLimits } from '../../../storage/pending/rows.ts'
+import { SnapshotReader, SnapshotWriter } from '../../../storage/pending/store-snapshot.ts'
+import { type SlotMover, shrinkLimits } from '../../../storage/pending/slots.ts'
 import { type MovedTransactions, PendingStore } from '../../../storage/pending/store.ts'
 import {
   baseOffsetOf,
@@ -28,7 +28,7 @@ import {
   validateStoredBatch
 } from '../../../protocol/record/record-batch.ts'
 import { looksLikeControl } from '../../../protocol/record/hidden-batch.ts'
-import type { PendingReplica } from './ports.ts'
+import type { PendingReplica } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { PendingReads } from './reads.ts'
 import { pauseLimits, type ReplayPause } from './replay-pause.ts'
@@ -48,14 +48,14 @@ export const replayLimits = {
   /** A clean stop writes a snapshot of the store if the next start would otherwise replay at least this many bytes. */
   unsavedBytesMax: 1 << 20,
   /** At shutdown, stores with at most this many items are saved in parallel, so that their fsyncs overlap. */
-  smallRowsMax: 8192,
+  smallSlotsMax: 8192,
   /** A larger store is saved in parts. */
-  wholeRowsMax: 8192
+  wholeSlotsMax: 8192
 }
 const stepMs = 1
-/** Writing and loading a row's idempotency key takes as long as this many rows without one. */
+/** Writing and loading a slot's idempotency key takes as long as this many slots without one. */
 const keyWeight = 8
-/** A leader's move waits until the store has read and applied the log, which takes far longer than copying rows. */
+/** A leader's move waits until the store has read and applied the log, which takes far longer than copying slots. */
 const unappliedWeight = 50
 
 export interface PendingLogRead extends Message {
@@ -71,16 +71,16 @@ export interface PendingReadAgain extends Message {
 export interface PendingRowsRead extends Message {
   readonly kind: 'pending-rows-read'
   /** The store's newest snapshot, if it has one: either the raw bytes, or a reader that is partway through them. */
-  readonly from: Uint8Array | RowsReader | undefined
+  readonly from: Uint8Array | SnapshotReader | undefined
   /** The snapshot reflects the log up to this offset (exclusive). */
   readonly end: number
   /** If the snapshot has parts, these are the reader of the previous one, and the way to the next. */
-  readonly previous?: RowsReader | undefined
-  readonly next?: SavedRows['next']
+  readonly previous?: SnapshotReader | undefined
+  readonly next?: SavedStore['next']
 }
 export interface PendingRowsStep extends Message {
   readonly kind: 'pending-rows-step'
-  readonly writer: RowsWriter
+  readonly writer: SnapshotWriter
 }
 interface PauseCheck extends Message {
   readonly kind: 'pending-pause-check'
@@ -88,14 +88,14 @@ interface PauseCheck extends Message {
 }
 export type ReplayMessage = PauseCheck | PendingLogRead | PendingReadAgain | PendingRowsRead | PendingRowsStep
 
-/** A store, as it moves to another thread. It is a rows file that is never written, so the move waits for no disk. */
+/** A store, as it moves to another thread. It is a snapshot that is never written, so the move waits for no disk. */
 export interface MovedStore {
   readonly bytes: Uint8Array
   readonly transactions: MovedTransactions
-  /** These three decide when the next rows file is written. */
+  /** These three decide when the next store snapshot is written. */
   readonly unsavedBytes: number
   readonly fileBytes: number
-  readonly fileRows: number
+  readonly fileSlots: number
 }
 
 export class LogReplay {
@@ -117,10 +117,10 @@ export class LogReplay {
   #bytes = 0
   #fileBytes = 0
   /** Roughly how many messages or jobs the newest snapshot holds. */
-  #fileRows = 0
+  #fileSlots = 0
   /** The offset from which the newest snapshot needs the log. */
   #fileStart = 0
-  #writer: RowsWriter | undefined
+  #writer: SnapshotWriter | undefined
   /**
    * The lowest offset that the log was truncated to. If the snapshot being loaded goes beyond this offset, it predates
    * the truncation and is discarded.
@@ -154,18 +154,18 @@ export class LogReplay {
       this.appendedBytes += batch.length
       this.#fresh.add(batch, offset, term, segment, position)
     }
-    if (moved === undefined) this.#readFile(() => replica.log.newestRows(), out)
+    if (moved === undefined) this.#readFile(() => replica.log.newestStore(), out)
     else this.#takeOver(moved, out)
   }
 
-  /** The size of the store's rows, in units of one message without a key. */
+  /** The size of the store's slots, in units of one message without a key. */
   get weight (): number {
-    const { rows } = this.store
-    return rows.count + keyWeight * rows.keyCount + rows.optional.count
+    const { slots } = this.store
+    return slots.count + keyWeight * slots.keyCount + slots.optional.count
   }
 
   /** Estimates a move's work in the same units. It includes what the store has yet to apply. */
-  get movedRows (): number {
+  get movedItems (): number {
     if (this.#isLoading || this.#awaitsRetry || this.pause?.isBehind === true) return Infinity
     const unapplied = Math.max(0, this.#replica.highWatermark - this.store.end)
     return this.weight + this.store.outcomes.count + unappliedWeight * unapplied
@@ -187,7 +187,7 @@ export class LogReplay {
 
   /** Applies as much of the log as possible. */
   advance (out: Outbox): void {
-    // This follows every message of the partition, and a single one may have added thousands of rows.
+    // This follows every message of the partition, and a single one may have added thousands of slots.
     out.reportProgress()
     if (this.#isLoading) return
     const { log } = this.#replica
@@ -248,15 +248,15 @@ export class LogReplay {
   }
 
   /**
-   * Frees memory by moving messages or jobs to the front of the store; see {@link Rows.compact}. If the last snapshot
-   * is much larger than the store is now, a new one is written, so that the next startup has less to load.
+   * Frees memory by moving messages or jobs to the front of the store; see {@link PendingSlots.compact}. If the last
+   * snapshot is much larger than the store is now, a new one is written, so that the next startup has less to load.
    */
-  compact (mover: RowMover, out: Outbox, isMemoryShort = false): number {
+  compact (mover: SlotMover, out: Outbox, isMemoryShort = false): number {
     // Move nothing while a snapshot is in progress. It is written front to back, and would miss the moved items.
     if (this.#isLoading || this.#isSaving) return 0
-    const { rows } = this.store
-    const moves = rows.compact(mover, isMemoryShort)
-    const isFileLarge = this.#fileRows > Math.max(shrinkLimits.keptSizeMax, 4 * rows.count)
+    const { slots } = this.store
+    const moves = slots.compact(mover, isMemoryShort)
+    const isFileLarge = this.#fileSlots > Math.max(shrinkLimits.keptSizeMax, 4 * slots.count)
     if (moves === 0 && isFileLarge) this.#save(out)
     return moves
   }
@@ -266,19 +266,19 @@ export class LogReplay {
     if (!this.#isLoading && !this.#isSaving && this.#wouldForget(end)) this.#save(out)
   }
 
-  /** Returns the store for the partition's next thread, which also takes on the writing of the next rows file. */
+  /** Returns the store for the partition's next thread, which also takes on the writing of the next store snapshot. */
   handOver (out: Outbox): MovedStore | undefined {
     if (this.#isLoading || this.store.isPartial) return undefined
     const unsavedBytes = this.#bytes
     this.#bytes = 0
-    const writer = new RowsWriter(this.store, true)
+    const writer = new SnapshotWriter(this.store, true)
     while (!writer.step()) out.reportProgress()
     return {
       bytes: writer.finish(),
       transactions: this.store.transactions,
       unsavedBytes,
       fileBytes: this.#fileBytes,
-      fileRows: this.#fileRows
+      fileSlots: this.#fileSlots
     }
   }
 
@@ -287,8 +287,8 @@ export class LogReplay {
     const isNeeded = this.#bytes >= replayLimits.unsavedBytesMax ||
       (keepsOutcomes && (this.#writer !== undefined || this.#wouldForget(0)))
     if (this.#isLoading || this.#awaitsRetry || this.store.isPartial || !isNeeded) return
-    const { rows, outcomes } = this.store
-    if (rows.end + outcomes.count <= replayLimits.smallRowsMax) await this.#saveLast()
+    const { slots, outcomes } = this.store
+    if (slots.end + outcomes.count <= replayLimits.smallSlotsMax) await this.#saveLast()
     else await share.oneAtATime(async () => await this.#saveLast())
   }
 
@@ -314,11 +314,11 @@ export class LogReplay {
   }
 
   get #isSaving (): boolean {
-    return this.#writer !== undefined || (this.#needsParts && this.#replica.log.isSavingRows)
+    return this.#writer !== undefined || (this.#needsParts && this.#replica.log.isSavingStore)
   }
 
   get #needsParts (): boolean {
-    return this.store.rows.end > replayLimits.wholeRowsMax && this.#featureLevel() >= rowsInPartsLevel
+    return this.store.slots.end > replayLimits.wholeSlotsMax && this.#featureLevel() >= storeInPartsLevel
   }
 
   #wouldForget (end: number): boolean {
@@ -328,23 +328,23 @@ export class LogReplay {
   #save (out: Outbox): void {
     if (this.store.isPartial || this.#target !== this.store) return
     this.#fileStart = this.store.settledEnd
-    if (this.#needsParts) this.#replica.log.saveRows(this.#firstPart(), out)
-    else this.#write(this.#writer = new RowsWriter(this.store), out)
+    if (this.#needsParts) this.#replica.log.saveStore(this.#firstPart(), out)
+    else this.#write(this.#writer = new SnapshotWriter(this.store), out)
   }
 
   async #saveLast (): Promise<void> {
-    await this.#replica.log.saveLastRows(
+    await this.#replica.log.saveLastStore(
       this.#needsParts ? this.#firstPart() : { offset: this.store.end as Offset, bytes: this.#wholeFile() }
     )
   }
 
   /** The log asks for the other parts between the partition's messages. A reset of the store ends the snapshot. */
-  #firstPart (): RowsPart {
+  #firstPart (): StorePart {
     const { store } = this
-    const writer = new RowsWriter(store, false, true)
+    const writer = new SnapshotWriter(store, false, true)
     this.#bytes = this.#fileBytes = 0
-    this.#fileRows = store.rows.count
-    const makePart = (): RowsPart => {
+    this.#fileSlots = store.slots.count
+    const makePart = (): StorePart => {
       const isLast = writer.step()
       const part = { offset: store.end as Offset, bytes: writer.finish() }
       this.#fileBytes += part.bytes.length
@@ -356,31 +356,31 @@ export class LogReplay {
   }
 
   #wholeFile (): Uint8Array {
-    const writer = new RowsWriter(this.store)
+    const writer = new SnapshotWriter(this.store)
     while (!writer.step());
     return writer.finish()
   }
 
-  #takeOver ({ bytes, transactions, unsavedBytes, fileBytes, fileRows }: MovedStore, out: Outbox): void {
-    const reader = new RowsReader(bytes, this.#holdsJobs)
+  #takeOver ({ bytes, transactions, unsavedBytes, fileBytes, fileSlots }: MovedStore, out: Outbox): void {
+    const reader = new SnapshotReader(bytes, this.#holdsJobs)
     while (!reader.step()) out.reportProgress()
     reader.store.reopen(transactions)
     this.#begin(reader.store)
     this.#bytes = unsavedBytes
     this.#fileBytes = fileBytes
-    this.#fileRows = fileRows
+    this.#fileSlots = fileSlots
     this.#fileStart = 0
   }
 
-  #readFile (read: () => Promise<SavedRows | undefined>, out: Outbox, previous?: RowsReader): void {
+  #readFile (read: () => Promise<SavedStore | undefined>, out: Outbox, previous?: SnapshotReader): void {
     out.effect({
       run: post => {
-        const done = (rows?: SavedRows): void =>
+        const done = (slots?: SavedStore): void =>
           post<PendingRowsRead>({
             kind: 'pending-rows-read',
-            from: rows?.bytes,
-            end: rows?.offset ?? 0,
-            next: rows?.next,
+            from: slots?.bytes,
+            end: slots?.offset ?? 0,
+            next: slots?.next,
             previous
           })
         read().then(done, () => done())
@@ -391,7 +391,7 @@ export class LogReplay {
   #load (message: PendingRowsRead, out: Outbox): void {
     const { from, end, previous, next } = message
     try {
-      const reader = isUint8Array(from) ? new RowsReader(from, this.#holdsJobs, previous) : from
+      const reader = isUint8Array(from) ? new SnapshotReader(from, this.#holdsJobs, previous) : from
       if (reader?.step() === false) out.timer<PendingRowsRead>(stepMs, { ...message, from: reader })
       else if (next === undefined) this.#begin(end > this.#truncatedTo ? undefined : reader?.store)
       else this.#readFile(() => next().then(part => part && { ...part, offset: end as Offset }), out, reader)
@@ -409,7 +409,7 @@ export class LogReplay {
     if (store === undefined || store.end < firstOffset || store.end < this.store.end) return
     store.watcher = this.store.watcher
     this.store = store
-    this.#fileRows = store.rows.count
+    this.#fileSlots = store.slots.count
     this.#fileStart = store.end
   }
 
@@ -427,7 +427,7 @@ export class LogReplay {
     this.#bytes += batches.length
   }
 
-  #write (writer: RowsWriter, out: Outbox): void {
+  #write (writer: SnapshotWriter, out: Outbox): void {
     if (this.store.isPartial) this.#writer = undefined
     if (writer !== this.#writer) return
     if (!writer.step()) {
@@ -437,9 +437,9 @@ export class LogReplay {
     const bytes = writer.finish()
     this.#writer = undefined
     this.#fileBytes = bytes.length
-    this.#fileRows = this.store.rows.count
+    this.#fileSlots = this.store.slots.count
     this.#bytes = 0
-    this.#replica.log.saveRows({ offset: this.store.end as Offset, bytes }, out)
+    this.#replica.log.saveStore({ offset: this.store.end as Offset, bytes }, out)
   }
 
   #read (plan: ReadPlan, out: Outbox): void {

@@ -13,7 +13,7 @@ import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import { featureRange } from '../../../protocol/domain/versions.ts'
 import { signalOf } from '../../../storage/pending/conditions.ts'
 import { nextDue } from '../../../storage/pending/listing.ts'
-import { RowState } from '../../../storage/pending/rows.ts'
+import { SlotState } from '../../../storage/pending/slots.ts'
 import type { Outbox, Undeliverable } from '../../../runtime/actor.ts'
 import { rejection, type HalfPoll, type HalfPollEnd, type PendingRequest, type PendingTotals } from '../messages.ts'
 import type { WheelDue } from '../../timing-wheel/messages.ts'
@@ -31,11 +31,11 @@ import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messa
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
 import type { LateCopies } from './late-copies.ts'
 import type { MovedStore } from './log-replay.ts'
-import { OverdueWatch } from './overdue.ts'
+import { OverdueWatchdog } from './overdue.ts'
 import { noStore, Pending, type PendingOptions } from './pending.ts'
 import { Queries } from './queries.ts'
 import type { PendingSpaceRead } from './disk-space.ts'
-import type { PendingRetry } from './row-bodies.ts'
+import type { PendingRetry } from './slot-bodies.ts'
 import type { MessageRunsOptions } from './schedules/message-runs.ts'
 import { Signals } from './signals.ts'
 
@@ -96,11 +96,11 @@ export class PendingMessages extends Pending {
   readonly #dueAppends = new DueAppends()
   /** Whether the remaining requests must wait for the next event loop turn, because too many arrived at once. */
   #isPaused = false
-  #overdue: OverdueWatch | undefined
+  #overdue: OverdueWatchdog | undefined
   #counts = { delivered: 0, cancelled: 0 }
   /** The lead of the estimate with which the timers were set. */
   #timedLeadMs = 0
-  readonly #dueOf = (row: number): number => this.store!.rows.due(row) + this.time.leadOf(this.store!.rows, row)
+  readonly #dueOf = (slot: number): number => this.store!.slots.due(slot) + this.time.leadOf(this.store!.slots, slot)
 
   constructor (options: PendingMessagesOptions) {
     super(options)
@@ -110,18 +110,18 @@ export class PendingMessages extends Pending {
       metrics: options.metrics,
       busy: this.busy,
       store: () => this.store!,
-      unblocked: row => this.#alarms.set(row)
+      unblocked: slot => this.#alarms.set(slot)
     })
     this.#intake = new Intake(options.replica, options.state, this.#signals, options.stateMemory)
     this.#deliveries = new Deliveries(options, this.busy, this.space, this.#signals, this.#dueOf)
     this.#halves = new HalfMessages(options, this.busy)
     const isCrowded = (): boolean => options.tableMemory?.isCrowded === true
-    this.#alarms = new Alarms(options.wheel, () => this.store!.rows, isCrowded, this.#dueOf)
+    this.#alarms = new Alarms(options.wheel, () => this.store!.slots, isCrowded, this.#dueOf)
     this.#contents = new Contents(options.replica, options.reads, () => this.store!)
-    this.#queries = new Queries(options.replica, this.busy, this.#signals, this.#contents, options.limits, row => {
+    this.#queries = new Queries(options.replica, this.busy, this.#signals, this.#contents, options.limits, slot => {
       // A prepared message is being committed, so the timer for asking its producer about it is no longer needed.
       this.#alarms.outdated()
-      this.#deliveries.commit(row)
+      this.#deliveries.commit(slot)
     })
   }
 
@@ -129,13 +129,13 @@ export class PendingMessages extends Pending {
   get size (): PendingSize {
     const { log } = this.replica
     if (!this.isReady) return nothingPending
-    const { rows } = this.store!
-    const { count, bytes } = rows
+    const { slots } = this.store!
+    const { count, bytes } = slots
     return {
-      messages: count - rows.countIn(RowState.schedule),
-      inDoubt: rows.countIn(RowState.inDoubt),
-      held: rows.countIn(RowState.held),
-      signals: rows.countIn(RowState.signal),
+      messages: count - slots.countIn(SlotState.schedule),
+      inDoubt: slots.countIn(SlotState.inDoubt),
+      held: slots.countIn(SlotState.held),
+      signals: slots.countIn(SlotState.signal),
       bytes,
       keptBytes: log.bytes - log.readableSegments.reduce((sum, { size }) => sum + size, 0)
     }
@@ -144,8 +144,8 @@ export class PendingMessages extends Pending {
   /** Returns how long a due message has been seen waiting on this leader. Call it once a second. */
   measureOverdueMs (dateMs: number): number {
     if (!this.isReady) this.#overdue = undefined
-    else this.#overdue ??= new OverdueWatch()
-    return this.#overdue?.measure(this.store!.rows, dateMs, this.#dueOf) ?? 0
+    else this.#overdue ??= new OverdueWatchdog()
+    return this.#overdue?.measure(this.store!.slots, dateMs, this.#dueOf) ?? 0
   }
 
   override get isDelivering (): boolean {
@@ -161,8 +161,8 @@ export class PendingMessages extends Pending {
     const { state, limits, featureLevel } = this.#settings
     const { logEndOffset } = this.replica.log
     const isReady = this.isReady || (this.replay === undefined && this.replica.established)
-    const { wallMs, doubt } = this.readTime(now)
-    this.#intake.setDoubt(doubt)
+    const { wallMs, jump } = this.readTime(now)
+    this.#intake.setJump(jump)
     this.#intake.featureLevel = featureLevel?.() ?? featureRange.max
     const taken = this.#intake.take(records, prepares, limits(), this.store, isReady, wallMs, out)
     if (taken?.errorCode === ErrorCode.NONE) state.pendingFrom ??= logEndOffset
@@ -207,7 +207,7 @@ export class PendingMessages extends Pending {
         this.#contents.bodiesRead(message, out)
         break
       case 'pending-retry':
-        if (this.isReady && message.term === this.term) this.#retry(message.rows)
+        if (this.isReady && message.term === this.term) this.#retry(message.slots)
         break
       case 'pending-deliver':
         this.#deliveries.turned()
@@ -290,17 +290,17 @@ export class PendingMessages extends Pending {
 
   // ---- callbacks of the store
 
-  set (row: number): void {
-    this.noteDoubt(row)
+  set (slot: number): void {
+    this.trackJumpDelay(slot)
     if (!this.isReady) return
-    this.#signals.changed(row)
-    this.#alarms.set(row)
-    if (!this.busy.has(row)) return
+    this.#signals.changed(slot)
+    this.#alarms.set(slot)
+    if (!this.busy.has(slot)) return
     this.#alarms.outdated()
-    this.busy.free(row, this.out)
+    this.busy.free(slot, this.out)
   }
 
-  ended (row: number, id: number, outcome: PendingStatus): void {
+  ended (slot: number, id: number, outcome: PendingStatus): void {
     if (!this.isReady) return
     this.#signals.ended(id)
     if (outcome === PendingStatus.delivered) this.#counts.delivered++
@@ -309,14 +309,14 @@ export class PendingMessages extends Pending {
       this.#settings.metrics.cancelled(outcome)
       this.#alarms.outdated()
     }
-    this.#halves.forget(row)
-    this.busy.free(row, this.out, outcome)
+    this.#halves.forget(slot)
+    this.busy.free(slot, this.out, outcome)
   }
 
-  aborted (row: number): void {
+  aborted (slot: number): void {
     // Do not check `isReady` here. A leader that had no pending messages accepts cancels and releases before it is
     // ready, and their transaction may be aborted in that time.
-    this.#signals.aborted(row)
+    this.#signals.aborted(slot)
   }
 
   // ---- as leader
@@ -335,7 +335,7 @@ export class PendingMessages extends Pending {
   }
 
   protected compact (out: Outbox): void {
-    const hasMoved = this.moveRows({ canMove: () => true, moved: from => this.#halves.forget(from) }, out)
+    const hasMoved = this.moveSlots({ canMove: () => true, moved: from => this.#halves.forget(from) }, out)
     if (!hasMoved || !this.isReady) return
     // Messages have moved within the store. Timers and the delivery queue still use the old indexes, so rebuild both.
     this.#deliveries.forgetDue()
@@ -374,21 +374,21 @@ export class PendingMessages extends Pending {
   }
 
   #totals (): PendingTotals {
-    const rows = this.store?.rows
+    const slots = this.store?.slots
     return {
-      pending: rows === undefined ? 0 : rows.countIn(RowState.waiting) + rows.countIn(RowState.held),
-      pendingBytes: rows?.bytes ?? 0,
+      pending: slots === undefined ? 0 : slots.countIn(SlotState.waiting) + slots.countIn(SlotState.held),
+      pendingBytes: slots?.bytes ?? 0,
       ...this.#counts,
       failed: this.#deliveries.failed,
-      nextDueMs: rows === undefined ? -1 : nextDue(rows, row => this.time.shownDueOf(rows, row))
+      nextDueMs: slots === undefined ? -1 : nextDue(slots, slot => this.time.shownDueOf(slots, slot))
     }
   }
 
   /** Sets the timers again if messages go by the machine's clock, and the estimate's lead over that has changed. */
   #followLead (out: Outbox, now: number): void {
-    if (!this.isReady || !this.store!.rows.optional.isUsed('otherBeganMs')) return
+    if (!this.isReady || !this.store!.slots.optional.isUsed('otherBeganMs')) return
     const { leadMs } = this.readTime(now)
-    if (leadMs > 0) this.checkDoubtSoon(out)
+    if (leadMs > 0) this.checkJumpSoon(out)
     if (leadMs !== this.#timedLeadMs) this.#alarms.begin(out)
     this.#timedLeadMs = leadMs
   }
@@ -396,12 +396,12 @@ export class PendingMessages extends Pending {
   #due ({ items, nowMs, isPartial }: WheelDue, out: Outbox, now: number): void {
     this.#followLead(out, now)
     if (!this.#alarms.rang(items, nowMs, out, this.#deliveries.dueCount)) return this.#deliveries.forgetDue()
-    this.followDoubt(now)
+    this.followJump(now)
     // A message whose due time is too early gets a new timer with its correction.
-    const rows = this.doubted === undefined ? items : items.filter(row => this.doubted!.shiftOf(row) <= 0)
+    const slots = this.jumpDelays === undefined ? items : items.filter(slot => this.jumpDelays!.shiftOf(slot) <= 0)
     this.#deliveries.expectMore(isPartial)
-    this.#deliveries.due(rows, nowMs, this.store!)
-    this.#halves.due(rows, nowMs, this.store!, out)
+    this.#deliveries.due(slots, nowMs, this.store!)
+    this.#halves.due(slots, nowMs, this.store!, out)
   }
 
   #deliver (out: Outbox, now: number): void {
@@ -418,15 +418,17 @@ export class PendingMessages extends Pending {
 
   #replyToDelivered (out: Outbox, now: number): void {
     if (!this.isLeading) return
-    const { rows, end } = this.store!
+    const { slots, end } = this.store!
     const dateMs = this.readTime(now).dueMs
     this.#dueAppends.advance(end, id => {
-      const row = rows.find(id)
+      const slot = slots.find(id)
       // A message that replaces another is a signal at first.
-      if (rows.state(row) !== RowState.waiting && rows.state(row) !== RowState.signal) return false
-      const key = rows.state(row) === RowState.signal ? signalOf(rows, row).target : rows.rare(row).idempotencyKey
+      if (slots.state(slot) !== SlotState.waiting && slots.state(slot) !== SlotState.signal) return false
+      const key = slots.state(slot) === SlotState.signal
+        ? signalOf(slots, slot).target
+        : slots.rare(slot).idempotencyKey
       // An open transaction that holds up the message may be waiting for this very reply.
-      return this.#dueOf(row) <= dateMs && !this.#signals.awaitsTransaction(key)
+      return this.#dueOf(slot) <= dateMs && !this.#signals.awaitsTransaction(key)
     }, out)
   }
 
@@ -440,7 +442,7 @@ export class PendingMessages extends Pending {
    * Sets these messages' timers again after a failure. A timer fires immediately, unless its message was rescheduled or
    * the clock was set back.
    */
-  #retry (rows: readonly number[]): void {
-    for (const row of rows) this.#alarms.set(row)
+  #retry (slots: readonly number[]): void {
+    for (const slot of slots) this.#alarms.set(slot)
   }
 }

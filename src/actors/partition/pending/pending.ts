@@ -1,12 +1,12 @@
 /**
- * The base class for what a partition stores until it is due, one row each: messages (`PendingMessages`) or jobs
+ * The base class for what a partition stores until it is due, one slot each: messages (`PendingMessages`) or jobs
  * (`PendingJobs`). It is the partition's interface to both, and handles log replay, leadership and disk space.
  *
  * ```
  *  every replica   log -> LogReplay -> PendingStore -> set, ended
  *  the leader      elected -> established, log replayed -> begin -> progress ... -> deposed or log truncated -> stop
  * ```
- * A leader changes rows only once it knows what earlier leaders have committed (is *established*) and has replayed the
+ * A leader changes slots only once it knows what earlier leaders have committed (is *established*) and has replayed the
  * log up to its election. So it never repeats what an earlier leader has done.
  */
 import { assert } from '../../../base/assert.ts'
@@ -15,25 +15,25 @@ import type { Message } from '../../../base/effect.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { PendingStatus } from '../../../protocol/domain/pending-status.ts'
-import { type RowMover, RowState } from '../../../storage/pending/rows.ts'
-import { PendingStore, type RowsWatcher } from '../../../storage/pending/store.ts'
+import { type SlotMover, SlotState } from '../../../storage/pending/slots.ts'
+import { PendingStore, type SlotsWatcher } from '../../../storage/pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ArchiveList } from '../archive/archive-list.ts'
 import { rejection, type ScheduleRequest } from '../messages.ts'
 import type { TableMemory } from '../table-memory.ts'
-import { BusyRows } from './busy-rows.ts'
+import { BusySlots } from './busy-slots.ts'
 import { Relocation, type RelocationMessage, type RelocationOptions } from './relocation.ts'
 import type { Taken } from './intake.ts'
 import { KeptFiles } from './kept-files.ts'
 import { LogReplay, type MovedStore, type ReplayMessage } from './log-replay.ts'
-import type { PendingReplica } from './ports.ts'
+import type { PendingReplica } from './io.ts'
 import { DiskSpace, type DiskSpaceMessage } from './disk-space.ts'
 import type { DeliveryAwaited } from './due-appends.ts'
 import { LateCopies } from './late-copies.ts'
 import type { ScheduleEvent, Schedules, SchedulesOptions, ScheduleStatus } from './schedules/schedules.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
-import { doubtedDelaysLevel } from '../../../protocol/domain/versions.ts'
-import { beganInDoubt, DoubtedDelays } from './doubted-delays.ts'
+import { jumpDelaysLevel } from '../../../protocol/domain/versions.ts'
+import { beganDuringJump, JumpDelays } from './jump-delays.ts'
 import { QueueTime } from './queue-time.ts'
 import type { ReplayPause } from './replay-pause.ts'
 
@@ -49,10 +49,10 @@ const loadAgainMs = 10_000
 const retriedSchedulesMax = 200
 type ScheduleMessage = ScheduleRequest | ScheduleEvent | SchedulesLoaded
 
-interface DoubtCheck extends Message {
+interface JumpCheck extends Message {
   readonly kind: 'pending-doubt-check'
 }
-const doubtCheckMs = 1000
+const jumpCheckMs = 1000
 
 /** A thread's services for schedules. Most threads never have any, so their code is loaded on demand. */
 export interface ScheduleSupport extends Pick<SchedulesOptions, 'zones' | 'events' | 'featureLevel' | 'ownerRights'> {
@@ -74,10 +74,10 @@ export interface PendingOptions extends RelocationOptions, Dates {
   readonly replayPause?: ReplayPause | undefined
 }
 
-export abstract class Pending implements RowsWatcher {
+export abstract class Pending implements SlotsWatcher {
   readonly #options: PendingOptions
   protected readonly replica: PendingReplica
-  protected readonly busy = new BusyRows()
+  protected readonly busy = new BusySlots()
   protected readonly space: DiskSpace
   protected readonly relocation: Relocation
   readonly #keptFiles: KeptFiles
@@ -111,8 +111,8 @@ export abstract class Pending implements RowsWatcher {
   /** The monotonic time that they use. */
   #now = 0
   protected readonly time = new QueueTime()
-  protected doubted: DoubtedDelays | undefined
-  #hasDoubtTimer = false
+  protected jumpDelays: JumpDelays | undefined
+  #hasJumpTimer = false
 
   constructor (options: PendingOptions) {
     const { replica, share, reads, state } = this.#options = options
@@ -130,13 +130,13 @@ export abstract class Pending implements RowsWatcher {
   abstract take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined
   /** Called at the end of an event loop turn, to write the changes from all of the turn's requests in one batch. */
   abstract endTurn (out: Outbox, now: number): void
-  abstract set (row: number): void
-  abstract ended (row: number, id: number, outcome: PendingStatus): void
+  abstract set (slot: number): void
+  abstract ended (slot: number, id: number, outcome: PendingStatus): void
   /** Called when a new leader has replayed everything that earlier leaders wrote, and so may start writing. */
   protected abstract begin (out: Outbox): void
   /** Continues any work that has become possible. Called after each event, on every replica. */
   protected abstract progress (out: Outbox, now: number): void
-  /** Shrinks the store with {@link moveRows}, and updates all references to the messages or jobs that were moved. */
+  /** Shrinks the store with {@link moveSlots}, and updates all references to the messages or jobs that were moved. */
   protected abstract compact (out: Outbox): void
   /** Returns the component that writes a job or message each time a schedule runs, or the options to create it. */
   protected abstract scheduleRuns (): SchedulesOptions['runs']
@@ -154,9 +154,9 @@ export abstract class Pending implements RowsWatcher {
 
   /** The total size of the undelivered messages, not counting segments that retention has closed to consumers. */
   get hiddenBytes (): number {
-    const rows = this.store?.rows
-    if (rows === undefined) return 0
-    return rows.bytes - rows.bytesBefore(this.replica.log.readableSegments[0]!.base) + this.replay!.postponedBytes
+    const slots = this.store?.slots
+    if (slots === undefined) return 0
+    return slots.bytes - slots.bytesBefore(this.replica.log.readableSegments[0]!.base) + this.replay!.postponedBytes
   }
 
   /** Whether the leader is writing, or is about to write, a change to any pending message, job or schedule. */
@@ -166,7 +166,7 @@ export abstract class Pending implements RowsWatcher {
   /** Undefined while a new leader is still replaying its log. */
   get scheduleCount (): number | undefined {
     if (!this.isReady && this.replay !== undefined) return undefined
-    return this.scheduleStatus?.count ?? this.store?.rows.countIn(RowState.schedule) ?? 0
+    return this.scheduleStatus?.count ?? this.store?.slots.countIn(SlotState.schedule) ?? 0
   }
   get scheduleStatus (): ScheduleStatus | undefined {
     return this.#schedules?.status
@@ -197,14 +197,14 @@ export abstract class Pending implements RowsWatcher {
   get weight (): number {
     return this.replay?.weight ?? 0
   }
-  /** See {@link LogReplay.movedRows}. A new thread would accept messages until it had measured the disk again. */
-  get movedRows (): number {
-    return this.space.isShort ? Infinity : this.replay?.movedRows ?? 0
+  /** See {@link LogReplay.movedItems}. A new thread would accept messages until it had measured the disk again. */
+  get movedItems (): number {
+    return this.space.isShort ? Infinity : this.replay?.movedItems ?? 0
   }
 
   /** Handles a request or an event. Returns false if the message is for another component. */
   receive (message: Message, out: Outbox, now: number): boolean {
-    const event = message as ReplayMessage | RelocationMessage | DiskSpaceMessage | ScheduleMessage | DoubtCheck
+    const event = message as ReplayMessage | RelocationMessage | DiskSpaceMessage | ScheduleMessage | JumpCheck
     this.out = out
     switch (event.kind) {
       case 'pending-relocation-read':
@@ -220,11 +220,11 @@ export abstract class Pending implements RowsWatcher {
       case 'pending-read-again':
       case 'pending-rows-read':
       case 'pending-rows-step':
-        this.followDoubt(now)
+        this.followJump(now)
         this.replay?.received(event, out)
         break
       case 'pending-doubt-check':
-        this.#hasDoubtTimer = false
+        this.#hasJumpTimer = false
         break
       case 'set-schedule':
       case 'delete-schedule':
@@ -286,7 +286,7 @@ export abstract class Pending implements RowsWatcher {
     if (!store.isPartial) this.#keptFiles.release(store, isCompacted)
     const { archive, bodiesFrom } = this.#options.state
     // The archive holds no entries about pending messages, so only a snapshot outlasts the local retention.
-    if (archive?.hasRows === true) this.replay!.keepOutcomes(Math.min(archive.known.end, bodiesFrom), out)
+    if (archive?.hasExtents === true) this.replay!.keepOutcomes(Math.min(archive.known.end, bodiesFrom), out)
     if (this.#isCompacting) this.compact(out)
     if (this.isReady && !this.isLeaving) this.relocation.check(store, out, isCompacted)
   }
@@ -327,7 +327,7 @@ export abstract class Pending implements RowsWatcher {
     // Stop copying messages out of old segments, to free the write budget that the thread's partitions share.
     this.relocation.stop()
     this.#schedules?.close()
-    await this.replay?.close(this.#options.share, this.#options.state.archive?.hasRows)
+    await this.replay?.close(this.#options.share, this.#options.state.archive?.hasExtents)
   }
 
   checkInvariants (): void {
@@ -335,9 +335,9 @@ export abstract class Pending implements RowsWatcher {
     assert(!this.isReady || (this.term !== 0 && this.replay !== undefined), 'only a leader with a store is ready')
     assert(this.isReady || (this.busy.count === 0 && !this.relocation.isRunning), 'only a ready leader changes rows')
     if (!this.isLeading) return
-    this.busy.checkInvariants(this.store!.rows)
+    this.busy.checkInvariants(this.store!.slots)
     this.relocation.checkInvariants()
-    this.doubted?.checkInvariants(this.busy)
+    this.jumpDelays?.checkInvariants(this.busy)
     this.#schedules?.checkInvariants()
   }
 
@@ -346,7 +346,7 @@ export abstract class Pending implements RowsWatcher {
     return this.isReady && !this.#isReset && this.replica.role === 'leader'
   }
 
-  /** Whether a change to a row is in flight, or a request about a schedule. */
+  /** Whether a change to a slot is in flight, or a request about a schedule. */
   protected get isChanging (): boolean {
     return this.busy.count > 0 || this.#schedules?.isIdle === false
   }
@@ -357,7 +357,7 @@ export abstract class Pending implements RowsWatcher {
   }
 
   protected resume (out: Outbox, now: number): void {
-    this.followDoubt(now)
+    this.followJump(now)
     this.replay?.advance(out)
     const isEstablished = this.term !== 0 && this.replica.established
     if (!this.isReady && isEstablished && this.replay?.hasReached(this.#ledFrom) === true) {
@@ -366,9 +366,9 @@ export abstract class Pending implements RowsWatcher {
       this.replay.pause = undefined
       this.begin(out)
     }
-    if (this.doubted !== undefined && this.isLeading && !this.isLeaving) this.#correctDelays(out)
+    if (this.jumpDelays !== undefined && this.isLeading && !this.isLeaving) this.#correctDelays(out)
     this.progress(out, now)
-    if (this.#schedules !== undefined || this.store?.rows.countIn(RowState.schedule)) this.#advanceSchedules(out, now)
+    if (this.#schedules !== undefined || this.store?.slots.countIn(SlotState.schedule)) this.#advanceSchedules(out, now)
   }
 
   /** Discards all work in flight, because the leader was deposed or the store was reset. */
@@ -379,15 +379,15 @@ export abstract class Pending implements RowsWatcher {
     this.#keptFiles.stop()
     this.relocation.stop()
     this.busy.clear()
-    this.doubted?.stop()
+    this.jumpDelays?.stop()
   }
 
   /** Moves unlocked items to the front of a nearly empty store, so that it can shrink. Returns whether any moved. */
-  protected moveRows ({ canMove, moved }: RowMover, out: Outbox): boolean {
-    const mover: RowMover = {
-      canMove: row => !this.busy.has(row) && canMove(row),
+  protected moveSlots ({ canMove, moved }: SlotMover, out: Outbox): boolean {
+    const mover: SlotMover = {
+      canMove: slot => !this.busy.has(slot) && canMove(slot),
       moved: (from, to) => {
-        this.doubted?.move(from, to)
+        this.jumpDelays?.move(from, to)
         moved(from, to)
       }
     }
@@ -407,45 +407,45 @@ export abstract class Pending implements RowsWatcher {
     const jump = clockJump?.(now)
     time.now = now
     time.wallMs = this.wallMs(now)
-    time.setDoubt(jump && { ...jump, canStore: (featureLevel?.() ?? Infinity) >= doubtedDelaysLevel })
-    this.doubted?.followDate()
+    time.setJump(jump && { ...jump, canStore: (featureLevel?.() ?? Infinity) >= jumpDelaysLevel })
+    this.jumpDelays?.followDate()
     return time
   }
 
-  // ---- delays that began in doubt
+  // ---- delays that began during a clock jump
 
-  /** Brings {@link doubted} up to date with the store and the clock. */
-  protected followDoubt (now: number): void {
+  /** Brings {@link jumpDelays} up to date with the store and the clock. */
+  protected followJump (now: number): void {
     this.#now = now
-    // A new object visits all rows, so it must not come and go with each short delay.
-    const stays = this.doubted !== undefined && this.time.doubt !== undefined
-    const rows = stays || this.store?.rows.optional.isUsed('beganMs') === true ? this.store?.rows : undefined
-    if (rows !== undefined) this.readTime(now)
-    if (rows === this.doubted?.rows) return
+    // A new object visits all slots, so it must not come and go with each short delay.
+    const stays = this.jumpDelays !== undefined && this.time.jump !== undefined
+    const slots = stays || this.store?.slots.optional.isUsed('beganMs') === true ? this.store?.slots : undefined
+    if (slots !== undefined) this.readTime(now)
+    if (slots === this.jumpDelays?.slots) return
     this.time.heldAtMs = Infinity
-    this.doubted = rows && new DoubtedDelays(rows, this.time)
+    this.jumpDelays = slots && new JumpDelays(slots, this.time)
   }
 
   /** Every replica calls it first in {@link set}. */
-  protected noteDoubt (row: number): void {
-    const { rows } = this.store!
-    if (!beganInDoubt(rows, row)) return
-    if (this.doubted?.rows === rows) this.doubted.set(row)
-    else this.followDoubt(this.#now)
+  protected trackJumpDelay (slot: number): void {
+    const { slots } = this.store!
+    if (!beganDuringJump(slots, slot)) return
+    if (this.jumpDelays?.slots === slots) this.jumpDelays.set(slot)
+    else this.followJump(this.#now)
   }
 
-  /** Called after {@link set} if only the row's due time has changed, because a doubt has ended. */
-  protected corrected (_row: number): void {}
+  /** Called after {@link set} if only the slot's due time has changed, because a clock jump has ended. */
+  protected corrected (_slot: number): void {}
 
   #correctDelays (out: Outbox): void {
-    this.doubted!.correct(this.replica, this.busy, row => this.corrected(row), out)
-    this.checkDoubtSoon(out)
+    this.jumpDelays!.correct(this.replica, this.busy, slot => this.corrected(slot), out)
+    this.checkJumpSoon(out)
   }
 
-  /** No event tells a partition that a doubt has ended. */
-  protected checkDoubtSoon (out: Outbox): void {
-    if (!this.#hasDoubtTimer) out.timer<DoubtCheck>(doubtCheckMs, { kind: 'pending-doubt-check' })
-    this.#hasDoubtTimer = true
+  /** No event tells a partition that a clock jump has ended. */
+  protected checkJumpSoon (out: Outbox): void {
+    if (!this.#hasJumpTimer) out.timer<JumpCheck>(jumpCheckMs, { kind: 'pending-doubt-check' })
+    this.#hasJumpTimer = true
   }
 
   // ---- schedules
@@ -499,7 +499,7 @@ export abstract class Pending implements RowsWatcher {
     this.#schedules ??= new Loaded({
       ...support,
       ...{ replica, reads, share, busy, space, memory, time },
-      shiftOf: row => this.doubted?.shiftOf(row) ?? 0,
+      shiftOf: slot => this.jumpDelays?.shiftOf(slot) ?? 0,
       store: () => this.store ?? noStore,
       runs: this.scheduleRuns()
     })

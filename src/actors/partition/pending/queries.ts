@@ -4,7 +4,7 @@
  *
  * ```
  *  request -> ReadIndex -> query, list      respond at once
- *                       -> cancel, change   one entry per row, one batch per turn -> applied: respond
+ *                       -> cancel, change   one entry per slot, one batch per turn -> applied: respond
  *                       -> commit           deliver at once -> applied: respond
  * ```
  * A request about a message waits until earlier committed records that cancel or release it have taken effect. If an
@@ -32,16 +32,16 @@ import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import { afterReleaseMsOf, dependsOnKeys } from '../../../storage/pending/conditions.ts'
 import { Changed, EntryWriter } from '../../../storage/pending/entries.ts'
 import { firstDue, firstHalves } from '../../../storage/pending/listing.ts'
-import { type Rows, RowState } from '../../../storage/pending/rows.ts'
+import { type PendingSlots, SlotState } from '../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import { ControlType } from '../../../protocol/record/control-types.ts'
 import { ReadIndexQueue } from '../../../replication/replica/read-index-queue.ts'
-import type { PendingReplica } from './ports.ts'
+import type { PendingReplica } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { BusyRows } from './busy-rows.ts'
+import type { BusySlots } from './busy-slots.ts'
 import type { Contents } from './contents.ts'
 import type { IntakeLimits } from './intake.ts'
-import { describeGone, describeRow, statusOf } from './describe-row.ts'
+import { describeGone, describeSlot, statusOf } from './describe-slot.ts'
 import type { Signals } from './signals.ts'
 import { fixedDeadline, machineColumns } from '../../../storage/pending/deadlines.ts'
 import type { QueueTime } from './queue-time.ts'
@@ -49,16 +49,16 @@ import type { QueueTime } from './queue-time.ts'
 const queriesMax = 1000
 const listedMax = 1000
 /** Once requests have examined this many pending messages in one event loop turn, the rest wait for the next turn. */
-const rowsPerTurnMax = 16_384
+const slotsPerTurnMax = 16_384
 
 /** Which states a message must be in for each action to work. Otherwise the client just gets its current state. */
 const statesOf: Readonly<Record<PendingCommand['action'], readonly number[]>> = {
   query: [],
-  cancel: [RowState.waiting, RowState.held],
-  reschedule: [RowState.waiting],
-  release: [RowState.held],
-  commit: [RowState.prepared, RowState.inDoubt],
-  'roll-back': [RowState.prepared, RowState.inDoubt]
+  cancel: [SlotState.waiting, SlotState.held],
+  reschedule: [SlotState.waiting],
+  release: [SlotState.held],
+  commit: [SlotState.prepared, SlotState.inDoubt],
+  'roll-back': [SlotState.prepared, SlotState.inDoubt]
 }
 
 /** A request that does not have a result for each of its messages yet. */
@@ -70,9 +70,9 @@ interface Open {
 
 export class Queries {
   readonly #replica: PendingReplica
-  readonly #busy: BusyRows
+  readonly #busy: BusySlots
   readonly #limits: () => Pick<IntakeLimits, 'delayMsMax'>
-  readonly #deliver: (row: number) => void
+  readonly #deliver: (slot: number) => void
   readonly #signals: Signals
   readonly #contents: Contents
   /** The time of the last call of {@link respond}, or a later one. Requests that resume after a wait use it too. */
@@ -86,11 +86,11 @@ export class Queries {
   /** @param deliver delivers a message at once, even if it is not due. Lock the message in `busy` first. */
   constructor (
     replica: PendingReplica,
-    busy: BusyRows,
+    busy: BusySlots,
     signals: Signals,
     contents: Contents,
     limits: () => Pick<IntakeLimits, 'delayMsMax'>,
-    deliver: (row: number) => void
+    deliver: (slot: number) => void
   ) {
     this.#limits = limits
     this.#replica = replica
@@ -129,9 +129,9 @@ export class Queries {
    */
   respond (store: PendingStore, totals: () => PendingTotals, time: QueueTime, out: Outbox): void {
     const { wallMs: nowMs } = this.#time = time
-    for (let left = rowsPerTurnMax; left > 0 && this.#waiting.hasReady(store.end);) {
+    for (let left = slotsPerTurnMax; left > 0 && this.#waiting.hasReady(store.end);) {
       const request = this.#waiting.take()
-      const scanned = request.kind === 'count-pending' ? 1 : store.rows.end
+      const scanned = request.kind === 'count-pending' ? 1 : store.slots.end
       left -= request.kind === 'pending-command' ? request.messages.length : scanned
       if (request.kind === 'pending-list') this.#list(request, store, totals(), out)
       else if (request.kind === 'half-list') this.#listHalves(request, store, out)
@@ -177,14 +177,14 @@ export class Queries {
   #one (open: Open, index: number, signalsEnd: number, store: PendingStore, out: Outbox): void {
     const { action, messages } = open.request
     const { offset, ownId } = messages[index]!
-    const { rows } = store
-    const row = ownId === null ? rows.find(offset) : findByKey(rows, ownId, action)
-    const isGone = statusOf(rows, row) === undefined
-    const describe = (): PendingMessage => isGone ? describeGone(offset, ownId, store) : this.#describe(row, store)
-    const key = isHalf(rows, row) ? '' : ownId ?? (isGone ? '' : rows.rare(row).idempotencyKey)
+    const { slots } = store
+    const slot = ownId === null ? slots.find(offset) : findByKey(slots, ownId, action)
+    const isGone = statusOf(slots, slot) === undefined
+    const describe = (): PendingMessage => isGone ? describeGone(offset, ownId, store) : this.#describe(slot, store)
+    const key = isHalf(slots, slot) ? '' : ownId ?? (isGone ? '' : slots.rare(slot).idempotencyKey)
     // Earlier cancels, releases and replacements for this idempotency key must take effect first. If this message is
     // itself waiting to replace another, wait for the later ones too.
-    if (this.#signals.names(key, rows.state(row) === RowState.signal ? Infinity : signalsEnd)) {
+    if (this.#signals.names(key, slots.state(slot) === SlotState.signal ? Infinity : signalsEnd)) {
       if (this.#signals.awaitsTransaction(key)) {
         const errorCode = action === 'query' ? ErrorCode.NONE : ErrorCode.CONCURRENT_TRANSACTIONS
         return this.#respondOne(open, index, { ...describe(), errorCode, awaitsTransaction: true }, out)
@@ -193,9 +193,9 @@ export class Queries {
     }
     if (isGone || action === 'query') return this.#respondOne(open, index, describe(), out)
     // Another change to this message is being written. Wait, because its result decides what this request can do.
-    if (this.#busy.has(row)) {
-      const id = rows.id(row)
-      return this.#busy.wait(row, (outcome, out) => {
+    if (this.#busy.has(slot)) {
+      const id = slots.id(slot)
+      return this.#busy.wait(slot, (outcome, out) => {
         if (!this.#open.has(open)) return
         if (outcome === undefined) this.#one(open, index, signalsEnd, store, out)
         // The message was replaced, so apply the request to the new message with the same idempotency key.
@@ -203,25 +203,25 @@ export class Queries {
         else this.#respondOne(open, index, describeGone(id, ownId, store), out)
       })
     }
-    if (statesOf[action].includes(rows.state(row))) this.#change(open, index, row, store, out)
+    if (statesOf[action].includes(slots.state(slot))) this.#change(open, index, slot, store, out)
     else this.#respondOne(open, index, describe(), out)
   }
 
-  #describe (row: number, store: PendingStore): PendingMessage {
-    return { ...describeRow(row, store), dueMs: this.#time.shownDueOf(store.rows, row) }
+  #describe (slot: number, store: PendingStore): PendingMessage {
+    return { ...describeSlot(slot, store), dueMs: this.#time.shownDueOf(store.slots, slot) }
   }
 
   /** Performs the requested action on an unlocked message. Responds once the change has reached the store. */
-  #change (open: Open, index: number, row: number, store: PendingStore, out: Outbox): void {
+  #change (open: Open, index: number, slot: number, store: PendingStore, out: Outbox): void {
     const { action, messages } = open.request
     const { ownId, dueMs = 0 } = messages[index]!
-    const { rows } = store
+    const { slots } = store
     const time = this.#time
     if (action === 'reschedule' && dueMs > time.wallMs + this.#limits().delayMsMax) {
       return this.#respondOne(
         open,
         index,
-        { ...this.#describe(row, store), errorCode: ErrorCode.POLICY_VIOLATION },
+        { ...this.#describe(slot, store), errorCode: ErrorCode.POLICY_VIOLATION },
         out
       )
     }
@@ -229,29 +229,29 @@ export class Queries {
       return this.#respondOne(
         open,
         index,
-        { ...this.#describe(row, store), errorCode: ErrorCode.KAFKA_STORAGE_ERROR },
+        { ...this.#describe(slot, store), errorCode: ErrorCode.KAFKA_STORAGE_ERROR },
         out
       )
     }
-    const id = rows.id(row)
-    this.#busy.add(row)
+    const id = slots.id(slot)
+    this.#busy.add(slot)
     if (action === 'cancel') this.#ends.finish(id, PendingStatus.cancelled, 0)
     else if (action === 'roll-back') this.#ends.finish(id, PendingStatus.rolledBack, 0)
-    else if (action === 'commit') this.#deliver(row)
+    else if (action === 'commit') this.#deliver(slot)
     // A time in the past means now, so that the message does not count as delivered late.
     else if (action === 'reschedule') {
       const due = fixedDeadline(Math.max(dueMs, time.dueMs - time.leadMs))
-      this.#changes.change(id, Changed.due, { due, optional: machineColumns(time.doubt) })
+      this.#changes.change(id, Changed.due, { due, optional: machineColumns(time.jump) })
     } else {
-      const due = time.after(afterReleaseMsOf(rows, row))
-      this.#changes.change(id, Changed.due | Changed.state, { ...due, state: RowState.waiting })
+      const due = time.after(afterReleaseMsOf(slots, slot))
+      this.#changes.change(id, Changed.due | Changed.state, { ...due, state: SlotState.waiting })
     }
-    this.#busy.wait(row, (outcome, out) => {
+    this.#busy.wait(slot, (outcome, out) => {
       if (!this.#open.has(open)) return
       if (outcome !== undefined) return this.#respondOne(open, index, describeGone(id, ownId, store), out)
       // The message is still pending. After a `commit`, that means its body could not be read or appended.
       const errorCode = action === 'commit' ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
-      this.#respondOne(open, index, { ...this.#describe(row, store), errorCode }, out)
+      this.#respondOne(open, index, { ...this.#describe(slot, store), errorCode }, out)
     })
   }
 
@@ -279,9 +279,9 @@ export class Queries {
     totals: PendingTotals,
     out: Outbox
   ): void {
-    const dueOf = (row: number): number => this.#time.shownDueOf(store.rows, row)
-    const messages = firstDue(store.rows, range, Math.min(range.limit, listedMax), dueOf).map(row => {
-      const message = this.#describe(row, store)
+    const dueOf = (slot: number): number => this.#time.shownDueOf(store.slots, slot)
+    const messages = firstDue(store.slots, range, Math.min(range.limit, listedMax), dueOf).map(slot => {
+      const message = this.#describe(slot, store)
       return this.#signals.awaitsTransaction(message.ownId ?? '') ? { ...message, awaitsTransaction: true } : message
     })
     out.tell<PendingListed>(replyTo, {
@@ -293,20 +293,22 @@ export class Queries {
     })
   }
 
-  #count ({ replyTo, correlation }: CountPending, { rows }: PendingStore, out: Outbox): void {
-    const pending = rows.countIn(RowState.waiting)
+  #count ({ replyTo, correlation }: CountPending, { slots }: PendingStore, out: Outbox): void {
+    const pending = slots.countIn(SlotState.waiting)
     out.tell<PendingCounted>(replyTo, { kind: 'pending-counted', correlation, errorCode: ErrorCode.NONE, pending })
   }
 
-  #findKeys ({ replyTo, correlation }: FindPendingKeys, { rows }: PendingStore, out: Outbox): void {
-    const hasKeys = dependsOnKeys(rows)
+  #findKeys ({ replyTo, correlation }: FindPendingKeys, { slots }: PendingStore, out: Outbox): void {
+    const hasKeys = dependsOnKeys(slots)
     out.tell<PendingKeysFound>(replyTo, { kind: 'pending-keys-found', correlation, errorCode: ErrorCode.NONE, hasKeys })
   }
 
   #listHalves ({ replyTo, correlation, ...wanted }: HalfList, store: PendingStore, out: Outbox): void {
-    const { rows } = store
-    const [prepared, inDoubt] = [rows.countIn(RowState.prepared), rows.countIn(RowState.inDoubt)]
-    const messages = firstHalves(rows, wanted, Math.min(wanted.limit, listedMax)).map(row => this.#describe(row, store))
+    const { slots } = store
+    const [prepared, inDoubt] = [slots.countIn(SlotState.prepared), slots.countIn(SlotState.inDoubt)]
+    const messages = firstHalves(slots, wanted, Math.min(wanted.limit, listedMax)).map(slot =>
+      this.#describe(slot, store)
+    )
     out.tell<HalfListed>(replyTo, {
       kind: 'half-listed',
       correlation,
@@ -318,10 +320,10 @@ export class Queries {
   }
 }
 
-const isHalf = (rows: Rows, row: number): boolean => statesOf.commit.includes(rows.state(row))
+const isHalf = (slots: PendingSlots, slot: number): boolean => statesOf.commit.includes(slots.state(slot))
 
 /** Finds a message by idempotency key. Commits and rollbacks prefer a prepared one, other actions a delayed one. */
-function findByKey (rows: Rows, key: string, action: PendingCommand['action']): number {
-  const [message, half] = [rows.findByKey(key), rows.findHalf(key)]
+function findByKey (slots: PendingSlots, key: string, action: PendingCommand['action']): number {
+  const [message, half] = [slots.findByKey(key), slots.findHalf(key)]
   return message === -1 || (half !== -1 && (action === 'commit' || action === 'roll-back')) ? half : message
 }

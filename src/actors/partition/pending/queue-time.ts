@@ -1,47 +1,47 @@
 /** The time of the current request or event about pending messages or jobs, in milliseconds. */
 import type { DueMs, WallMs } from '../../../base/timing/dates.ts'
-import { type Doubt, type Due, dueAfter } from '../../../storage/pending/deadlines.ts'
+import { type ClockJump, type Due, dueAfter } from '../../../storage/pending/deadlines.ts'
 import type { OptionalColumns } from '../../../storage/pending/optional-columns.ts'
-import type { Rows } from '../../../storage/pending/rows.ts'
+import type { PendingSlots } from '../../../storage/pending/slots.ts'
 
 /** The lead is rounded up by the first, and may shrink by the second unnoticed, because each change resets timers. */
 const [leadMarginMs, leadJitterMs] = [20, 1000]
 
-/** Whether a client gave the row's date or schedule while an estimate was ahead of the machine's clock. */
-export const followsMachine = ({ optional }: Rows, row: number): boolean =>
-  optional.number(row, 'otherBeganMs') !== 0 && optional.number(row, 'beganMs') === 0
+/** Whether a client gave the slot's date or schedule while an estimate was ahead of the machine's clock. */
+export const followsMachine = ({ optional }: PendingSlots, slot: number): boolean =>
+  optional.number(slot, 'otherBeganMs') !== 0 && optional.number(slot, 'beganMs') === 0
 
 export class QueueTime {
   /** The monotonic time. */
   now = 0
   /** The date for timestamps. */
   wallMs: WallMs = 0
-  doubt: Doubt | undefined
+  jump: ClockJump | undefined
   /** The date that jobs must not pass, while due times that are too early await their correction. */
   heldAtMs = Infinity
   /** How far {@link dueMs} is ahead of a machine's clock that may be right. It is 0 except during an estimate. */
   leadMs = 0
 
-  setDoubt (doubt: Doubt | undefined): void {
-    this.doubt = doubt
-    const ms = doubt?.canStore === true ? doubt.leadMs ?? 0 : 0
+  setJump (jump: ClockJump | undefined): void {
+    this.jump = jump
+    const ms = jump?.canStore === true ? jump.leadMs ?? 0 : 0
     if (ms === 0) this.leadMs = 0
     else if (ms > this.leadMs || ms < this.leadMs - leadJitterMs) this.leadMs = ms + leadMarginMs
   }
 
-  /** Returns how far {@link dueMs} must pass a row's due time before the row is due. */
-  leadOf (rows: Rows, row: number): number {
-    return this.leadMs > 0 && followsMachine(rows, row) ? this.leadMs : 0
+  /** Returns how far {@link dueMs} must pass a slot's due time before the slot is due. */
+  leadOf (slots: PendingSlots, slot: number): number {
+    return this.leadMs > 0 && followsMachine(slots, slot) ? this.leadMs : 0
   }
 
-  /** Returns a row's due time by the clock that clients' dates go by, so that a client can give it back. */
-  shownDueOf (rows: Rows, row: number): number {
-    return rows.due(row) + this.leadOf(rows, row) - this.leadMs
+  /** Returns a slot's due time by the clock that clients' dates go by, so that a client can give it back. */
+  shownDueOf (slots: PendingSlots, slot: number): number {
+    return slots.due(slot) + this.leadOf(slots, slot) - this.leadMs
   }
 
   /** The date for deliveries. It ignores a forward jump of the clock until that has lasted. */
   get dueMs (): DueMs {
-    return this.doubt?.dateMs ?? this.wallMs as number
+    return this.jump?.dateMs ?? this.wallMs as number
   }
 
   /** The date up to which jobs are due. */
@@ -49,8 +49,8 @@ export class QueueTime {
     return Math.min(this.dueMs, this.heldAtMs)
   }
 
-  /** Returns when a delay that begins now ends, with the row's other optional columns. */
+  /** Returns when a delay that begins now ends, with the slot's other optional columns. */
   after (delayMs: number, optional?: OptionalColumns): Due {
-    return dueAfter(delayMs, this.wallMs, this.doubt, optional)
+    return dueAfter(delayMs, this.wallMs, this.jump, optional)
   }
 }

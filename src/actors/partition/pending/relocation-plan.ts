@@ -8,8 +8,8 @@
  * ```
  * At least one byte is freed for each byte that is copied, so relocation alone never makes the log grow.
  */
-import { type Rows, RowState } from '../../../storage/pending/rows.ts'
-import type { PendingLog } from './ports.ts'
+import { type PendingSlots, SlotState } from '../../../storage/pending/slots.ts'
+import type { PendingLog } from './io.ts'
 import type { DiskSpace } from './disk-space.ts'
 
 /**
@@ -34,7 +34,7 @@ export type RelocationSpace = Pick<DiskSpace, 'isShort' | 'floorBytes' | 'roundB
  */
 export function planRelocation (
   log: PendingLog,
-  rows: Rows,
+  slots: PendingSlots,
   space: RelocationSpace,
   entryBytes: number,
   isCompacted = false
@@ -43,10 +43,10 @@ export function planRelocation (
   const slack = space.isShort ? Math.min(baseSlack, space.floorBytes / 8) : baseSlack
   const liveWeight = space.isShort ? 1 + 1 / livePerDeadMax : 2
   const { segments, logStartOffset } = log
-  const { oldestSegment } = rows
+  const { oldestSegment } = slots
   // Compaction cannot get past the oldest pending item, and a schedule stays pending forever. So in a compacted topic,
   // move the schedules out of all closed segments.
-  const movableEnd = isCompacted && rows.countIn(RowState.schedule) > 0 ? segments.at(-1)!.base : logStartOffset
+  const movableEnd = isCompacted && slots.countIn(SlotState.schedule) > 0 ? segments.at(-1)!.base : logStartOffset
   // If the oldest file has no pending messages, wait for its deletion, which may free enough space.
   if (space.isShort && oldestSegment !== segments[0]!.base) return []
   const ends: number[] = []
@@ -57,8 +57,8 @@ export function planRelocation (
     if (end > movableEnd) break
     // This file has no pending messages, so it can be deleted without copying anything.
     if (base < oldestSegment) continue
-    const usage = rows.usageOf(base)
-    const bytes = usage === undefined ? 0 : usage.bytes + usage.rows * entryBytes
+    const usage = slots.usageOf(base)
+    const bytes = usage === undefined ? 0 : usage.bytes + usage.slots * entryBytes
     ends.push(end)
     liveBytes += bytes
     gain += Math.max(size, slack / slackFilesMax) - liveWeight * bytes

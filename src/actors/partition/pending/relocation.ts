@@ -15,28 +15,28 @@ import type { Message } from '../../../base/effect.ts'
 import { packBodies } from '../../../storage/pending/body-packer.ts'
 import { EntryWriter } from '../../../storage/pending/entries.ts'
 import { packContentBytesMax } from '../../../storage/pending/packs.ts'
-import { RowState } from '../../../storage/pending/rows.ts'
+import { SlotState } from '../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import { Codec } from '../../../protocol/record/compression.ts'
 import { ControlType } from '../../../protocol/record/control-types.ts'
-import type { PendingReplica } from './ports.ts'
+import type { PendingReplica } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { BusyRows } from './busy-rows.ts'
+import type { BusySlots } from './busy-slots.ts'
 import { planRelocation } from './relocation-plan.ts'
 import type { PendingReads } from './reads.ts'
 import type { DiskSpace } from './disk-space.ts'
-import { placeToRead, readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
+import { placeToRead, readBodies, reportUnread, retryLater, type SlotBodies } from './slot-bodies.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
 
 const batchBytesMax = 1 << 20
-const batchRowsMax = 8192
+const batchSlotsMax = 8192
 /** The maximum number of segment files that one batch reads from. All of them are open during the read. */
 const batchFilesMax = 32
 /** The most compressed blocks that one batch may read. Reading a single body means decompressing its whole block. */
 const batchPacksMax = 2 * batchBytesMax / packContentBytesMax
 /** The scan for messages to copy lets other work run each time it has checked this many slots of the store. */
-const stepRows = 65_536
+const stepSlots = 65_536
 const pauseMs = 1
 /** How long copying pauses when it must wait for earlier writes to reach the disk, or for a free space check. */
 const waitMs = 5
@@ -46,10 +46,10 @@ const typicalEntryBytes = 56
 interface Round {
   /** This pass copies the pending messages out of all segments below this offset. */
   readonly end: number
-  /** The row of the table of pending messages at which the scan continues. */
+  /** The slot of the table of pending messages at which the scan continues. */
   next: number
 }
-interface Batch extends RowBodies {
+interface Batch extends SlotBodies {
   bytes: number
   /** How to compress the new batch. If any of the original bodies were compressed, one of their codecs is reused. */
   readonly codec: Codec
@@ -77,7 +77,7 @@ export class Relocation {
   readonly window: WriteWindow
   readonly #replica: PendingReplica
   readonly #reads: PendingReads
-  readonly #busy: BusyRows
+  readonly #busy: BusySlots
   readonly #space: DiskSpace
   readonly #entries: EntryWriter
   #round: Round | undefined
@@ -92,7 +92,7 @@ export class Relocation {
    */
   #entryBytes = typicalEntryBytes
 
-  constructor ({ replica, reads, share, holdsJobs }: RelocationOptions, busy: BusyRows, space: DiskSpace) {
+  constructor ({ replica, reads, share, holdsJobs }: RelocationOptions, busy: BusySlots, space: DiskSpace) {
     this.window = new WriteWindow(replica.log, share)
     this.#entries = new EntryWriter(holdsJobs)
     this.#replica = replica
@@ -108,14 +108,14 @@ export class Relocation {
   /** Starts to copy the pending messages out of old segments, if that frees enough space. Call it periodically. */
   check (store: PendingStore, out: Outbox, isCompacted = false): void {
     if (this.isRunning || store.end < this.#appendedEnd || !this.#replica.canAppend) return
-    const ends = planRelocation(this.#replica.log, store.rows, this.#space, this.#entryBytes, isCompacted)
+    const ends = planRelocation(this.#replica.log, store.slots, this.#space, this.#entryBytes, isCompacted)
     if (ends.length === 0) return
     // If the previous round failed to empty the oldest segment, retry only that one. Segments are deleted oldest first,
     // so emptying later ones would free nothing.
-    const { oldestSegment } = store.rows
+    const { oldestSegment } = store.slots
     this.#round = { end: oldestSegment === this.#oldest ? ends[0]! : ends.at(-1)!, next: 0 }
     this.#oldest = oldestSegment
-    this.#space.roundBegun(store.rows.bytesBefore(this.#round.end))
+    this.#space.roundBegun(store.slots.bytesBefore(this.#round.end))
     this.#step(this.#round, store, out)
   }
 
@@ -146,7 +146,7 @@ export class Relocation {
     this.window.checkInvariants(this.#reading?.bytes ?? 0)
     if (this.#reading === undefined) return
     assert(this.isRunning, 'bodies are copied only in a pass')
-    assert(this.#reading.rows.every(row => this.#busy.has(row)), 'a row is locked while its body is copied')
+    assert(this.#reading.slots.every(slot => this.#busy.has(slot)), 'a row is locked while its body is copied')
   }
 
   /**
@@ -159,32 +159,32 @@ export class Relocation {
       return
     }
     if (!this.window.isOpen || !this.#space.allowsRelocation) return this.#resume(store, waitMs, out)
-    const { rows: table } = store
-    const end = Math.min(table.end, round.next + stepRows)
-    const rows: number[] = []
+    const { slots: table } = store
+    const end = Math.min(table.end, round.next + stepSlots)
+    const slots: number[] = []
     const files = new Set<number>()
     const packs = new Set<string>()
     let codec: Codec = Codec.none
     let bytes = 0
     while (
-      round.next < end && rows.length < batchRowsMax && bytes < batchBytesMax && files.size < batchFilesMax &&
+      round.next < end && slots.length < batchSlotsMax && bytes < batchBytesMax && files.size < batchFilesMax &&
       packs.size < batchPacksMax
     ) {
-      const row = round.next++
-      const state = table.state(row)
-      if (state === 0 || state === RowState.open || table.segment(row) >= round.end || this.#busy.has(row)) continue
-      this.#busy.add(row)
-      rows.push(row)
-      const { segment, position, packed } = placeToRead(table, row)
+      const slot = round.next++
+      const state = table.state(slot)
+      if (state === 0 || state === SlotState.open || table.segment(slot) >= round.end || this.#busy.has(slot)) continue
+      this.#busy.add(slot)
+      slots.push(slot)
+      const { segment, position, packed } = placeToRead(table, slot)
       files.add(segment)
       if (packed !== undefined) packs.add(`${segment}/${position}`)
       codec = packed?.codec ?? codec
-      bytes += table.bodyBytes(row) + this.#entryBytes
+      bytes += table.bodyBytes(slot) + this.#entryBytes
       // `#entryBytes` may not cover a job's stack trace, so add it to keep the batch small enough to replicate.
-      bytes += table.optional.text(row, 'stack').length
+      bytes += table.optional.text(slot, 'stack').length
     }
-    if (rows.length === 0) return this.#resume(store, pauseMs, out)
-    this.#reading = { rows, bodies: [], bytes, codec }
+    if (slots.length === 0) return this.#resume(store, pauseMs, out)
+    this.#reading = { slots, bodies: [], bytes, codec }
     const finished: PendingRelocationRead = { kind: 'pending-relocation-read', relocated: this.#reading }
     const read = readBodies(this.#reading, store, this.#replica, this.#reads, finished)
     this.#reading.bytes += read.gapsBytes
@@ -192,19 +192,19 @@ export class Relocation {
     out.effect(read)
   }
 
-  #append ({ rows, bodies, bytes, codec }: Batch, store: PendingStore, timestampMs: number, out: Outbox): void {
-    const { rows: table } = store
+  #append ({ slots, bodies, bytes, codec }: Batch, store: PendingStore, timestampMs: number, out: Outbox): void {
+    const { slots: table } = store
     const entries = this.#entries
     this.#reading = undefined
     const left: number[] = []
-    for (const [i, row] of rows.entries()) {
+    for (const [i, slot] of slots.entries()) {
       const body = bodies[i]
       if (body === undefined || !this.#replica.canAppend) {
-        left.push(row)
+        left.push(slot)
         continue
       }
       entries.body(body)
-      entries.relocated(table.id(row), table.columns(row), body.length)
+      entries.relocated(table.id(slot), table.columns(slot), body.length)
     }
     if (entries.count > 0) {
       this.#entryBytes = Math.max(this.#entryBytes, Math.ceil((entries.size - entries.end) / entries.count))
@@ -216,14 +216,14 @@ export class Relocation {
     this.#resume(store, pauseMs, out)
     if (left.length === 0) return
     // These messages were not copied. Unlock and requeue them, because they may have become due meanwhile.
-    for (const row of left) this.#busy.free(row, out)
+    for (const slot of left) this.#busy.free(slot, out)
     retryLater(left, this.#replica, out)
     if (this.#replica.canAppend) reportUnread(left, table, this.#replica, out)
   }
 
-  #resume ({ rows }: PendingStore, delayMs: number, out: Outbox): void {
+  #resume ({ slots }: PendingStore, delayMs: number, out: Outbox): void {
     const round = this.#round!
-    if (round.next < rows.end) out.timer<PendingRelocationStep>(delayMs, { kind: 'pending-relocation-step', round })
+    if (round.next < slots.end) out.timer<PendingRelocationStep>(delayMs, { kind: 'pending-relocation-step', round })
     else this.#round = undefined
   }
 }

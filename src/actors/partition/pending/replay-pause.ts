@@ -3,10 +3,10 @@
  * At the brink it pauses the replay of a growing store. It still copies the log and votes, but lets others lead.
  *
  * Waiting alone would not help, because the replay must pass the backlog's peak even after a drain. So a *scout* reads
- * the rest of the log meanwhile, and removes the rows that end there.
+ * the rest of the log meanwhile, and removes the slots that end there.
  *
  * ```
- *  replay --grows at the brink--> scout reads ahead --memory is free, or a quarter of the rows has ended--> replay
+ *  replay --grows at the brink--> scout reads ahead --memory is free, or a quarter of the slots has ended--> replay
  * ```
  */
 import type { PendingStore } from '../../../storage/pending/store.ts'
@@ -16,10 +16,10 @@ import type { MemoryBudget } from '../../../runtime/memory-budget.ts'
 
 export const pauseLimits = {
   checkMs: 1000,
-  /** At the brink, a store may still grow by this many rows and by this share, as the work of a drain needs. */
-  spareRows: 1000,
+  /** At the brink, a store may still grow by this many slots and by this share, as the work of a drain needs. */
+  spareSlots: 1000,
   spareShare: 1 / 32,
-  /** With less than this share of the brink left, it gets only the spare rows, and cannot regain an earlier size. */
+  /** With less than this share of the brink left, it gets only the spare slots, and cannot regain an earlier size. */
   tightShare: 3 / 4,
   /** A leader that finds no successor in this many checks replays anyway, since only a leader can drain a backlog. */
   offersMax: 4,
@@ -36,12 +36,12 @@ export class ReplayPause {
   readonly #replica: PausedReplica
   readonly #memory: Memory
   readonly #onBehind: (isBehind: boolean) => void
-  /** `rows` and `end` are the size of the store and the end of the log when the pause began. */
-  #pause: { readonly scout: PendingStore, readonly rows: number, readonly end: number } | undefined
+  /** `slots` and `end` are the size of the store and the end of the log when the pause began. */
+  #pause: { readonly scout: PendingStore, readonly slots: number, readonly end: number } | undefined
   /** The size of the store when it last had memory to grow. */
-  #calmRows: number | undefined
+  #calmSlots: number | undefined
   /** Its smallest size since then, or since the latest pause. */
-  #leastRows = 0
+  #leastSlots = 0
   #offers = 0
   #followerChecks = 0
 
@@ -64,30 +64,31 @@ export class ReplayPause {
   /** Call it before each step of a replay towards `end`. Returns whether a pause has begun. */
   maybeBegin (store: PendingStore, end: number): boolean {
     if (this.#pause !== undefined) return false
-    const rows = store.rows.count
+    const slots = store.slots.count
     const { leftBytes, brinkBytes } = this.#memory
-    if (this.#calmRows === undefined || leftBytes >= brinkBytes) this.#calmRows = this.#leastRows = rows
-    this.#leastRows = Math.min(this.#leastRows, rows)
+    if (this.#calmSlots === undefined || leftBytes >= brinkBytes) this.#calmSlots = this.#leastSlots = slots
+    this.#leastSlots = Math.min(this.#leastSlots, slots)
     // Other partitions may have taken the memory that this store has freed.
     const isTight = leftBytes < brinkBytes * pauseLimits.tightShare
-    const rowsMax = (isTight ? this.#leastRows : this.#calmRows * (1 + pauseLimits.spareShare)) + pauseLimits.spareRows
-    if (rows <= rowsMax || this.#isIndispensable) return false
-    this.#pause = { scout: store.scout(), rows, end }
+    const slotsMax = (isTight ? this.#leastSlots : this.#calmSlots * (1 + pauseLimits.spareShare)) +
+      pauseLimits.spareSlots
+    if (slots <= slotsMax || this.#isIndispensable) return false
+    this.#pause = { scout: store.scout(), slots, end }
     this.#setBehind(true)
     return true
   }
 
   /** Call it every `checkMs` of a pause. Returns whether the pause has ended. */
   maybeEnd (out: Outbox): boolean {
-    const { scout, rows, end } = this.#pause!
+    const { scout, slots, end } = this.#pause!
     const { leftBytes, brinkBytes } = this.#memory
-    const hasRoom = leftBytes >= brinkBytes * 5 / 4 || scout.rows.count <= rows * 3 / 4
+    const hasRoom = leftBytes >= brinkBytes * 5 / 4 || scout.slots.count <= slots * 3 / 4
     if (!this.#isIndispensable && !(hasRoom && scout.end >= end)) {
       this.#offerLeadership(out)
       return false
     }
-    this.#calmRows = Math.max(this.#calmRows!, scout.rows.count)
-    this.#leastRows = scout.rows.count
+    this.#calmSlots = Math.max(this.#calmSlots!, scout.slots.count)
+    this.#leastSlots = scout.slots.count
     this.#pause = undefined
     return true
   }
@@ -99,7 +100,7 @@ export class ReplayPause {
 
   /** Forgets the pause and the store's size, because the store was replaced or its leader is ready. */
   reset (): void {
-    this.#pause = this.#calmRows = undefined
+    this.#pause = this.#calmSlots = undefined
     this.caughtUp()
   }
 

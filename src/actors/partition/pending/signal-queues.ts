@@ -5,7 +5,7 @@
 import { assert } from '../../../base/assert.ts'
 import { SignalAction } from '../../../protocol/domain/conditions.ts'
 import type { Signal } from '../../../storage/pending/conditions.ts'
-import { RowState } from '../../../storage/pending/rows.ts'
+import { SlotState } from '../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 
 export class SignalQueue {
@@ -32,7 +32,7 @@ export class SignalQueue {
 
   /** Whether the target message, in `state`, must await these requests before it is delivered or expires. */
   blocks (state: number): boolean {
-    return state === RowState.held ? this.actions.size > 0 : state === RowState.waiting && this.endings > 0
+    return state === SlotState.held ? this.actions.size > 0 : state === SlotState.waiting && this.endings > 0
   }
 }
 

@@ -8,7 +8,7 @@
  *  appended ---------> applied, committed ---------> step appended ---------> applied
  *  |<------------------ the target is neither delivered nor expired ------------------>|
  * ```
- * The signals for a key are carried out in offset order. A row that is locked or in an open transaction delays the
+ * The signals for a key are carried out in offset order. A slot that is locked or in an open transaction delays the
  * later signals. Consumers therefore get the same result as from a sequential reading of the committed log.
  */
 import { assert } from '../../../base/assert.ts'
@@ -16,13 +16,13 @@ import type { SignalAction } from '../../../protocol/domain/conditions.ts'
 import { type Signal, signalOf } from '../../../storage/pending/conditions.ts'
 import { EntryWriter } from '../../../storage/pending/entries.ts'
 import { isDelayed } from '../../../storage/pending/listing.ts'
-import { RowState } from '../../../storage/pending/rows.ts'
+import { SlotState } from '../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { BusyRows } from './busy-rows.ts'
-import type { PendingReplica } from './ports.ts'
+import type { BusySlots } from './busy-slots.ts'
+import type { PendingReplica } from './io.ts'
 import { type SignalQueue, SignalQueues } from './signal-queues.ts'
-import { SignalStep, type StepParts } from './signal-step.ts'
+import { SignalStep, type StepDependencies } from './signal-step.ts'
 
 /** Limits how many requests and keys one event loop turn handles, so that it takes only a few ms. Tests lower it. */
 export const signalLimits = { turnMax: 4096 }
@@ -35,11 +35,11 @@ export interface SignalMetrics {
 export interface SignalsOptions {
   readonly replica: PendingReplica
   readonly metrics: SignalMetrics
-  readonly busy: BusyRows
+  readonly busy: BusySlots
   /** Returns the store of pending messages. It is created lazily, but always exists once a signal has been stored. */
   readonly store: () => PendingStore
   /** Queues a due message again, after its delivery had to wait for a cancel, release or replacement. */
-  readonly unblocked: (row: number) => void
+  readonly unblocked: (slot: number) => void
 }
 
 export class Signals {
@@ -60,17 +60,17 @@ export class Signals {
   /** Queues the signals that earlier leaders stored but did not carry out. */
   begin (): void {
     const store = this.#options.store()
-    const { rows } = store
-    if (rows.countIn(RowState.signal) + rows.countIn(RowState.open) === 0) return
+    const { slots } = store
+    if (slots.countIn(SlotState.signal) + slots.countIn(SlotState.open) === 0) return
     const found: number[] = []
-    for (let row = 0; row < rows.end; row++) {
-      const state = rows.state(row)
-      if ((state === RowState.open ? store.stateAtCommit(row) : state) === RowState.signal) found.push(row)
+    for (let slot = 0; slot < slots.end; slot++) {
+      const state = slots.state(slot)
+      if ((state === SlotState.open ? store.stateAtCommit(slot) : state) === SlotState.signal) found.push(slot)
     }
-    for (const row of found.sort((a, b) => rows.id(a) - rows.id(b))) {
+    for (const slot of found.sort((a, b) => slots.id(a) - slots.id(b))) {
       // The operation is already queued if this leader appended it itself, before the store was created.
-      if (this.#queues?.holding(rows.id(row)) === undefined) this.add(rows.id(row), signalOf(rows, row))
-      this.changed(row)
+      if (this.#queues?.holding(slots.id(slot)) === undefined) this.add(slots.id(slot), signalOf(slots, slot))
+      this.changed(slot)
     }
   }
 
@@ -88,11 +88,11 @@ export class Signals {
    * Whether a due message must not be delivered or expire yet, because a request to cancel, release or replace it is in
    * progress. If the message still exists afterwards, it is passed to {@link SignalsOptions.unblocked}.
    */
-  blocks (row: number): boolean {
+  blocks (slot: number): boolean {
     if (this.#queues === undefined) return false
-    const { rows } = this.#options.store()
-    const queue = this.#queues.of(rows.rare(row).idempotencyKey)
-    if (queue?.blocks(rows.state(row)) !== true) return false
+    const { slots } = this.#options.store()
+    const queue = this.#queues.of(slots.rare(slot).idempotencyKey)
+    if (queue?.blocks(slots.state(slot)) !== true) return false
     queue.hasBlocked = true
     return true
   }
@@ -101,24 +101,24 @@ export class Signals {
    * Repeats {@link blocks} just before a message is delivered, because a signal such as a cancel may have arrived while
    * its body was read. It is a separate method so that the simulator can disable this second check.
    */
-  blocksAppend (row: number): boolean {
-    return this.blocks(row)
+  blocksAppend (slot: number): boolean {
+    return this.blocks(slot)
   }
 
   /** Whether an open transaction holds up the cancels, releases or replacements for this idempotency key. */
   awaitsTransaction (key: string): boolean {
     const queue = this.#queues?.of(key)
     if (queue === undefined || queue.actions.size === 0) return false
-    const { rows } = this.#options.store()
-    return this.#isOpen(rows.findByKey(key)) || this.#isOpen(rows.find(queue.firstId))
+    const { slots } = this.#options.store()
+    return this.#isOpen(slots.findByKey(key)) || this.#isOpen(slots.find(queue.firstId))
   }
 
   /** Whether the producer's open transaction adds, cancels, releases or replaces the message with this key. */
   isNamedBy (key: string, producerId: number): boolean {
     const store = this.#options.store()
-    const { rows } = store
-    const [queue, owner] = [this.#queues?.of(key), rows.findByKey(key)]
-    return store.openRowsOf(producerId).some(row => row === owner || queue?.actions.has(rows.id(row)) === true)
+    const { slots } = store
+    const [queue, owner] = [this.#queues?.of(key), slots.findByKey(key)]
+    return store.openSlotsOf(producerId).some(slot => slot === owner || queue?.actions.has(slots.id(slot)) === true)
   }
 
   /** Calls `retry` when this key's queued cancels, releases or replacements are next tried. There must be some. */
@@ -127,14 +127,14 @@ export class Signals {
   }
 
   /** Called when a message or signal is stored or changed. Marks the signals for its key to be tried again. */
-  changed (row: number): void {
+  changed (slot: number): void {
     const queues = this.#queues
     if (queues === undefined) return
-    const { rows } = this.#options.store()
-    const queue = queues.holding(rows.id(row)) ?? queues.of(rows.rare(row).idempotencyKey)
+    const { slots } = this.#options.store()
+    const queue = queues.holding(slots.id(slot)) ?? queues.of(slots.rare(slot).idempotencyKey)
     if (queue !== undefined) queues.changed.add(queue)
     // A stored request to replace a message turns into the new delayed message. Once it has, the request is done.
-    if (isDelayed(rows.state(row))) queues.remove(rows.id(row))
+    if (isDelayed(slots.state(slot))) queues.remove(slots.id(slot))
   }
 
   ended (id: number): void {
@@ -142,26 +142,26 @@ export class Signals {
   }
 
   /** Called before a message or request is removed from the store because its transaction was aborted. */
-  aborted (row: number): void {
-    this.changed(row)
-    this.ended(this.#options.store().rows.id(row))
+  aborted (slot: number): void {
+    this.changed(slot)
+    this.ended(this.#options.store().slots.id(slot))
   }
 
   /**
    * Writes all cancellations, releases and replacements that need not wait as one batch. Call it if {@link isDue}.
    * @param dueAfter  returns the time at which a delay that begins now ends
    */
-  resolve (dueAfter: StepParts['dueAfter'], timestampMs: number, out: Outbox): void {
+  resolve (dueAfter: StepDependencies['dueAfter'], timestampMs: number, out: Outbox): void {
     const queues = this.#queues!
     const entries = this.#entries ??= new EntryWriter()
-    const parts = { rows: this.#options.store().rows, busy: this.#options.busy, entries, dueAfter }
+    const dependencies = { slots: this.#options.store().slots, busy: this.#options.busy, entries, dueAfter }
     let left = signalLimits.turnMax
     for (const queue of queues.changed) {
       if (left <= 0) break
       queues.changed.delete(queue)
       // Retry the waiting requests first, or a constant stream of replacements for this key would starve them.
       for (const retry of queue.waiters.splice(0)) retry(out)
-      left -= Math.max(1, this.#resolveQueue(queue, parts, left))
+      left -= Math.max(1, this.#resolveQueue(queue, dependencies, left))
     }
     if (entries.count > 0) this.appendStep(entries, timestampMs, out)
     if (queues.isEmpty) this.#queues = undefined
@@ -184,49 +184,49 @@ export class Signals {
 
   /** Call it only on a leader that has replayed its log. */
   checkInvariants (): void {
-    const { rows } = this.#options.store()
+    const { slots } = this.#options.store()
     this.#queues?.checkInvariants()
-    for (let row = 0; row < rows.end && rows.countIn(RowState.signal) > 0; row++) {
-      if (rows.state(row) !== RowState.signal) continue
-      assert(this.#queues?.holding(rows.id(row)) !== undefined, 'each stored signal is queued')
+    for (let slot = 0; slot < slots.end && slots.countIn(SlotState.signal) > 0; slot++) {
+      if (slots.state(slot) !== SlotState.signal) continue
+      assert(this.#queues?.holding(slots.id(slot)) !== undefined, 'each stored signal is queued')
     }
   }
 
   /** Applies up to `limit` cancels, releases or replacements for one idempotency key, and returns how many. */
-  #resolveQueue (queue: SignalQueue, parts: StepParts, limit: number): number {
-    const { rows } = parts
+  #resolveQueue (queue: SignalQueue, dependencies: StepDependencies, limit: number): number {
+    const { slots } = dependencies
     const { metrics, unblocked } = this.#options
-    const owner = rows.findByKey(queue.target)
+    const owner = slots.findByKey(queue.target)
     if (queue.actions.size === 0) this.#queues!.drop(queue)
-    if (queue.hasBlocked && !queue.blocks(rows.state(owner))) {
+    if (queue.hasBlocked && !queue.blocks(slots.state(owner))) {
       queue.hasBlocked = false
       if (owner !== -1) unblocked(owner)
     }
     if (queue.actions.size === 0 || !this.#isFree(owner, queue)) return 0
-    const step = new SignalStep(parts, owner)
+    const step = new SignalStep(dependencies, owner)
     let count = 0
     for (const [id, action] of queue.actions) {
-      const row = rows.find(id)
-      if (count === limit || row === -1 || !this.#isFree(row, queue)) break
-      metrics.signalled(action, step.apply(row, action))
+      const slot = slots.find(id)
+      if (count === limit || slot === -1 || !this.#isFree(slot, queue)) break
+      metrics.signalled(action, step.apply(slot, action))
       count++
     }
     step.finish()
     return count
   }
 
-  /** Whether a row belongs to an open transaction. @param row  may be -1 */
-  #isOpen (row: number): boolean {
-    return this.#options.store().rows.state(row) === RowState.open
+  /** Whether a slot belongs to an open transaction. @param slot  may be -1 */
+  #isOpen (slot: number): boolean {
+    return this.#options.store().slots.state(slot) === SlotState.open
   }
 
   /** Whether a message may be changed now. If it is locked or in an open transaction, the queue is retried later. */
-  #isFree (row: number, queue: SignalQueue): boolean {
+  #isFree (slot: number, queue: SignalQueue): boolean {
     const { busy } = this.#options
-    if (row === -1 || !busy.has(row)) return !this.#isOpen(row)
+    if (slot === -1 || !busy.has(slot)) return !this.#isOpen(slot)
     if (queue.isWaiting) return false
     queue.isWaiting = true
-    busy.wait(row, () => {
+    busy.wait(slot, () => {
       queue.isWaiting = false
       this.#queues?.changed.add(queue)
     })

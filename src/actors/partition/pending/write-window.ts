@@ -3,7 +3,7 @@
  * count from when the messages are chosen until they are durable, for all partitions of a thread together.
  */
 import { assert } from '../../../base/assert.ts'
-import type { PendingLog } from './ports.ts'
+import type { PendingLog } from './io.ts'
 import type { TurnShare } from './turn-share.ts'
 
 /** The maximum number of bytes in flight per thread, the same as for producers' batches. Tests lower it. */

@@ -15,26 +15,26 @@ const fetchWaitersMax = 20_000
 /** The maximum number of searches by time that wait at one partition. Further ones are told to retry. */
 const searchesMax = 1000
 
-export interface ArchiveThawed extends Message {
+export interface ArchiveDownloaded extends Message {
   readonly kind: 'archive-thawed'
 }
 
 export class Fetches {
   readonly #reads: Reads
   readonly #rejections: ConfirmedRejections
-  readonly #watching: FetchWaiters
+  readonly #subscriptions: FetchWaiters
   /** Searches by time, each of which waits until the log's files reach its `end`. */
   readonly #searches: Array<{ readonly request: ListOffset, readonly end: number }> = []
 
   constructor (reads: Reads, rejections: ConfirmedRejections) {
     this.#reads = reads
     this.#rejections = rejections
-    this.#watching = new FetchWaiters(reads, fetchWaitersMax)
+    this.#subscriptions = new FetchWaiters(reads, fetchWaitersMax)
   }
 
   receive (fetch: Fetch, out: Outbox): void {
     this.#reads.reached(fetch.passed?.end ?? fetch.offset)
-    if (fetch.beyond >= 0 && !this.#reads.hasThawed(fetch) && this.#watching.add(fetch)) return
+    if (fetch.beyond >= 0 && !this.#reads.hasDownloaded(fetch) && this.#subscriptions.add(fetch)) return
     if (this.#reads.isBeyond(fetch)) this.#rejections.reject(fetch, out)
     else this.#reads.respondToFetch(fetch, out)
   }
@@ -56,8 +56,8 @@ export class Fetches {
     else this.#reads.listOffset(request, out, true)
   }
 
-  unwatch ({ replyTo, correlation }: Unwatch): void {
-    this.#watching.remove(replyTo, correlation)
+  unsubscribe ({ replyTo, correlation }: Unwatch): void {
+    this.#subscriptions.remove(replyTo, correlation)
     this.#rejections.remove(replyTo, correlation)
   }
 
@@ -66,27 +66,27 @@ export class Fetches {
     while (this.#searches.length > 0 && this.#searches[0]!.end <= this.#reads.readableEnd) {
       this.#reads.listOffset(this.#searches.shift()!.request, out)
     }
-    this.#watching.wake(out)
+    this.#subscriptions.wake(out)
   }
 
   useArchive (cold: ColdReads, out: Outbox): void {
     this.#reads.cold = cold
     out.effect({
       run: post => {
-        cold.onProgress = () => post<ArchiveThawed>({ kind: 'archive-thawed' })
+        cold.onProgress = () => post<ArchiveDownloaded>({ kind: 'archive-thawed' })
       }
     })
-    this.thawed(out)
+    this.downloaded(out)
   }
 
   /** Wakes the fetches whose downloads have ended, and keeps those of the others going. */
-  thawed (out: Outbox): void {
-    this.#watching.wake(out, fetch => this.#reads.hasThawed(fetch))
+  downloaded (out: Outbox): void {
+    this.#subscriptions.wake(out, fetch => this.#reads.hasDownloaded(fetch))
   }
 
   deposed (out: Outbox): void {
     for (const { request } of this.#searches.splice(0)) this.#reads.listOffset(request, out, true)
-    this.#watching.wake(out)
+    this.#subscriptions.wake(out)
   }
 
   /** Answers a request that waited for a leadership check. `confirmed` says whether this replica still leads. */
@@ -99,7 +99,7 @@ export class Fetches {
 
   /** @param isLeading  whether this replica leads, and has acted on all that it has committed */
   checkInvariants (isLeading: boolean): void {
-    this.#watching.checkInvariants(isLeading)
+    this.#subscriptions.checkInvariants(isLeading)
     assert(this.#searches.length <= searchesMax, 'the waiting searches by time are bounded')
     if (!isLeading) return
     const ends = [this.#reads.readableEnd + 1, ...this.#searches.map(({ end }) => end)]

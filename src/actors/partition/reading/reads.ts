@@ -112,7 +112,7 @@ export class Reads {
   }
 
   /** Whether a fetch of archived records need not wait any longer. Otherwise this renews the wish for its download. */
-  hasThawed (fetch: Fetch): boolean {
+  hasDownloaded (fetch: Fetch): boolean {
     if (this.cold === undefined || this.fetchProblem(fetch) !== ErrorCode.NONE) return false
     if (fetch.offset < this.visibleStart) return true
     const offset = this.#firstOf(fetch)
@@ -157,8 +157,8 @@ export class Reads {
     const end = fetch.committedOnly === true ? lastStableOffset : highWatermark
     const hasRecords = errorCode === ErrorCode.NONE && diverging === null && offset < end
     const plan = hasRecords ? this.plan(fetch, end, true) ?? null : null
-    const isThawing = hasRecords && plan === null && this.#firstOf(fetch) < Math.min(end, log.visibleStart)
-    if (isThawing && this.cold?.takeFailure(this.#firstOf(fetch), fetch.bytesMax) === true) {
+    const isDownloading = hasRecords && plan === null && this.#firstOf(fetch) < Math.min(end, log.visibleStart)
+    if (isDownloading && this.cold?.takeFailure(this.#firstOf(fetch), fetch.bytesMax) === true) {
       errorCode = ErrorCode.KAFKA_STORAGE_ERROR
     }
     const reply: Fetched = {
@@ -171,7 +171,7 @@ export class Reads {
       plan,
       diverging
     }
-    out.tell<Fetched>(replyTo, isThawing ? { ...reply, isThawing } : reply)
+    out.tell<Fetched>(replyTo, isDownloading ? { ...reply, isDownloading } : reply)
   }
 
   /**

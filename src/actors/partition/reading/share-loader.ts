@@ -6,15 +6,15 @@ import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
 import { shareLimits } from '../share/limits.ts'
 import type { ShareFailed, ShareRequest, ShareUnwatch } from '../share/messages.ts'
-import type { SharePorts, ShareServices } from '../share/ports.ts'
+import type { ShareIo, ShareServices } from '../share/io.ts'
 import type { ShareGroups } from '../share/share-groups.ts'
 import type { MovedState } from '../share/share-state.ts'
 import { expectsReply, rejection } from '../messages.ts'
 
-type PartitionPorts = Omit<SharePorts, keyof ShareServices>
+type PartitionIo = Omit<ShareIo, keyof ShareServices>
 
 /** Creates the share groups of a partition. It resolves to undefined if their code cannot be loaded. */
-export type LoadShareGroups = (ports: PartitionPorts) => Promise<ShareGroups | undefined>
+export type LoadShareGroups = (io: PartitionIo) => Promise<ShareGroups | undefined>
 
 export interface ShareLoaded extends Message {
   readonly kind: 'share-loaded'
@@ -30,14 +30,14 @@ export interface MovedShares {
 export class ShareLoader {
   groups: ShareGroups | undefined
   readonly #load: LoadShareGroups
-  readonly #ports: PartitionPorts
+  readonly #io: PartitionIo
   readonly #waiting: Array<ShareRequest | ShareUnwatch | ShareFailed> = []
   #isLoading = false
   #moved: MovedShares | undefined
 
-  constructor (load: LoadShareGroups, ports: PartitionPorts) {
+  constructor (load: LoadShareGroups, io: PartitionIo) {
     this.#load = load
-    this.#ports = ports
+    this.#io = io
   }
 
   get isInUse (): boolean {
@@ -52,7 +52,7 @@ export class ShareLoader {
 
   handOver (): MovedShares | undefined {
     const states = this.groups?.handOver() ?? []
-    return states.length > 0 ? { term: this.#ports.replica.term, states } : this.#moved
+    return states.length > 0 ? { term: this.#io.replica.term, states } : this.#moved
   }
 
   takeOver (moved: MovedShares, out: Outbox): void {
@@ -62,7 +62,7 @@ export class ShareLoader {
 
   request (request: ShareRequest | ShareUnwatch | ShareFailed, out: Outbox, now: number): void {
     if (this.groups !== undefined) this.groups.request(request, out, now)
-    else if (this.#ports.replica.role !== 'leader' || this.#waiting.length >= shareLimits.requestsMax) {
+    else if (this.#io.replica.role !== 'leader' || this.#waiting.length >= shareLimits.requestsMax) {
       reject(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     } else if (request.kind === 'share-describe-keys' && request.isMonitor !== true && !this.#isLoading) {
       reject(request, ErrorCode.NONE, out)
@@ -73,7 +73,7 @@ export class ShareLoader {
   }
 
   loaded ({ groups }: ShareLoaded, out: Outbox, now: number): void {
-    const { role, term } = this.#ports.replica
+    const { role, term } = this.#io.replica
     const moved = this.#moved
     if (moved !== undefined && role === 'leader' && term === moved.term) groups?.takeOver(moved.states, out, now)
     this.groups = groups
@@ -89,7 +89,7 @@ export class ShareLoader {
     this.#isLoading = true
     out.effect({
       run: post => {
-        this.#load(this.#ports).then(groups => post<ShareLoaded>({ kind: 'share-loaded', groups }))
+        this.#load(this.#io).then(groups => post<ShareLoaded>({ kind: 'share-loaded', groups }))
       }
     })
   }

@@ -5,7 +5,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { ChunkReader } from './chunk-reader.ts'
 import { shareLimits } from './limits.ts'
-import type { SharePorts } from './ports.ts'
+import type { ShareIo } from './io.ts'
 import type { Window } from './window.ts'
 
 /** How long local records wait for a download. */
@@ -15,15 +15,15 @@ export class ArchiveWait {
   readonly #window: Window
   readonly #reader: ChunkReader
   readonly #isOrdered: boolean
-  readonly #ports: SharePorts
+  readonly #io: ShareIo
   /** The offset whose download ends the wait. */
   #offset = 0
 
-  constructor (window: Window, reader: ChunkReader, isOrdered: boolean, ports: SharePorts) {
+  constructor (window: Window, reader: ChunkReader, isOrdered: boolean, io: ShareIo) {
     this.#window = window
     this.#reader = reader
     this.#isOrdered = isOrdered
-    this.#ports = ports
+    this.#io = io
   }
 
   advance (now: number): void {
@@ -31,7 +31,7 @@ export class ArchiveWait {
     const { awaited } = this.#reader
     if (window.withheldEnd > 0 && this.#isOver()) return this.#withhold(0)
     if (awaited === undefined || now - awaited.since < downloadWaitMs) return
-    const localStart = this.#ports.replica.log.visibleStart
+    const localStart = this.#io.replica.log.visibleStart
     // With order, any local record could have the key of an archived one that this leader has yet to read.
     if (awaited.offset >= localStart || (this.#isOrdered ? window.scanOffset : window.end) < localStart) return
     this.#offset = awaited.offset
@@ -46,7 +46,7 @@ export class ArchiveWait {
 
   /** Asking for a plan also repeats the download. */
   #isOver (): boolean {
-    const { visible } = this.#ports
+    const { visible } = this.#io
     const read = { offset: this.#offset, bytesMax: shareLimits.rereadBytes, committedOnly: false }
     return read.offset < Math.max(visible.logStart, this.#window.start) ||
       visible.plan(read, this.#reader.readableEnd()) !== undefined

@@ -6,7 +6,7 @@ import type { ShareSettings } from '../../../protocol/domain/group-settings.ts'
 import { stalePosition } from '../../../storage/log/reading/stale-plans.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
 import { Chunk } from './chunk.ts'
-import type { SharePorts } from './ports.ts'
+import type { ShareIo } from './io.ts'
 
 const retry = { firstMs: 10, msMax: 1000 }
 /** How often a member is told that the log cannot be read. */
@@ -43,7 +43,7 @@ export class ChunkReader {
   withheldEnd = 0
   hashesKeys: boolean
   readonly #hasWideHashes: boolean
-  readonly #ports: SharePorts
+  readonly #io: ShareIo
   readonly #settings: Pick<ShareSettings, 'committedOnly'>
   /** Ascending by offset. */
   readonly #chunks: Chunk[] = []
@@ -53,9 +53,9 @@ export class ChunkReader {
   #turnReads = 0
   #status: 'idle' | 'reading' | 'closed' = 'idle'
 
-  constructor (ports: SharePorts, settings: ShareSettings, hasWideHashes = false) {
+  constructor (io: ShareIo, settings: ShareSettings, hasWideHashes = false) {
     this.#hasWideHashes = hasWideHashes
-    this.#ports = ports
+    this.#io = io
     this.#settings = settings
     this.hashesKeys = settings.isOrdered
   }
@@ -66,7 +66,7 @@ export class ChunkReader {
 
   /** Returns the end of what the group may read. */
   readableEnd (): number {
-    const { visible } = this.#ports
+    const { visible } = this.#io
     return this.#settings.committedOnly ? visible.visibleLastStableOffset : visible.visibleEnd
   }
 
@@ -74,7 +74,7 @@ export class ChunkReader {
   find (offset: number): Chunk | undefined {
     const chunk = this.#chunks[this.#indexFrom(offset)]
     if (chunk === undefined || chunk.start > offset) return undefined
-    this.#ports.memory.use(chunk, this)
+    this.#io.memory.use(chunk, this)
     return chunk
   }
 
@@ -83,7 +83,7 @@ export class ChunkReader {
     if (this.#status !== 'idle' || now < this.retryAt || offset < this.withheldEnd || !this.#fitsTurn(now)) {
       return undefined
     }
-    const { replica, visible, read, memory: { buffers } } = this.#ports
+    const { replica, visible, read, memory: { buffers } } = this.#io
     const readableEnd = this.readableEnd()
     const end = Math.min(readableEnd, this.#chunks[this.#indexFrom(offset)]?.start ?? Infinity)
     const first = replica.log.skipHidden(Math.max(offset, visible.logStart))
@@ -119,14 +119,14 @@ export class ChunkReader {
       return undefined
     }
     this.#failures = 0
-    this.#ports.visible.reached?.(chunk.end)
+    this.#io.visible.reached?.(chunk.end)
     this.#chunks.splice(this.#indexFrom(offset), 0, chunk)
-    this.#ports.memory.use(chunk, this)
+    this.#io.memory.use(chunk, this)
     return chunk
   }
 
   /** Ends a pause for a download from the archive. A busy cache would evict the file before a late retry. */
-  thawed (): void {
+  downloaded (): void {
     if (this.awaited !== undefined) this.retryAt = 0
   }
 
@@ -138,12 +138,12 @@ export class ChunkReader {
 
   evict (chunk: Chunk): void {
     this.#chunks.splice(this.#chunks.indexOf(chunk), 1)
-    this.#ports.memory.forget(chunk)
+    this.#io.memory.forget(chunk)
   }
 
   evictBelow (offset: number): void {
     const count = this.#indexFrom(offset)
-    if (count > 0) { for (const chunk of this.#chunks.splice(0, count)) this.#ports.memory.forget(chunk) }
+    if (count > 0) { for (const chunk of this.#chunks.splice(0, count)) this.#io.memory.forget(chunk) }
   }
 
   close (): void {
@@ -160,7 +160,7 @@ export class ChunkReader {
   }
 
   #report (offset: number, out: Outbox, now: number): void {
-    this.#ports.replica.cannotRead(offset as Offset, out, `record ${offset}`)
+    this.#io.replica.cannotRead(offset as Offset, out, `record ${offset}`)
     if (now < this.#reportAt) return
     this.#reportAt = now + reportMs
     this.unreadableOffset = offset
@@ -176,7 +176,7 @@ export class ChunkReader {
 
   #open (offset: number, end: number, batches: Uint8Array): Chunk | undefined {
     try {
-      return new Chunk(offset, end, this.#ports.memory.buffers, batches, this.hashesKeys, this.#hasWideHashes)
+      return new Chunk(offset, end, this.#io.memory.buffers, batches, this.hashesKeys, this.#hasWideHashes)
     } catch {
       // Memory is short, or a codec's package is missing. That must not restart the partition under its other clients.
       return undefined

@@ -22,7 +22,7 @@ import { next, varint } from '../../../protocol/record/record-parts.ts'
 import type { BufferPool } from './buffer-pool.ts'
 import { noKey } from './key-chains.ts'
 import { narrowHash, wideHash } from '../../../protocol/domain/share-key-hashes.ts'
-import { lowerBound } from './rows.ts'
+import { lowerBound } from './slots.ts'
 
 /** A larger batch is not opened. */
 const unpackedBytesMax = 64 << 20

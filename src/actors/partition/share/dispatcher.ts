@@ -9,9 +9,9 @@ import { isWideHash } from '../../../protocol/domain/share-key-hashes.ts'
 import { shareLimits } from './limits.ts'
 import { type GroupFacts, Locks } from './locks.ts'
 import type { ShareAcquire } from './messages.ts'
-import type { SharePorts } from './ports.ts'
+import type { ShareIo } from './io.ts'
 import { finished } from './record-state.ts'
-import { noRow } from './rows.ts'
+import { noSlot } from './slots.ts'
 import { Scan } from './scan.ts'
 import { Selection } from './selection.ts'
 import { type Choice, Turns } from './turns/turns.ts'
@@ -30,13 +30,13 @@ export class Dispatcher {
   reservedUntil = Infinity
   readonly #group: GroupFacts
 
-  constructor (window: Window, group: GroupFacts, ports: SharePorts) {
+  constructor (window: Window, group: GroupFacts, io: ShareIo) {
     this.window = window
-    this.reader = new ChunkReader(ports, group.settings, usesWideHashes(window, ports.featureLevel()))
-    this.scan = new Scan(window, this.reader, group.settings.isOrdered, ports)
-    this.locks = new Locks(window, group, ports)
-    this.turns = new Turns(window, this.locks, group, ports.featureLevel)
-    this.archiveWait = new ArchiveWait(window, this.reader, group.settings.isOrdered, ports)
+    this.reader = new ChunkReader(io, group.settings, usesWideHashes(window, io.featureLevel()))
+    this.scan = new Scan(window, this.reader, group.settings.isOrdered, io)
+    this.locks = new Locks(window, group, io)
+    this.turns = new Turns(window, this.locks, group, io.featureLevel)
+    this.archiveWait = new ArchiveWait(window, this.reader, group.settings.isOrdered, io)
     this.#group = group
   }
 
@@ -78,7 +78,7 @@ export class Dispatcher {
     const { window, reader, scan } = this
     while (window.firstCount === 0 && scan.canContinue) if (!scan.step(out, now)) break
     if (this.countFree(now) === 0) return false
-    return now >= reader.retryAt || reader.find(window.offsetAt(window.available.next(window.firstRow))) !== undefined
+    return now >= reader.retryAt || reader.find(window.offsetAt(window.available.next(window.firstSlot))) !== undefined
   }
 
   /**
@@ -98,7 +98,7 @@ export class Dispatcher {
     let isReading = false
     const chunkAt: ChunkAt = offset => {
       const cached = reader.find(offset)
-      if (cached !== undefined || (reader.readCount >= readEnd && selection.rows.length > 0)) return cached
+      if (cached !== undefined || (reader.readCount >= readEnd && selection.slots.length > 0)) return cached
       const loaded = reader.load(offset, shareLimits.rereadBytes, out, now)
       isReading = loaded === undefined && now >= reader.retryAt
       return loaded
@@ -111,7 +111,7 @@ export class Dispatcher {
     }
     const chosen = this.#fit(choice, selection, chunkAt)
     if (isReading) return undefined
-    turns.take(choice, chosen.rows, request)
+    turns.take(choice, chosen.slots, request)
     return chosen
   }
 
@@ -140,34 +140,38 @@ export class Dispatcher {
   /** Selects the available records with the lowest offsets, up to the first one for which there is no chunk. */
   #fill (selection: Selection, countMax: number, chunkAt: ChunkAt): void {
     const { window } = this
-    const { available, firstRow } = window
-    const { rows } = selection
+    const { available, firstSlot } = window
+    const { slots } = selection
     let chunk: Chunk | undefined
     let index = 0
-    for (let row = available.next(firstRow); row !== noRow && rows.length < countMax; row = available.next(row + 1)) {
-      const offset = window.offsets[row]!
+    for (
+      let slot = available.next(firstSlot);
+      slot !== noSlot && slots.length < countMax;
+      slot = available.next(slot + 1)
+    ) {
+      const offset = window.offsets[slot]!
       if (chunk === undefined || offset >= chunk.end) chunk = chunkAt(offset)
       if (chunk === undefined) return
       if (++index >= chunk.count || chunk.offsetAt(index) !== offset) index = chunk.indexFrom(offset)
-      if (!this.#keepIfFound(row, chunk, index)) continue
-      if (!selection.add(row, chunk, index)) return
-      const count = selection.extend(window, index, countMax - rows.length)
-      row += count
+      if (!this.#keepIfFound(slot, chunk, index)) continue
+      if (!selection.add(slot, chunk, index)) return
+      const count = selection.extend(window, index, countMax - slots.length)
+      slot += count
       index += count
     }
   }
 
   /** Tries in the order of a choice how many of its records fit, and returns those in the order of their offsets. */
-  #fit ({ rows, suspectsMax }: Choice, trial: Selection, chunkAt: ChunkAt): Selection {
-    const fitting: Array<[row: number, chunk: Chunk, index: number]> = []
-    for (const row of rows) {
-      const offset = this.window.offsetAt(row)
+  #fit ({ slots, suspectsMax }: Choice, trial: Selection, chunkAt: ChunkAt): Selection {
+    const fitting: Array<[slot: number, chunk: Chunk, index: number]> = []
+    for (const slot of slots) {
+      const offset = this.window.offsetAt(slot)
       const chunk = chunkAt(offset)
       if (chunk === undefined) break
       const index = chunk.indexFrom(offset)
-      if (!this.#keepIfFound(row, chunk, index)) continue
-      if (!trial.add(row, chunk, index)) break
-      fitting.push([row, chunk, index])
+      if (!this.#keepIfFound(slot, chunk, index)) continue
+      if (!trial.add(slot, chunk, index)) break
+      fitting.push([slot, chunk, index])
     }
     const selection = new Selection(Infinity)
     selection.suspectsMax = suspectsMax
@@ -175,19 +179,19 @@ export class Dispatcher {
     return selection
   }
 
-  /** Finishes a row whose record compaction has removed since the scan, and then returns false. */
-  #keepIfFound (row: number, chunk: Chunk, index: number): boolean {
-    if (index < chunk.count && chunk.offsetAt(index) === this.window.offsets[row]) return true
-    this.window.set(row, finished)
+  /** Finishes a slot whose record compaction has removed since the scan, and then returns false. */
+  #keepIfFound (slot: number, chunk: Chunk, index: number): boolean {
+    if (index < chunk.count && chunk.offsetAt(index) === this.window.offsets[slot]) return true
+    this.window.set(slot, finished)
     return false
   }
 }
 
-/** A window that was saved with parked keys, or has moved with its rows' keys, must go on with their kind of hash. */
+/** A window that was saved with parked keys, or has moved with its slots' keys, must go on with their kind of hash. */
 function usesWideHashes (window: Window, featureLevel: number): boolean {
   let known = window.parked.values().next().value?.hash ?? noKey
-  for (let row = window.firstRow; known === noKey && window.offsetAt(row) < window.scanOffset; row++) {
-    if (window.stateAt(row) !== finished) known = window.chains.keyAt(row)
+  for (let slot = window.firstSlot; known === noKey && window.offsetAt(slot) < window.scanOffset; slot++) {
+    if (window.stateAt(slot) !== finished) known = window.chains.keyAt(slot)
   }
   return known === noKey ? featureLevel >= wideKeysLevel : isWideHash(known)
 }

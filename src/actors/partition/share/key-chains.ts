@@ -1,11 +1,11 @@
 /**
- * Links the rows of a window that have the same key. The first row of a chain is its head.
+ * Links the slots of a window that have the same key. The first slot of a chain is its head.
  *
- * A table with open addressing finds the newest row of each key. Nothing is deleted from it, because a removed row
- * still leads back to the rest of its chain. The window clears the table whenever it renumbers its rows.
+ * A table with open addressing finds the newest slot of each key. Nothing is deleted from it, because a removed slot
+ * still leads back to the rest of its chain. The window clears the table whenever it renumbers its slots.
  */
 import { assert } from '../../../base/assert.ts'
-import { noRow } from './rows.ts'
+import { noSlot } from './slots.ts'
 
 /** The key of a record that waits for no other. */
 export const noKey = -1
@@ -22,76 +22,78 @@ export class KeyChains {
     this.#keys = new Float64Array(capacity)
     this.#previous = new Int32Array(capacity)
     this.#next = new Int32Array(capacity)
-    this.#newest = new Int32Array(2 * capacity).fill(noRow)
+    this.#newest = new Int32Array(2 * capacity).fill(noSlot)
   }
 
-  keyAt (row: number): number {
-    return this.#keys[row]!
+  keyAt (slot: number): number {
+    return this.#keys[slot]!
   }
 
-  isHead (row: number): boolean {
-    return this.#previous[row] === noRow
+  isHead (slot: number): boolean {
+    return this.#previous[slot] === noSlot
   }
 
   countBehind (head: number): number {
     let count = 0
-    for (let row = this.#next[head]!; row !== noRow; row = this.#next[row]!) count++
+    for (let slot = this.#next[head]!; slot !== noSlot; slot = this.#next[slot]!) count++
     return count
   }
 
-  /** Returns the row that follows at this distance in the same chain, or {@link noRow}. */
-  rowBehind (row: number, distance: number): number {
-    for (; distance > 0 && row !== noRow; distance--) row = this.#next[row]!
-    return row
+  /** Returns the slot that follows at this distance in the same chain, or {@link noSlot}. */
+  slotBehind (slot: number, distance: number): number {
+    for (; distance > 0 && slot !== noSlot; distance--) slot = this.#next[slot]!
+    return slot
   }
 
-  /** Notes the key of a row that has moved. The chains must then be built again. */
-  setKey (row: number, key: number): void {
-    this.#keys[row] = key
+  /** Notes the key of a slot that has moved. The chains must then be built again. */
+  setKey (slot: number, key: number): void {
+    this.#keys[slot] = key
   }
 
-  /** @param key  a hash, whose low bits choose the slot */
-  add (row: number, key: number): void {
-    this.#keys[row] = key
-    this.#next[row] = this.#previous[row] = noRow
+  /** @param key  a hash, whose low bits choose the bucket */
+  add (slot: number, key: number): void {
+    this.#keys[slot] = key
+    this.#next[slot] = this.#previous[slot] = noSlot
     if (key === noKey) return
     const newest = this.#newest
     const mask = newest.length - 1
-    let slot = key & mask
-    while (newest[slot] !== noRow && this.#keys[newest[slot]!] !== key) slot = (slot + 1) & mask
-    let last = newest[slot]!
-    newest[slot] = row
-    while (last !== noRow && this.#next[last] === removed) last = this.#previous[last]!
-    this.#previous[row] = last
-    if (last !== noRow) this.#next[last] = row
+    let bucket = key & mask
+    while (newest[bucket] !== noSlot && this.#keys[newest[bucket]!] !== key) bucket = (bucket + 1) & mask
+    let last = newest[bucket]!
+    newest[bucket] = slot
+    while (last !== noSlot && this.#next[last] === removed) last = this.#previous[last]!
+    this.#previous[slot] = last
+    if (last !== noSlot) this.#next[last] = slot
   }
 
-  /** Unlinks a row, and returns the one that followed it, or {@link noRow}. */
-  remove (row: number): number {
-    const previous = this.#previous[row]!
-    const next = this.#next[row]!
-    if (previous !== noRow) this.#next[previous] = next
-    if (next !== noRow) this.#previous[next] = previous
-    this.#next[row] = removed
+  /** Unlinks a slot, and returns the one that followed it, or {@link noSlot}. */
+  remove (slot: number): number {
+    const previous = this.#previous[slot]!
+    const next = this.#next[slot]!
+    if (previous !== noSlot) this.#next[previous] = next
+    if (next !== noSlot) this.#previous[next] = previous
+    this.#next[slot] = removed
     return next
   }
 
-  /** Forgets all chains. The key of a row stays readable until that row is added again. */
+  /** Forgets all chains. The key of a slot stays readable until that slot is added again. */
   clear (): void {
-    this.#newest.fill(noRow)
+    this.#newest.fill(noSlot)
   }
 
-  /** @param rows  the rows that have been added and not removed, in ascending order */
-  checkInvariants (rows: readonly number[]): void {
+  /** @param slots  the slots that have been added and not removed, in ascending order */
+  checkInvariants (slots: readonly number[]): void {
     const newest = new Map<number, number>()
-    for (const row of rows) {
-      const key = this.#keys[row]!
-      const previous = newest.get(key) ?? noRow
-      assert(this.#previous[row] === previous, 'a row follows the one before it that has its key')
-      assert(previous === noRow || this.#next[previous] === row, 'a chain is linked in both directions')
-      if (key === noKey) assert(this.#next[row] === noRow, 'no row waits for one without a key')
-      else newest.set(key, row)
+    for (const slot of slots) {
+      const key = this.#keys[slot]!
+      const previous = newest.get(key) ?? noSlot
+      assert(this.#previous[slot] === previous, 'a row follows the one before it that has its key')
+      assert(previous === noSlot || this.#next[previous] === slot, 'a chain is linked in both directions')
+      if (key === noKey) assert(this.#next[slot] === noSlot, 'no row waits for one without a key')
+      else newest.set(key, slot)
     }
-    for (const row of newest.values()) assert(this.#next[row] === noRow, 'a chain ends with the newest row of its key')
+    for (const slot of newest.values()) {
+      assert(this.#next[slot] === noSlot, 'a chain ends with the newest row of its key')
+    }
   }
 }

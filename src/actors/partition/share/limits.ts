@@ -12,9 +12,9 @@ export const shareLimits = {
   /** Healthy keys are parked if a full window needs longer than this to advance by half of its size. */
   parkAfterMs: 500,
   /** A parked key waits for keys that are at most this many times slower, to share their reads. */
-  convoySlowdownMax: 64,
-  /** The part of the log that such keys may span, and so may the rows of one. Several must fit into the cache. */
-  convoyBytes: 2 * mib,
+  scanGroupSlowdownMax: 64,
+  /** The part of the log that such keys may span, and so may the slots of one. Several must fit into the cache. */
+  scanGroupBytes: 2 * mib,
   /** How fast the first scans of a thread pass over parked records, and its second scans over other records. */
   passedBytesPerSecond: 128 * mib,
   /**
@@ -42,7 +42,7 @@ export const shareLimits = {
   replyMs: shareReplyMsMax,
   /** How often a leader with fetches but without saves checks its epoch and the settings. */
   checkMs: 5000,
-  /** How long a state without requests and locks stays open, and how long a watch lasts. */
+  /** How long a state without requests and locks stays open, and how long a subscription lasts. */
   idleMs: 60_000,
   /** How often a leader asks whether the holders of locks beyond their first duration are still members. */
   holderCheckMs: 1000,
@@ -51,8 +51,8 @@ export const shareLimits = {
   waitMsMax: consumerWaitDaysMax * 86_400_000,
   /** A shorter wait gets no date, because it ends sooner than a broker could restart or a leader change. */
   datedWaitMsMin: 500,
-  /** A key with this many rows behind its head takes turns with other keys, although its offsets are lower. */
-  backlogRows: 256,
+  /** A key with this many slots behind its head takes turns with other keys, although its offsets are lower. */
+  backlogSlots: 256,
   /** How long a woken fetch has to acquire before the next one is woken. */
   wakeMs: 20,
   /** How long a fetch waits while others need its member's acknowledgements. */

@@ -1,8 +1,8 @@
 /**
  * Grants, renews and ends the locks on a window's records, and decides what becomes of a record that has failed.
  *
- * A *lapse* is a lock that ends without an acknowledgement. If every member needs longer than the lock, each accept
- * would find that another member has had the record. So after {@link slowLapses} lapses, a refused accept keeps the
+ * A lock *expires* if it ends without an acknowledgement. If every member needs longer than the lock, each accept
+ * would find that another member has had the record. So after {@link slowExpiries} expiries, a refused accept keeps the
  * record for its latest holder, for one duration per delivery, up to 32.
  *
  * In an ordered group, a member whose lock has expired is *barred* from that record for a while, because its late
@@ -21,7 +21,7 @@ import { shareLimits } from './limits.ts'
 import { LockDurations } from './lock-durations.ts'
 import { lockDurationsMax, type OffsetRanges, type ShareAcquired } from './messages.ts'
 import { TakenLocks } from './operator/taken-locks.ts'
-import type { ShareClock, ShareEvents, ShareServices } from './ports.ts'
+import type { ShareClock, ShareEvents, ShareServices } from './io.ts'
 import {
   barredMemberOf,
   deliveryCountMax,
@@ -36,14 +36,14 @@ import {
   type Transition,
   unlocked
 } from './record-state.ts'
-import { noRow } from './rows.ts'
-import { accompanied, isolated, lapsed, survived } from './turns/suspects.ts'
+import { noSlot } from './slots.ts'
+import { accompanied, isolated, lockExpired, survived } from './turns/suspects.ts'
 import type { Window } from './window.ts'
 
 /** Ending locks and back-offs takes a walk over the window, which happens at most this often. */
 const sweepMs = 10
-/** From this many lapses on, a refused accept shows that the work takes longer than a lock for any member. */
-const slowLapses = 2
+/** From this many lock expiries on, a refused accept shows that the work takes longer than a lock for any member. */
+const slowExpiries = 2
 
 /** Whether a member may acknowledge a range, may have lost a lock in it, or asks for something it never could. */
 const Validity = { valid: 0, lost: 1, wrong: 2 } as const
@@ -91,8 +91,8 @@ export class Locks {
     this.#events = events
     this.#clock = clock
     // A window that has moved here from another thread has locks of this leader.
-    for (let row = window.firstRow; row < window.touchedEnd; row++) {
-      if (isOwnLock(window.stateAt(row))) this.#add(window.stateAt(row).memberId!, 1)
+    for (let slot = window.firstSlot; slot < window.touchedEnd; slot++) {
+      if (isOwnLock(window.stateAt(slot))) this.#add(window.stateAt(slot).memberId!, 1)
     }
   }
 
@@ -117,18 +117,18 @@ export class Locks {
   /** Counts the available records that the member must not get. */
   barredCount (memberId: string): number {
     if (this.#barred.size === 0 || !this.#barred.has(memberId)) return 0
-    const { available, firstRow, touchedEnd, states } = this.#window
+    const { available, firstSlot, touchedEnd, states } = this.#window
     let count = 0
-    for (let row = available.next(firstRow); row !== noRow && row < touchedEnd; row = available.next(row + 1)) {
-      if (barredMemberOf(states[row]!) === memberId) count++
+    for (let slot = available.next(firstSlot); slot !== noSlot && slot < touchedEnd; slot = available.next(slot + 1)) {
+      if (barredMemberOf(states[slot]!) === memberId) count++
     }
     return count
   }
 
-  /** Locks available rows, which must ascend. */
+  /** Locks available slots, which must ascend. */
   grant (
     memberId: string,
-    rows: readonly number[],
+    slots: readonly number[],
     now: number,
     openResponses?: number
   ): Pick<ShareAcquired, 'ranges' | 'lapses' | 'postponements'> {
@@ -152,23 +152,23 @@ export class Locks {
     const lapses: number[] = []
     let postponements: number[] | undefined
     let previous = finished
-    for (const row of rows) {
-      const offset = window.offsets[row]!
-      const state = lock(window.stateAt(row))
-      window.set(row, state)
-      const isAlike = state.deliveryCount === previous.deliveryCount && state.lapses === previous.lapses &&
+    for (const slot of slots) {
+      const offset = window.offsets[slot]!
+      const state = lock(window.stateAt(slot))
+      window.set(slot, state)
+      const isAlike = state.deliveryCount === previous.deliveryCount && state.lockExpiries === previous.lockExpiries &&
         state.postponements === previous.postponements
       if (isAlike && ranges[ranges.length - 2] === offset - 1) ranges[ranges.length - 2] = offset
       else {
         ranges.push(offset, offset, state.deliveryCount)
         if (state.postponements > 0) postponements ??= lapses.map(() => 0)
         postponements?.push(state.postponements)
-        lapses.push(state.lapses)
+        lapses.push(state.lockExpiries)
       }
       previous = state
     }
-    this.#add(memberId, rows.length)
-    this.#events.acquired(rows.length)
+    this.#add(memberId, slots.length)
+    this.#events.acquired(slots.length)
     return { ranges, lapses, postponements }
   }
 
@@ -179,59 +179,61 @@ export class Locks {
    */
   acknowledge (memberId: string, requested: OffsetRanges, now: number, waits?: readonly number[]): number {
     const ranges = this.#taken.omitFrom(requested, memberId, this.#window)
-    const rowsByType: number[][] = []
+    const slotsByType: number[][] = []
     let worst: number = Validity.valid
     for (let at = 0; at < ranges.length; at += 3) {
       const type = ranges[at + 2] as AcknowledgeType
-      worst = Math.max(worst, this.collect(memberId, ranges[at]!, ranges[at + 1]!, type, rowsByType[type] ??= [], now))
+      worst = Math.max(worst, this.collect(memberId, ranges[at]!, ranges[at + 1]!, type, slotsByType[type] ??= [], now))
     }
-    rowsByType.forEach((rows, type) => {
+    slotsByType.forEach((slots, type) => {
       if (worst > (finishes(type) ? Validity.lost : Validity.valid)) return
-      this.#apply(memberId, rows, type as AcknowledgeType, shared(this.#transitionOf(type as AcknowledgeType, now)))
-      if (type === AcknowledgeType.renew && this.#window.stateAt(rows[0]!).firmUntil !== 0) {
+      this.#apply(memberId, slots, type as AcknowledgeType, shared(this.#transitionOf(type as AcknowledgeType, now)))
+      if (type === AcknowledgeType.renew && this.#window.stateAt(slots[0]!).firmUntil !== 0) {
         this.#group.holders.renewing.add(memberId)
       }
-      if (waits !== undefined && !renews(type)) this.#holdBack(rows, waits, type === AcknowledgeType.giveBack, now)
-      this.#events.acknowledged(type as AcknowledgeType, rows.length)
+      if (waits !== undefined && !renews(type)) this.#holdBack(slots, waits, type === AcknowledgeType.giveBack, now)
+      this.#events.acknowledged(type as AcknowledgeType, slots.length)
     })
     return worst === Validity.valid ? ErrorCode.NONE : ErrorCode.INVALID_RECORD_STATE
   }
 
-  /** Adds the rows that the member may acknowledge in a range behind `rows`, and returns its {@link Validity}. */
-  collect (memberId: string, first: number, last: number, type: AcknowledgeType, rows: number[], now: number): number {
+  /** Adds the slots that the member may acknowledge in a range behind `slots`, and returns its {@link Validity}. */
+  collect (memberId: string, first: number, last: number, type: AcknowledgeType, slots: number[], now: number): number {
     const window = this.#window
-    const before = rows.length
+    const before = slots.length
     let worst: number = last < window.end ? Validity.valid : Validity.wrong
     let held: RecordState | undefined
     let late: Transition | undefined
-    let row = before === 0 ? window.rowFrom(first) : window.rowAfter(rows[before - 1]!, first)
-    for (; row < window.rowEnd && window.offsets[row]! <= last; row++) {
-      const state = window.stateAt(row)
+    let slot = before === 0 ? window.slotFrom(first) : window.slotAfter(slots[before - 1]!, first)
+    for (; slot < window.slotEnd && window.offsets[slot]! <= last; slot++) {
+      const state = window.stateAt(slot)
       // Comparing the states first saves a comparison of strings for most records.
       if (state === held || state.memberId === memberId) {
         held = state
-        rows.push(row)
+        slots.push(slot)
       } else if (state === finished) continue
       else if (isSkipHolder(state.memberId)) worst ||= Validity.lost
-      else if (state.expired === null && state.lapses === 0) worst = Validity.wrong
+      else if (state.expired === null && state.lockExpiries === 0) worst = Validity.wrong
       else if (!renews(type)) {
-        if (lastHolderOf(state) === memberId) rows.push(row)
+        if (lastHolderOf(state) === memberId) slots.push(slot)
         else worst ||= Validity.lost
         late ??= this.#lateTransition(memberId, type, now)
-        if (late(state) !== state) window.set(row, late(state))
+        if (late(state) !== state) window.set(slot, late(state))
       }
     }
     if (type === AcknowledgeType.giveBack) return Validity.valid
     if (renews(type) && !this.#group.settings.canRenew) return Validity.wrong
     // A finished record may be finished again, because clients repeat requests. A parked one passes, and stays parked.
-    return finishes(type) || rows.length - before > last - first ? worst : Math.max(worst, Validity.lost)
+    return finishes(type) || slots.length - before > last - first ? worst : Math.max(worst, Validity.lost)
   }
 
   /** Returns the effect that an acknowledgement of an expired lock has even if it is refused. */
   #lateTransition (memberId: string, type: AcknowledgeType, now: number): Transition {
     return shared(before => {
       const state = barredMemberOf(before) === memberId ? unbarred(before) : before
-      if (!finishes(type) || state.lapses < slowLapses || (state.memberId ?? lastHolderOf(state)) === null) return state
+      if (!finishes(type) || state.lockExpiries < slowExpiries || (state.memberId ?? lastHolderOf(state)) === null) {
+        return state
+      }
       // Slow members would take the record from each other forever, so the latest one gets the time to finish it.
       const until = now + Math.min(lockDurationsMax, state.deliveryCount) * this.#group.settings.lockMs
       return until > state.until ? { ...state, until: this.#deadline(until) } : state
@@ -249,23 +251,23 @@ export class Locks {
   /** Ends all locks of a member that has closed its session. */
   releaseAll (memberId: string, now: number): void {
     const window = this.#window
-    const rows: number[] = []
-    for (let row = window.firstRow; row < window.touchedEnd; row++) {
-      if (window.stateAt(row).memberId === memberId) rows.push(row)
+    const slots: number[] = []
+    for (let slot = window.firstSlot; slot < window.touchedEnd; slot++) {
+      if (window.stateAt(slot).memberId === memberId) slots.push(slot)
     }
-    this.#apply(memberId, rows, AcknowledgeType.release, shared(state => this.#failed(state, true, now)))
+    this.#apply(memberId, slots, AcknowledgeType.release, shared(state => this.#failed(state, true, now)))
   }
 
   /** Sets a record's state for an operator, whichever member holds it. */
-  replace (row: number, state: RecordState): void {
-    const before = this.#window.stateAt(row)
+  replace (slot: number, state: RecordState): void {
+    const before = this.#window.stateAt(slot)
     if (isOwnLock(before)) this.#add(before.memberId!, -1)
     if (isOwnLock(state)) this.#add(state.memberId!, 1)
-    if (before.firmUntil !== 0) this.#taken.add(this.#window.offsetAt(row), before.memberId!)
+    if (before.firmUntil !== 0) this.#taken.add(this.#window.offsetAt(slot), before.memberId!)
     // A skip's lock counts no delivery, so the window could take it for a first attempt and keep offering the retry.
-    this.#window.retries.put(row, false)
+    this.#window.retries.put(slot, false)
     this.dueAt = 0
-    this.#window.set(row, state)
+    this.#window.set(slot, state)
   }
 
   /** Ends the locks, back-offs and bars whose time is over. */
@@ -285,12 +287,12 @@ export class Locks {
     this.dueAt = this.#dueDateMs = Infinity
     this.#sweptAt = now
     this.#barred.clear()
-    for (let row = window.firstRow; row < window.touchedEnd; row++) {
-      const before = window.stateAt(row)
+    for (let slot = window.firstSlot; slot < window.touchedEnd; slot++) {
+      const before = window.stateAt(slot)
       if (before.until === 0 && before.expired === null) continue
       const state = age(before)
       const { memberId, until, firmUntil, dueDateMs } = state
-      if (state !== before) window.set(row, state)
+      if (state !== before) window.set(slot, state)
       if (dueDateMs !== 0) this.#dueDateMs = Math.min(this.#dueDateMs, dueDateMs)
       if (barredMemberOf(state) !== null) this.#bar(state.expired!.memberId, state.expired!.barredUntil)
       if (until > now) {
@@ -298,12 +300,12 @@ export class Locks {
         if (firmUntil !== 0 && firmUntil <= now) overdue.add(memberId!)
         if (memberId === null && until - now > shareLimits.backoffMsMax) this.longWaitAt = now
       } else if (memberId === null) continue
-      else if (expired.has(memberId)) expired.get(memberId)!.push(row)
-      else expired.set(memberId, [row])
+      else if (expired.has(memberId)) expired.get(memberId)!.push(slot)
+      else expired.set(memberId, [slot])
     }
-    for (const [memberId, rows] of expired) {
-      this.#apply(memberId, rows, AcknowledgeType.release, shared(state => this.#expired(state, memberId, now)))
-      this.#events.expired(rows.length)
+    for (const [memberId, slots] of expired) {
+      this.#apply(memberId, slots, AcknowledgeType.release, shared(state => this.#expired(state, memberId, now)))
+      this.#events.expired(slots.length)
     }
     if (overdue.size > 0) this.#checkHolders(overdue, now)
     if (this.longWaitAt === now) this.#saveWaits(now)
@@ -315,8 +317,8 @@ export class Locks {
     const window = this.#window
     const counts = new Map<string, number>()
     let count = 0
-    for (let row = window.firstRow; row < window.touchedEnd; row++) {
-      const state = window.stateAt(row)
+    for (let slot = window.firstSlot; slot < window.touchedEnd; slot++) {
+      const state = window.stateAt(slot)
       const { memberId, until, firmUntil } = state
       const barred = barredMemberOf(state)
       assert(state.deliveryCount >= 0 && state.deliveryCount <= deliveryCountMax, 'a delivery count fits the protocol')
@@ -331,7 +333,7 @@ export class Locks {
         assert(!hasRemains, 'nothing of a lock outlasts it')
       } else assert(until !== 0 && firmUntil <= until, 'a lock has an end, which does not precede its own duration')
       if (!isOwnLock(state)) continue
-      assert(window.isHead(row) || isSkipHolder(memberId), 'a member gets only the first record of a key')
+      assert(window.isHead(slot) || isSkipHolder(memberId), 'a member gets only the first record of a key')
       counts.set(memberId!, (counts.get(memberId!) ?? 0) + 1)
       count++
     }
@@ -341,21 +343,21 @@ export class Locks {
   }
 
   /** Replaces the back-off of records whose locks have just ended by the waits that their holder has chosen. */
-  #holdBack (rows: readonly number[], pairs: readonly number[], postpones: boolean, now: number): void {
+  #holdBack (slots: readonly number[], pairs: readonly number[], postpones: boolean, now: number): void {
     const window = this.#window
     const waits = new Map<number, number>()
     for (let at = 0; at < pairs.length; at += 2) waits.set(pairs[at]!, Math.min(pairs[at + 1]!, shareLimits.waitMsMax))
-    for (const row of rows) {
-      const waitMs = waits.get(window.offsetAt(row))
-      const state = window.stateAt(row)
+    for (const slot of slots) {
+      const waitMs = waits.get(window.offsetAt(slot))
+      const state = window.stateAt(slot)
       if (waitMs === undefined || state === finished) continue
       const postponements = state.postponements + Number(postpones)
-      window.set(row, this.#waiting({ ...state, postponements }, waitMs, now))
+      window.set(slot, this.#waiting({ ...state, postponements }, waitMs, now))
       this.#deadline(now + sweepMs)
     }
   }
 
-  /** Begins a back-off. It gets no date while that is in doubt, because a correction would end it early. */
+  /** Begins a back-off. It gets no date during a clock jump, because a correction would end it early. */
   #waiting (state: RecordState, waitMs: number, now: number): RecordState {
     const isDated = waitMs >= shareLimits.datedWaitMsMin && this.#clock.unconfirmedJump() === undefined
     const dueDateMs = isDated ? this.#clock.dueMs() + waitMs : 0
@@ -422,9 +424,9 @@ export class Locks {
   #changeAll (transition: Transition): void {
     const window = this.#window
     const change = shared(transition)
-    for (let row = window.firstRow; row < window.touchedEnd; row++) {
-      const state = window.stateAt(row)
-      if (state !== finished && change(state) !== state) window.set(row, change(state))
+    for (let slot = window.firstSlot; slot < window.touchedEnd; slot++) {
+      const state = window.stateAt(slot)
+      if (state !== finished && change(state) !== state) window.set(slot, change(state))
     }
   }
 
@@ -455,35 +457,35 @@ export class Locks {
     }
   }
 
-  /** @param hasLapsed  whether the lock ended without an acknowledgement. Another member may then try at once */
-  #failed (state: RecordState, hasLapsed: boolean, now: number): RecordState {
+  /** @param hasExpired  whether the lock ended without an acknowledgement. Another member may then try at once */
+  #failed (state: RecordState, hasExpired: boolean, now: number): RecordState {
     const { deliveryLimit, backoffMs } = this.#group.settings
     if (deliveryLimit > 0 && state.deliveryCount >= deliveryLimit) return finished
     const failed = { ...unlocked(state), failedAt: Math.min(state.failedAt, now) }
-    if (hasLapsed) return lapsed(failed)
+    if (hasExpired) return lockExpired(failed)
     const waitMs = backOffMs({ firstMs: backoffMs, msMax: shareLimits.backoffMsMax }, state.deliveryCount)
     return this.#waiting(failed, waitMs, now)
   }
 
-  #apply (memberId: string, rows: readonly number[], type: AcknowledgeType, transition: Transition): void {
+  #apply (memberId: string, slots: readonly number[], type: AcknowledgeType, transition: Transition): void {
     const window = this.#window
     const reason = type === AcknowledgeType.reject ? 'rejected' : type === AcknowledgeType.release ? 'exhausted' : null
     let ended = 0
-    for (const row of rows) {
-      const before = window.stateAt(row)
+    for (const slot of slots) {
+      const before = window.stateAt(slot)
       const after = transition(before)
-      if (reason !== null && after === finished) this.#noteLastFailure(row, reason)
-      window.set(row, after)
+      if (reason !== null && after === finished) this.#noteLastFailure(slot, reason)
+      window.set(slot, after)
       if (before.memberId !== null && after.memberId === null && !before.isInherited) ended++
     }
     this.#add(memberId, -ended)
   }
 
-  #noteLastFailure (row: number, reason: 'rejected' | 'exhausted'): void {
+  #noteLastFailure (slot: number, reason: 'rejected' | 'exhausted'): void {
     const window = this.#window
-    const next = window.isHead(row) ? window.chains.rowBehind(row, 1) : noRow
-    if (next !== noRow) this.afterFailureOffset = Math.max(this.afterFailureOffset, window.offsetAt(next))
-    this.#events.skipped(this.#group.groupId, window.offsetAt(row), reason)
+    const next = window.isHead(slot) ? window.chains.slotBehind(slot, 1) : noSlot
+    if (next !== noSlot) this.afterFailureOffset = Math.max(this.afterFailureOffset, window.offsetAt(next))
+    this.#events.skipped(this.#group.groupId, window.offsetAt(slot), reason)
   }
 
   #add (memberId: string, change: number): void {

@@ -3,7 +3,7 @@ import { assert } from '../../../base/assert.ts'
 import { BufferPool } from './buffer-pool.ts'
 import type { Chunk } from './chunk.ts'
 import { shareLimits } from './limits.ts'
-import type { PaceQueue } from './parking/pace.ts'
+import type { ThrottleQueue } from './parking/scan-throttle.ts'
 import type { Fullness } from '../../../runtime/memory-budget.ts'
 
 interface ChunkOwner {
@@ -18,8 +18,8 @@ export class ShareMemory {
   windowBytes = 0
   cacheBytes = 0
   readonly buffers = new BufferPool()
-  readonly scanQueue: PaceQueue = { endsAt: 0 }
-  readonly refillQueue: PaceQueue = { endsAt: 0 }
+  readonly scanQueue: ThrottleQueue = { endsAt: 0 }
+  readonly refillQueue: ThrottleQueue = { endsAt: 0 }
   /** The least recently used chunk comes first. */
   readonly #cached = new Map<Chunk, ChunkOwner>()
   #newest: Chunk | undefined

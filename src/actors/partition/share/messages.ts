@@ -66,7 +66,7 @@ export interface ShareWatch extends MemberRequest {
 export interface ShareReady extends Reply {
   readonly kind: 'share-ready'
   readonly errorCode: number
-  /** About how many records the member could acquire. If 0, the fetch should respond instead of watching again. */
+  /** About how many records the member could acquire. If 0, the fetch should respond instead of subscribing again. */
   readonly count: number
 }
 
@@ -183,7 +183,7 @@ export interface ShareKeysDescribed extends Reply {
   readonly isWindowFull: boolean
   /** Whether members lack work because the window is full, while further records wait in the log. */
   readonly isStarved?: boolean | undefined
-  /** Whether keys may be missing, because the rows of a saved state are not all scanned. */
+  /** Whether keys may be missing, because the slots of a saved state are not all scanned. */
   readonly isLoading?: boolean | undefined
   readonly lockCount: number
   /** The first record that waits only for a member, or -1. */

@@ -1,5 +1,5 @@
 /**
- * A window as plain data, with which it moves to another thread. Unlike a saved state, it has the keys of its rows and
+ * A window as plain data, with which it moves to another thread. Unlike a saved state, it has the keys of its slots and
  * the exact state of each lock, so the leader goes on without reading the log. All threads share the monotonic time.
  */
 import type { ParkedRange } from './parking/parked-keys.ts'
@@ -22,10 +22,10 @@ export function packWindow (window: Window): MovedWindow {
   const { progressEnd: end, scanOffset, isUnsaved } = window
   const records = new Map<number, RecordState>()
   const keys: number[] = []
-  for (let row = window.firstRow; row < window.touchedEnd; row++) {
-    if (window.stateAt(row) === finished) continue
-    records.set(window.offsetAt(row), window.stateAt(row))
-    if (window.offsetAt(row) < scanOffset) keys.push(window.chains.keyAt(row))
+  for (let slot = window.firstSlot; slot < window.touchedEnd; slot++) {
+    if (window.stateAt(slot) === finished) continue
+    records.set(window.offsetAt(slot), window.stateAt(slot))
+    if (window.offsetAt(slot) < scanOffset) keys.push(window.chains.keyAt(slot))
   }
   return { end, records, keys, undelivered, parked: [...window.parked.values()], isUnsaved }
 }

@@ -11,7 +11,7 @@
 export interface RecordState {
   readonly deliveryCount: number
   /** How many of its locks ended by expiry or with a session, except while it was a suspect that ran alone. */
-  readonly lapses: number
+  readonly lockExpiries: number
   /** How often a member has given it back with a wait. */
   readonly postponements: number
   /** The size of a suspect's group, or 0 before it has one. Only turns/suspects.ts changes it. */
@@ -56,7 +56,7 @@ export const deliveryCountMax = 32_767
 
 export const undelivered: RecordState = {
   deliveryCount: 0,
-  lapses: 0,
+  lockExpiries: 0,
   postponements: 0,
   groupSize: 0,
   memberId: null,

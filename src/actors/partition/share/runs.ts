@@ -6,7 +6,7 @@
  * ```
  */
 import { finished, type RecordState, undelivered } from './record-state.ts'
-import { noRow } from './rows.ts'
+import { noSlot } from './slots.ts'
 import type { Window } from './window.ts'
 
 /** Stands for whatever the last whole state says about an offset. */
@@ -65,22 +65,22 @@ class RunWriter {
   }
 }
 
-/** Below `trackedEnd`, the runs describe only the rows that have changed. The bytes are valid until the next call. */
+/** Below `trackedEnd`, the runs describe only the slots that have changed. The bytes are valid until the next call. */
 export function encodeRuns (window: Window, trackedEnd: number): { bytes: Uint8Array, states: RecordState[] } {
-  const { changed, firstRow, touchedEnd, offsets, states } = window
-  const runs = new RunWriter(window.rowStart)
-  const untracked = window.rowFrom(trackedEnd)
-  for (let row = changed.next(firstRow); row !== noRow && row < untracked; row = changed.next(row + 1)) {
-    runs.extend(offsets[row]!, unchanged)
-    runs.extend(offsets[row]! + 1, states[row]!)
+  const { changed, firstSlot, touchedEnd, offsets, states } = window
+  const runs = new RunWriter(window.slotStart)
+  const untracked = window.slotFrom(trackedEnd)
+  for (let slot = changed.next(firstSlot); slot !== noSlot && slot < untracked; slot = changed.next(slot + 1)) {
+    runs.extend(offsets[slot]!, unchanged)
+    runs.extend(offsets[slot]! + 1, states[slot]!)
   }
   runs.extend(trackedEnd, unchanged)
-  for (let row = untracked; row < touchedEnd; row++) {
-    const state = states[row]!
+  for (let slot = untracked; slot < touchedEnd; slot++) {
+    const state = states[slot]!
     if (state === finished) continue
-    runs.extend(offsets[row]!, finished)
-    while (row + 1 < touchedEnd && states[row + 1] === state && offsets[row + 1] === offsets[row]! + 1) row++
-    runs.extend(offsets[row]! + 1, state)
+    runs.extend(offsets[slot]!, finished)
+    while (slot + 1 < touchedEnd && states[slot + 1] === state && offsets[slot + 1] === offsets[slot]! + 1) slot++
+    runs.extend(offsets[slot]! + 1, state)
   }
   runs.extend(window.progressEnd, finished)
   return { bytes: runs.finish(), states: runs.states }

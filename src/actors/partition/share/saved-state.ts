@@ -3,7 +3,7 @@
  *
  * ```
  *  [form, start, term, members, states, runs, extras]
- *  states   four numbers each: delivery count, lapses, index of the member or -1, remaining ms
+ *  states   four numbers each: delivery count, lock expiries, index of the member or -1, remaining ms
  *  runs     the states of the offsets from `start` on; see runs.ts
  *  extras   only in form 2, which needs feature level 15
  * ```
@@ -71,9 +71,10 @@ export function encodeState (window: Window, isWhole: boolean, term: number, now
   const indexOf = (id: string): number => members.get(id) ?? members.set(id, members.size).size - 1
   const msTo = (time: number): number => time === 0 ? 0 : Math.max(1, Math.ceil(time - now))
   for (let index = fixedStates.length; index < runs.states.length; index++) {
-    const { deliveryCount, lapses, groupSize, memberId, until, firmUntil, expired, failedAt } = runs.states[index]!
+    const { deliveryCount, lockExpiries, groupSize, memberId, until, firmUntil, expired, failedAt } = runs
+      .states[index]!
     const { dueDateMs, postponements } = runs.states[index]!
-    states.push(deliveryCount, lapses, memberId === null ? -1 : indexOf(memberId), msTo(until))
+    states.push(deliveryCount, lockExpiries, memberId === null ? -1 : indexOf(memberId), msTo(until))
     if (firmUntil !== 0 && firmUntil < until) (extras.extended ??= []).push(index, Math.floor(until - firmUntil))
     if (groupSize !== 0) (extras.suspects ??= []).push(index, groupSize)
     if (now - failedAt >= 1000) (extras.failing ??= []).push(index, Math.floor((now - failedAt) / 1000))
@@ -83,7 +84,7 @@ export function encodeState (window: Window, isWhole: boolean, term: number, now
     extras.expired ??= []
     extras.expired.push(index, indexOf(expired.memberId), expired.deliveryCount, msTo(expired.barredUntil))
   }
-  const fields: Fields = [window.rowStart, term, [...members.keys()], states, runs.bytes]
+  const fields: Fields = [window.slotStart, term, [...members.keys()], states, runs.bytes]
   if (window.parked.size > 0) encodeParked(window, isWhole, extras)
   // Parked keys prove the feature level, even to a new leader whose metadata lags.
   const hasExtras = extras.parked !== undefined || (allowsExtras && Object.keys(extras).length > 0)
@@ -143,12 +144,12 @@ function apply (bytes: Uint8Array, before: ReadonlyArray<[number, RecordState]>,
 }
 
 function decodeRecord (numbers: readonly number[], members: readonly string[], now: number): RecordState {
-  const [deliveryCount, lapses, member, remainingMs] = numbers as [number, number, number, number]
+  const [deliveryCount, lockExpiries, member, remainingMs] = numbers as [number, number, number, number]
   const isLocked = member >= 0
   return {
     ...undelivered,
     deliveryCount,
-    lapses,
+    lockExpiries,
     memberId: isLocked ? members[member]! : null,
     until: remainingMs === 0 ? 0 : now + remainingMs,
     failedAt: deliveryCount > (isLocked ? 1 : 0) ? now : Infinity,

@@ -5,10 +5,10 @@ import type { ChunkReader } from './chunk-reader.ts'
 import type { Chunk } from './chunk.ts'
 import { noKey } from './key-chains.ts'
 import { shareLimits } from './limits.ts'
-import { Pace } from './parking/pace.ts'
+import { ScanThrottle } from './parking/scan-throttle.ts'
 import { Parking } from './parking/parking.ts'
 import { Refill } from './parking/refill.ts'
-import type { SharePorts } from './ports.ts'
+import type { ShareIo } from './io.ts'
 import { finished } from './record-state.ts'
 import type { Window } from './window.ts'
 
@@ -24,21 +24,21 @@ export class Scan {
   readonly #featureLevel: () => number
   readonly #parking: Parking
   readonly #refill: Refill
-  readonly #pace: Pace
+  readonly #throttle: ScanThrottle
   #now = 0
   /** The offset of a locked record that this log lacks. */
   #missingOffset = -1
   /** Whether the next records differ from the scanned ones in {@link isOpaque}. */
   #mustDrain = false
 
-  constructor (window: Window, reader: ChunkReader, isOrdered: boolean, { memory, featureLevel }: SharePorts) {
+  constructor (window: Window, reader: ChunkReader, isOrdered: boolean, { memory, featureLevel }: ShareIo) {
     this.#window = window
     this.#reader = reader
     this.#isOrdered = isOrdered
     this.#featureLevel = featureLevel
     this.#parking = new Parking(window)
-    this.#refill = new Refill(window, reader, new Pace(memory.refillQueue), isOrdered)
-    this.#pace = new Pace(memory.scanQueue)
+    this.#refill = new Refill(window, reader, new ScanThrottle(memory.refillQueue), isOrdered)
+    this.#throttle = new ScanThrottle(memory.scanQueue)
   }
 
   get isOrdered (): boolean {
@@ -58,7 +58,7 @@ export class Scan {
     const { scanOffset, end, parked } = this.#window
     if ((this.isFull && !this.#canPark) || this.awaitsMissingLock || (this.#mustDrain && this.#hasScanned)) return false
     // A group that has given up its order first reads the records that it had parked.
-    if (parked.size > 0 && scanOffset === end && (!this.#isOrdered || this.#now < this.#pace.resumeAt)) return false
+    if (parked.size > 0 && scanOffset === end && (!this.#isOrdered || this.#now < this.#throttle.resumeAt)) return false
     return scanOffset < this.#reader.readableEnd()
   }
 
@@ -75,11 +75,11 @@ export class Scan {
 
   /** Returns when a pause of either scan ends. */
   dueAt (now: number): number {
-    const resumeAt = Math.max(this.#pace.resumeAt, this.#parking.retryAt)
+    const resumeAt = Math.max(this.#throttle.resumeAt, this.#parking.retryAt)
     return Math.min(resumeAt > now ? resumeAt : Infinity, this.#refill.dueAt(now))
   }
 
-  /** Gives parked keys the rows that they need. Call it before the other methods whenever time has passed. */
+  /** Gives parked keys the slots that they need. Call it before the other methods whenever time has passed. */
   advance (out: Outbox, now: number): void {
     const hasParked = this.#window.parked.size > 0
     this.#now = now
@@ -126,9 +126,9 @@ export class Scan {
     const window = this.#window
     if (window.start >= logStart) return 0
     const { count, end: scannedEnd } = window
-    for (let row = window.firstRow, end = window.rowFrom(logStart); row < end; row++) {
-      const state = window.stateAt(row)
-      if (state !== finished && state.memberId === null) window.set(row, finished)
+    for (let slot = window.firstSlot, end = window.slotFrom(logStart); slot < end; slot++) {
+      const state = window.stateAt(slot)
+      if (state !== finished && state.memberId === null) window.set(slot, finished)
     }
     this.skipTo(Math.min(logStart, this.#reader.readableEnd()))
     return count - window.count + window.end - scannedEnd + window.dropParked(logStart)
@@ -138,7 +138,7 @@ export class Scan {
   skipTo (end: number): boolean {
     const window = this.#window
     for (let offset = window.scanOffset; offset < Math.min(end, window.end); offset = window.scanOffset) {
-      if (!this.#isLocked(offset)) window.set(window.rowFrom(offset), finished)
+      if (!this.#isLocked(offset)) window.set(window.slotFrom(offset), finished)
       else if (!this.stopsAtMissingLock()) window.add(noKey)
       else {
         this.#missingOffset = offset
@@ -155,18 +155,18 @@ export class Scan {
   }
 
   #passed (chunk: Chunk, parkedCount: number, now: number): void {
-    this.#pace.pass(parkedCount * this.recordBytes, now)
+    this.#throttle.pass(parkedCount * this.recordBytes, now)
     // A long backlog would otherwise push the batches that are being delivered out of the cache.
     if (parkedCount === chunk.count) this.#reader.evict(chunk)
   }
 
   #isLocked (offset: number): boolean {
-    return this.#window.stateAt(this.#window.rowFrom(offset)).memberId !== null
+    return this.#window.stateAt(this.#window.slotFrom(offset)).memberId !== null
   }
 
   #add (chunk: Chunk): void {
     const window = this.#window
-    // Without order, a new row could belong to a parked key, and would lie behind its range.
+    // Without order, a new slot could belong to a parked key, and would lie behind its range.
     const end = this.#isOrdered || window.parked.size === 0 ? chunk.end : Math.min(chunk.end, window.end)
     for (let index = chunk.indexFrom(window.scanOffset), indexEnd = chunk.indexFrom(end); index < indexEnd;) {
       const offset = chunk.offsetAt(index)

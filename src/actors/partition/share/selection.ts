@@ -21,8 +21,8 @@ const isWhole = ({ batch, count }: Part): boolean =>
   count === batch.endIndex - batch.firstIndex || batch.payload.length === 0
 
 export class Selection {
-  /** The window's rows of the records. */
-  readonly rows: number[] = []
+  /** The window's slots of the records. */
+  readonly slots: number[] = []
   /** The limit on the group if the records are suspects, or else 0. */
   suspectsMax = 0
   readonly #parts: Part[] = []
@@ -35,7 +35,7 @@ export class Selection {
   }
 
   /** Adds a record, unless it exceeds the size limit and is not the first. Only ascending records can be sent. */
-  add (row: number, chunk: Chunk, index: number): boolean {
+  add (slot: number, chunk: Chunk, index: number): boolean {
     let part = this.#part
     if (part === undefined || chunk !== this.#chunk || index >= part.batch.endIndex || index < part.batch.firstIndex) {
       part = { batch: chunk.batchOf(index), runs: [], count: 0, bytes: batchHeaderBytes }
@@ -45,7 +45,7 @@ export class Selection {
     const start = chunk.positionOf(part.batch, index)
     const end = chunk.positionOf(part.batch, index + 1)
     this.#bytesLeft -= end - start
-    if (this.#bytesLeft < 0 && this.rows.length > 0) return false
+    if (this.#bytesLeft < 0 && this.slots.length > 0) return false
     const { runs } = part
     if (part.count++ === 0) {
       this.#parts.push(this.#part = part)
@@ -54,7 +54,7 @@ export class Selection {
     if (runs.length > 0 && runs[runs.length - 1] === start) runs[runs.length - 1] = end
     else runs.push(start, end)
     part.bytes += end - start
-    this.rows.push(row)
+    this.slots.push(slot)
     return true
   }
 
@@ -64,13 +64,13 @@ export class Selection {
    * @returns how many it has added, which is none unless they all fit
    */
   extend ({ offsets, available }: Window, index: number, countMax: number): number {
-    const { rows } = this
+    const { slots } = this
     const chunk = this.#chunk!
     const part = this.#part!
-    const row = rows[rows.length - 1]!
-    const count = available.runLength(row + 1, Math.min(countMax, part.batch.endIndex - index - 1))
-    const lastOffset = offsets[row]! + count
-    if (count === 0 || offsets[row + count] !== lastOffset || chunk.offsetAt(index + count) !== lastOffset) return 0
+    const slot = slots[slots.length - 1]!
+    const count = available.runLength(slot + 1, Math.min(countMax, part.batch.endIndex - index - 1))
+    const lastOffset = offsets[slot]! + count
+    if (count === 0 || offsets[slot + count] !== lastOffset || chunk.offsetAt(index + count) !== lastOffset) return 0
     const end = chunk.positionOf(part.batch, index + count + 1)
     const bytes = end - part.runs[part.runs.length - 1]!
     if (bytes > this.#bytesLeft) return 0
@@ -78,7 +78,7 @@ export class Selection {
     part.runs[part.runs.length - 1] = end
     part.bytes += bytes
     part.count += count
-    for (let next = 1; next <= count; next++) rows.push(row + next)
+    for (let next = 1; next <= count; next++) slots.push(slot + next)
     return count
   }
 

@@ -15,7 +15,7 @@ import {
   type ShareUnwatch
 } from './messages.ts'
 import type { Blockage } from './operator/blocked-keys.ts'
-import type { SharePorts } from './ports.ts'
+import type { ShareIo } from './io.ts'
 import { isFetch, replyEmpty } from './replies.ts'
 import { type MovedState, ShareState } from './share-state.ts'
 import type { CoordinatorReply } from './state-store.ts'
@@ -27,13 +27,13 @@ interface ShareDue extends Message {
 export type ShareEvent = ShareDue | ChunkRead | CoordinatorReply
 
 export class ShareGroups {
-  readonly #ports: SharePorts
+  readonly #io: ShareIo
   readonly #states = new Map<string, ShareState>()
   #timer: TimerId | undefined
   #dueAt = Infinity
 
-  constructor (ports: SharePorts) {
-    this.#ports = ports
+  constructor (io: ShareIo) {
+    this.#io = io
   }
 
   get count (): number {
@@ -59,11 +59,11 @@ export class ShareGroups {
     return this.#states.values().some(({ dispatcher, store }) => dispatcher && store.errorCode !== ErrorCode.NONE)
   }
 
-  /** The number of rows that a move would copy, or more. */
-  get movedRows (): number {
+  /** The number of items that a move would copy, or more. */
+  get movedItems (): number {
     let count = 0
     for (const { dispatcher } of this.#states.values()) {
-      if (dispatcher !== undefined) count += dispatcher.window.touchedEnd - dispatcher.window.firstRow
+      if (dispatcher !== undefined) count += dispatcher.window.touchedEnd - dispatcher.window.firstSlot
     }
     return count
   }
@@ -77,14 +77,14 @@ export class ShareGroups {
   request (request: ShareRequest | ShareUnwatch | ShareFailed, out: Outbox, now: number): void {
     const { groupId } = request
     let state = this.#states.get(groupId)
-    if (request.kind === 'share-unwatch') return state?.watchers.remove(request)
+    if (request.kind === 'share-unwatch') return state?.subscriptions.remove(request)
     if (request.kind === 'share-failed') return state?.noteFailures(request)
-    if (this.#ports.replica.role !== 'leader') return replyEmpty(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+    if (this.#io.replica.role !== 'leader') return replyEmpty(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     if (request.kind === 'share-describe-keys') {
       this.#describe(request, state, out, now)
       if (request.isMonitor !== true) return
     }
-    if (state === undefined) this.#states.set(groupId, state = new ShareState(groupId, this.#ports))
+    if (state === undefined) this.#states.set(groupId, state = new ShareState(groupId, this.#io))
     state.receive(request, out, now)
     this.#advance(state, out, now)
   }
@@ -103,8 +103,8 @@ export class ShareGroups {
     for (const state of this.#states.values()) this.#advance(state, out, now)
   }
 
-  thawed (out: Outbox, now: number): void {
-    for (const { dispatcher } of this.#states.values()) dispatcher?.reader.thawed()
+  downloaded (out: Outbox, now: number): void {
+    for (const { dispatcher } of this.#states.values()) dispatcher?.reader.downloaded()
     this.advance(out, now)
   }
 
@@ -123,7 +123,7 @@ export class ShareGroups {
   /** Goes on with the states that this leader had on another thread, in the same term. Call it before any request. */
   takeOver (states: readonly MovedState[], out: Outbox, now: number): void {
     for (const moved of states) {
-      const state = new ShareState(moved.groupId, this.#ports)
+      const state = new ShareState(moved.groupId, this.#io)
       state.takeOver(moved)
       this.#states.set(moved.groupId, state)
     }
@@ -139,7 +139,7 @@ export class ShareGroups {
     if (this.#states.size === 0) return
     assert(this.#dueAt < Infinity, 'a timer runs while a share state is open')
     for (const state of this.#states.values()) state.checkInvariants()
-    this.#ports.memory.checkInvariants()
+    this.#io.memory.checkInvariants()
   }
 
   #onReply (reply: CoordinatorReply, out: Outbox, now: number): boolean {

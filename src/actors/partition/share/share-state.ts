@@ -4,7 +4,7 @@
  * ```
  *  acknowledge --> Locks -------------+
  *  acquire ------> Dispatcher, Locks -+--> HeldReplies --> sent once the StateStore has saved the Window
- *  watch --------> Watchers
+ *  subscribe ----> Subscriptions
  * ```
  * Every event only queues its input. {@link ShareState.advance} then does whatever has become possible.
  */
@@ -27,10 +27,10 @@ import { type MovedWindow, packWindow, unpackWindow } from './moved-window.ts'
 import { BlockedKeys } from './operator/blocked-keys.ts'
 import { LastErrors } from './operator/last-errors.ts'
 import { Skips } from './operator/skips.ts'
-import type { SharePorts } from './ports.ts'
+import type { ShareIo } from './io.ts'
 import { giveBack, HeldReplies, replyEmpty, replyLate } from './replies.ts'
 import { type MovedStore, StateStore } from './state-store.ts'
-import { Watchers } from './watchers.ts'
+import { Subscriptions } from './subscriptions.ts'
 
 /** An estimate of the memory that an open state needs besides its window. */
 const stateBytes = 4096
@@ -53,12 +53,12 @@ export interface MovedState {
 
 export class ShareState {
   readonly store: StateStore
-  readonly watchers = new Watchers()
+  readonly subscriptions = new Subscriptions()
   readonly blockedKeys = new BlockedKeys()
   readonly errors = new LastErrors()
   /** Set once the state is open. */
   dispatcher: Dispatcher | undefined
-  readonly #ports: SharePorts
+  readonly #io: ShareIo
   readonly #held = new HeldReplies()
   /** Acknowledgements wait here only for the open, and acquisitions also for reads. */
   readonly #acknowledging: Array<Queued<ShareAcknowledge>> = []
@@ -71,15 +71,15 @@ export class ShareState {
   /** The lost offsets of which no member has been told. */
   #lostCount = 0
 
-  constructor (groupId: string, ports: SharePorts) {
-    this.store = new StateStore(groupId, ports)
-    this.#ports = ports
-    this.#skips = new Skips(ports.events, this.errors)
+  constructor (groupId: string, io: ShareIo) {
+    this.store = new StateStore(groupId, io)
+    this.#io = io
+    this.#skips = new Skips(io.events, this.errors)
   }
 
   /** Whether a reply waits for the coordinator or the disk. */
   get isBusy (): boolean {
-    return this.#requestCount > this.watchers.count
+    return this.#requestCount > this.subscriptions.count
   }
 
   /** Whether a lock that this leader granted has yet to end, or an acknowledgement has yet to be saved. */
@@ -91,7 +91,7 @@ export class ShareState {
 
   get #requestCount (): number {
     return this.#held.count + this.#acknowledging.length + this.#acquiring.length + this.#skipping.length +
-      this.watchers.count
+      this.subscriptions.count
   }
 
   /** When the state may be closed, unless a request arrives first. */
@@ -100,7 +100,7 @@ export class ShareState {
     if (this.dispatcher === undefined) return this.store.sendAt
     const { count, longWaitAt } = this.dispatcher.locks
     if (count > 0) return Infinity
-    if (this.#ports.memory.isShort) return this.#usedAt + shareLimits.checkMs
+    if (this.#io.memory.isShort) return this.#usedAt + shareLimits.checkMs
     // Undated waits stand still in a closed state. A state that cannot be saved may belong to a deleted group.
     const waitedAt = this.store.errorCode === ErrorCode.NONE ? longWaitAt + shareLimits.backoffMsMax : 0
     return Math.max(this.#usedAt, waitedAt) + shareLimits.idleMs
@@ -108,7 +108,7 @@ export class ShareState {
 
   waitReason (now: number): WaitReason | null {
     const { dispatcher, store } = this
-    if (dispatcher === undefined) return this.#ports.memory.isFull ? 'memory' : 'coordinator'
+    if (dispatcher === undefined) return this.#io.memory.isFull ? 'memory' : 'coordinator'
     if (this.blockedKeys.measure(dispatcher, now).isWindowFull) return 'window-full'
     if (store.errorCode !== ErrorCode.NONE) return 'coordinator'
     if (now < dispatcher.reader.retryAt || dispatcher.window.withheldEnd > 0) return 'unreadable'
@@ -119,7 +119,7 @@ export class ShareState {
 
   /** Returns when {@link advance} must be called next. */
   dueAt (now: number): number {
-    const { store, watchers, dispatcher } = this
+    const { store, subscriptions, dispatcher } = this
     let dueAt = now + shareLimits.checkMs
     const consider = (at = 0): void => {
       if (at > now && at < dueAt) dueAt = at
@@ -132,11 +132,11 @@ export class ShareState {
     consider(dispatcher?.reader.resumeAt)
     consider(dispatcher?.scan.dueAt(now))
     consider(this.#skipping[0]?.deadline)
-    if (watchers.count + this.#skipping.length > 0) consider(dispatcher?.reader.retryAt)
-    if (watchers.count === 0) return dueAt
+    if (subscriptions.count + this.#skipping.length > 0) consider(dispatcher?.reader.retryAt)
+    if (subscriptions.count === 0) return dueAt
     consider(store.checkAt)
-    consider(watchers.dueAt)
-    consider(watchers.wokenUntil)
+    consider(subscriptions.dueAt)
+    consider(subscriptions.wokenUntil)
     consider(dispatcher?.reservedUntil)
     return dueAt
   }
@@ -150,30 +150,30 @@ export class ShareState {
     else if (request.kind === 'share-skip') this.#skipping.push({ request, deadline })
     else {
       if (request.kind === 'share-acquire') this.#acquiring.push({ request, deadline })
-      else this.watchers.add(request, now)
+      else this.subscriptions.add(request, now)
       this.store.noteMember(request.memberId)
       this.store.reports.noteFetch(request.memberId, now)
     }
   }
 
   noteFailures (message: ShareFailed): void {
-    if (this.dispatcher !== undefined && !this.#ports.memory.isShort) this.errors.add(message, this.dispatcher.window)
+    if (this.dispatcher !== undefined && !this.#io.memory.isShort) this.errors.add(message, this.dispatcher.window)
   }
 
   advance (out: Outbox, now: number): void {
-    const { store, watchers } = this
+    const { store, subscriptions } = this
     if (this.#requestCount > 0) this.#usedAt = now
     const dispatcher = this.dispatcher ??= this.#open(out, now)
     this.#timeOut(out, now)
     if (dispatcher !== undefined) {
-      const isFetched = watchers.count + this.#acquiring.length > 0
+      const isFetched = subscriptions.count + this.#acquiring.length > 0
       this.#serve(dispatcher, out, now)
       if (isFetched) this.blockedKeys.noteFetch(dispatcher, store.settings.lockMs, now)
       this.#account(dispatcher, now)
       if (store.canSave(dispatcher.window, now)) out.turnEnd()
       else if (isFetched) store.maybeCheck(out, now)
     }
-    watchers.endWaits(dispatcher, out, now)
+    subscriptions.endWaits(dispatcher, out, now)
   }
 
   /** Saves the changes of all requests of this event loop turn together. */
@@ -201,7 +201,7 @@ export class ShareState {
   takeOver ({ store, window, isOpaque, leaders, usedAt, lostCount }: MovedState): void {
     this.store.takeOver(store)
     this.store.holders.leaders = leaders
-    this.dispatcher = new Dispatcher(unpackWindow(window), this.store, this.#ports)
+    this.dispatcher = new Dispatcher(unpackWindow(window), this.store, this.#io)
     this.dispatcher.scan.isOpaque = isOpaque
     this.#usedAt = usedAt
     this.#lostCount = lostCount
@@ -210,11 +210,11 @@ export class ShareState {
   /** Frees the state's memory, and returns the requests that have no reply yet. */
   close (): ShareRequest[] {
     this.dispatcher?.reader.close()
-    const { memory } = this.#ports
+    const { memory } = this.#io
     memory.windowBytes -= this.#bytes
     if (memory.windowBytes === 0) memory.buffers.clear()
     const waiting = [...this.#held.take(() => true), ...this.#acknowledging, ...this.#acquiring, ...this.#skipping]
-    return [...waiting.map(({ request }) => request), ...this.watchers.takeAll()]
+    return [...waiting.map(({ request }) => request), ...this.subscriptions.takeAll()]
   }
 
   checkInvariants (): void {
@@ -222,7 +222,7 @@ export class ShareState {
     store.checkInvariants()
     this.#held.checkInvariants(store.savedSequence)
     assert(this.#requestCount <= shareLimits.requestsMax, 'a share state holds a bounded number of requests')
-    assert(this.#bytes <= this.#ports.memory.windowBytes, "a share state counts against its thread's memory")
+    assert(this.#bytes <= this.#io.memory.windowBytes, "a share state counts against its thread's memory")
     if (dispatcher === undefined) return assert(this.#held.count === 0, 'only an open share state holds replies')
     assert(this.#acknowledging.length === 0, 'acknowledgements wait only for the open')
     dispatcher.window.checkInvariants()
@@ -233,10 +233,10 @@ export class ShareState {
 
   #open (out: Outbox, now: number): Dispatcher | undefined {
     const { store } = this
-    const { replica, memory } = this.#ports
+    const { replica, memory } = this.#io
     if (replica.role !== 'leader' || !replica.established) return undefined
     const window = store.takeWindow()
-    if (window !== undefined) return new Dispatcher(window, store, this.#ports)
+    if (window !== undefined) return new Dispatcher(window, store, this.#io)
     const isMonitored = this.blockedKeys.looksAhead && store.errorCode === ErrorCode.NONE
     if ((this.#requestCount > 0 || isMonitored) && !memory.isFull) store.maybeOpen(out, now, this.#needsNoMember)
     if (store.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && !store.isOpening) {
@@ -253,13 +253,13 @@ export class ShareState {
   /** A handler that blocks its process also loses its membership, so its late accept may find the group empty. */
   get #needsNoMember (): boolean {
     const acknowledges = this.#acknowledging.some(({ request }) => request.ranges.length > 0)
-    return this.#skipping.length > 0 || (acknowledges && this.#ports.featureLevel() >= parkedKeysLevel)
+    return this.#skipping.length > 0 || (acknowledges && this.#io.featureLevel() >= parkedKeysLevel)
   }
 
   /** Whether an acquisition could be saved soon. If not, it would only delay the other partitions of its fetch. */
   get #canAcquire (): boolean {
     return this.store.errorCode === ErrorCode.NONE && this.#held.bytes < shareLimits.unsavedBytesMax &&
-      (this.dispatcher !== undefined || !this.#ports.memory.isFull)
+      (this.dispatcher !== undefined || !this.#io.memory.isFull)
   }
 
   #timeOut (out: Outbox, now: number): void {
@@ -277,10 +277,10 @@ export class ShareState {
 
   #serve (dispatcher: Dispatcher, out: Outbox, now: number): void {
     const { scan, locks } = dispatcher
-    const { memory, visible } = this.#ports
+    const { memory, visible } = this.#io
     memory.buffers.beginTurn(now)
     dispatcher.window.parked.now = now
-    locks.isDraining = this.#ports.isDraining()
+    locks.isDraining = this.#io.isDraining()
     const { windowMax, smallWindowMax } = shareLimits
     scan.windowMax = memory.isShort || this.store.isCoordinatorFull ? Math.min(smallWindowMax, windowMax) : windowMax
     while (this.#acknowledging.length > 0) this.#acknowledge(this.#acknowledging.shift()!, dispatcher, out, now)
@@ -294,12 +294,12 @@ export class ShareState {
     dispatcher.countFree(now)
     this.#held.sendSaved(this.store.savedSequence, memory.buffers, out)
     if (this.#acquiring.length > 0 || !this.#canAcquire) return
-    if (this.#lostCount > 0 || dispatcher.reader.unreadableOffset !== undefined) this.watchers.wakeOldest(out)
-    this.watchers.wake(dispatcher, out, now)
+    if (this.#lostCount > 0 || dispatcher.reader.unreadableOffset !== undefined) this.subscriptions.wakeOldest(out)
+    this.subscriptions.wake(dispatcher, out, now)
   }
 
   #dropDeleted ({ scan }: Dispatcher): void {
-    const { visible: { visibleStart, logStart }, events } = this.#ports
+    const { visible: { visibleStart, logStart }, events } = this.#io
     const count = scan.dropDeleted(visibleStart)
     scan.dropDeleted(logStart)
     if (count === 0) return
@@ -342,10 +342,10 @@ export class ShareState {
     const selection = dispatcher.select(request, queued.readEnd, out, now)
     if (selection === undefined) return false
     this.#acquiring.shift()
-    this.watchers.wokenUntil = 0
+    this.subscriptions.wokenUntil = 0
     const { settings: { lockMs }, savedSequence } = this.store
     const { memberId, openResponses } = request
-    const { ranges, lapses, postponements } = dispatcher.locks.grant(memberId, selection.rows, now, openResponses)
+    const { ranges, lapses, postponements } = dispatcher.locks.grant(memberId, selection.slots, now, openResponses)
     const reply: ShareAcquired = {
       kind: 'share-acquired',
       correlation: request.correlation,
@@ -353,7 +353,7 @@ export class ShareState {
       lockMs,
       lostCount: this.#lostCount,
       unreadableOffset: dispatcher.reader.unreadableOffset,
-      records: selection.toBatches(this.#ports.memory.buffers),
+      records: selection.toBatches(this.#io.memory.buffers),
       ranges,
       lapses,
       postponements,
@@ -363,7 +363,7 @@ export class ShareState {
     this.#lostCount = 0
     dispatcher.reader.unreadableOffset = undefined
     // An empty reply waits only for the first save, which fixes where a new group starts.
-    if (selection.rows.length === 0 && savedSequence > 0) out.tell(request.replyTo, reply)
+    if (selection.slots.length === 0 && savedSequence > 0) out.tell(request.replyTo, reply)
     else {
       // A record must not arrive when its lock is about to expire.
       const deadline = Math.min(queued.deadline, now + lockMs / 2)
@@ -380,7 +380,7 @@ export class ShareState {
       this.#shrinkAt = now + shareLimits.checkMs
     }
     const bytes = stateBytes + window.bytes + turns.bytes + this.errors.bytes
-    this.#ports.memory.windowBytes += bytes - this.#bytes
+    this.#io.memory.windowBytes += bytes - this.#bytes
     this.#bytes = bytes
   }
 }

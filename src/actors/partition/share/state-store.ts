@@ -26,7 +26,7 @@ import { emptyReport, HolderNews } from './holder-news.ts'
 import { LeaderReports } from './leader-reports.ts'
 import { shareLimits } from './limits.ts'
 import type { GroupFacts } from './locks.ts'
-import type { SharePorts } from './ports.ts'
+import type { ShareIo } from './io.ts'
 import { type RecordState, shared, unlocked } from './record-state.ts'
 import { decodeState, encodeState, type SavedState, windowOf } from './saved-state.ts'
 import { Window } from './window.ts'
@@ -36,8 +36,8 @@ const retry = { firstMs: 50, msMax: 1000 }
 const travelMs = 250
 /** Saves may run ahead of their byte rate by this long. */
 const burstMs = 100
-/** When changes are weighed against a whole state, walking this many of its rows counts as one byte. */
-const rowsPerByte = 16
+/** When changes are weighed against a whole state, walking this many of its slots counts as one byte. */
+const slotsPerByte = 16
 
 export type CoordinatorReply = ShareStateOpened | ShareStateChecked | Undeliverable
 
@@ -67,7 +67,7 @@ export class StateStore implements GroupFacts {
   checkAt = 0
   /** Whether the last open was for a skip, and so did not depend on members. */
   needsNoMember = false
-  readonly #ports: SharePorts
+  readonly #io: ShareIo
   readonly #key: ShareStateKey
   readonly #confirming: ReadIndexQueue<Pick<ShareStateOpened, 'startOffset'> & { saved: SavedState | undefined }>
   #inFlight: ShareStateRequest['kind'] | undefined
@@ -79,11 +79,11 @@ export class StateStore implements GroupFacts {
   /** How many more bytes of changes are sent before the next whole state. */
   #changeBytesLeft = 0
 
-  constructor (groupId: string, ports: SharePorts) {
+  constructor (groupId: string, io: ShareIo) {
     this.groupId = groupId
-    this.#ports = ports
-    this.#key = { groupId, topicId: ports.topicId, partition: ports.partition }
-    this.#confirming = new ReadIndexQueue(ports.replica)
+    this.#io = io
+    this.#key = { groupId, topicId: io.topicId, partition: io.partition }
+    this.#confirming = new ReadIndexQueue(io.replica)
   }
 
   get isOpening (): boolean {
@@ -115,7 +115,7 @@ export class StateStore implements GroupFacts {
 
   /** @param startOffset  the coordinator's start offset, or -1 if it has none */
   chooseStart (startOffset: number): number {
-    const { visible, replica } = this.#ports
+    const { visible, replica } = this.#io
     if (startOffset >= 0) return startOffset <= replica.highWatermark ? startOffset : visible.visibleEnd
     if (this.settings.start === 'earliest') return visible.visibleStart
     return this.settings.committedOnly ? visible.visibleLastStableOffset : visible.visibleEnd
@@ -123,7 +123,7 @@ export class StateStore implements GroupFacts {
 
   /** Returns how far this log has the records that a state describes. After a power loss, others take their offsets. */
   survivingEnd ({ term }: SavedState): number {
-    const { log, highWatermark } = this.#ports.replica
+    const { log, highWatermark } = this.#io.replica
     if (term < 0) return highWatermark
     // If the log has only later terms, the state describes none of its records.
     return Math.min(highWatermark, log.epochEndOffset(term as Term)?.endOffset ?? log.firstOffset)
@@ -177,14 +177,14 @@ export class StateStore implements GroupFacts {
   buildSave (window: Window, now: number): ShareSave {
     // After a failure, it is unknown which whole state the coordinator has.
     const isWhole = this.#changeBytesLeft <= 0 || window.trackedEnd < 0 || this.#failures > 0 || this.isCoordinatorFull
-    const term = this.#ports.replica.log.termAt(window.progressEnd - 1 as Offset) ?? -1
-    const bytes = encodeState(window, isWhole, term, now, this.#ports.featureLevel())
+    const term = this.#io.replica.log.termAt(window.progressEnd - 1 as Offset) ?? -1
+    const bytes = encodeState(window, isWhole, term, now, this.#io.featureLevel())
     const sequence = ++this.#sequence
     window.isUnsaved = false
     if (isWhole) {
       window.trackChanges()
       this.#wholeSequence = sequence
-      this.#changeBytesLeft = bytes.length + (window.touchedEnd - window.firstRow) / rowsPerByte
+      this.#changeBytesLeft = bytes.length + (window.touchedEnd - window.firstSlot) / slotsPerByte
     } else this.#changeBytesLeft -= bytes.length
     const { start: startOffset, finishedCount } = window
     const stateEpoch = this.#stateEpoch
@@ -251,14 +251,14 @@ export class StateStore implements GroupFacts {
   }
 
   #confirm ({ stateEpoch, startOffset, whole, changes }: ShareStateOpened, out: Outbox, now: number): void {
-    const { role, established } = this.#ports.replica
+    const { role, established } = this.#io.replica
     if (role !== 'leader' || !established) return
     this.#stateEpoch = stateEpoch
     this.#confirming.add({ startOffset, saved: whole.length === 0 ? undefined : decodeState(whole, changes, now) }, out)
   }
 
   #ifAllowed<Report> (holders: Report): Report | undefined {
-    return this.#ports.featureLevel() >= parkedKeysLevel ? holders : undefined
+    return this.#io.featureLevel() >= parkedKeysLevel ? holders : undefined
   }
 
   #ask (body: RequestBody<ShareStateRequest>, out: Outbox, now: number): void {
@@ -267,6 +267,6 @@ export class StateStore implements GroupFacts {
     const request = { kind: 'ask-leader', place: { groupId: this.groupId }, body, waitMs } as const
     this.#inFlight = body.kind
     this.checkAt = now + shareLimits.checkMs
-    this.correlation = out.ask<AskLeader>(this.#ports.leaders, request, waitMs + travelMs)
+    this.correlation = out.ask<AskLeader>(this.#io.leaders, request, waitMs + travelMs)
   }
 }

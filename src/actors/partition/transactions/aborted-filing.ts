@@ -20,7 +20,7 @@ import type { Transactions } from './transactions.ts'
  * The log starts a new segment once this many aborted transactions are tracked in memory, because only those in closed
  * segments can move to files. Small transactions could hit the memory limit long before a segment is full.
  */
-export const filingPace = { rangesMax: 10_000 } // lower in simulations
+export const filingLimits = { rangesMax: 10_000 } // lower in simulations
 /** The maximum number of files that one call of {@link fileAborted} writes. */
 const filesMax = 10
 
@@ -36,7 +36,7 @@ export function fileAborted (transactions: Transactions, log: Log, out: EffectSi
     const { base } = segment
     const end = segments[index + 1]?.base ?? Infinity
     if (end <= transactions.filedEnd) continue
-    if (base === closedEnd && unwritten.length === 0 && transactions.abortedCount >= filingPace.rangesMax) {
+    if (base === closedEnd && unwritten.length === 0 && transactions.abortedCount >= filingLimits.rangesMax) {
       log.endSegment(out)
     }
     if (base >= closedEnd || end > lastStableOffset || unwritten.length === filesMax) break

@@ -10,7 +10,7 @@ import type { ActorId } from '../../../base/ids.ts'
 import { type Marker, markerBatch, markerBytes } from '../../../protocol/record/transaction-marker.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
-import { hangingPace, Outcomes } from '../../common/participants/outcomes.ts'
+import { hangingTiming, Outcomes } from '../../common/participants/outcomes.ts'
 import type {
   MarkersWritten,
   OutcomeKnown,
@@ -168,7 +168,7 @@ export class Markers {
   /** Asks the coordinators about transactions that have been open too long. The leader calls it periodically. */
   checkHanging (timeoutMsMax: number, out: Outbox, now: number): void {
     const { transactions } = this.#state
-    const hanging = transactions?.hanging(now, timeoutMsMax + hangingPace.graceMs) ?? []
+    const hanging = transactions?.hanging(now, timeoutMsMax + hangingTiming.graceMs) ?? []
     this.#hangingCount = hanging.length
     // Transactions that began under an earlier leader are checked without waiting for the time limit. Their age is
     // unknown, and counting it from each leader change could put off the check forever.

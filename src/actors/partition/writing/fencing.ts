@@ -3,7 +3,7 @@
  * key-to-partition map is outdated. Until that entry is committed, the request fails with a retriable error.
  */
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
-import { RowState } from '../../../storage/pending/rows.ts'
+import { SlotState } from '../../../storage/pending/slots.ts'
 import { slotFenceBatch } from '../../../protocol/record/control-record.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -12,7 +12,7 @@ import type { ClientOffsets } from '../reading/client-offsets.ts'
 import { type FenceSlots, rejection, type SlotsFenced } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 
-export interface FencingParts {
+export interface FencingDependencies {
   readonly replica: Replica
   readonly state: PartitionState
   readonly offsets: ClientOffsets
@@ -20,8 +20,13 @@ export interface FencingParts {
 }
 
 /** @param writeProblem  the error code that explains why this replica cannot write, or NONE */
-export function fenceSlots (request: FenceSlots, writeProblem: number, parts: FencingParts, out: Outbox): void {
-  const { replica, state, offsets, pending: { store } } = parts
+export function fenceSlots (
+  request: FenceSlots,
+  writeProblem: number,
+  dependencies: FencingDependencies,
+  out: Outbox
+): void {
+  const { replica, state, offsets, pending: { store } } = dependencies
   const { generation, replyTo, correlation } = request
   if (writeProblem !== ErrorCode.NONE) return out.tell(replyTo, rejection(request, writeProblem))
   const end = offsets.readableEnd
@@ -40,7 +45,7 @@ export function fenceSlots (request: FenceSlots, writeProblem: number, parts: Fe
     errorCode: ErrorCode.NONE,
     startOffset: offsets.reportedStart,
     endOffset: offsets.visibleEnd(end),
-    pending: store === undefined ? 0 : store.rows.count - store.rows.countIn(RowState.schedule),
+    pending: store === undefined ? 0 : store.slots.count - store.slots.countIn(SlotState.schedule),
     hasOpenTransaction: (state.transactions?.lastStableOffset(end) ?? Infinity) < end
   })
 }

@@ -123,7 +123,7 @@ function addBatch (producer: Producer): Batch {
  * A producer in a snapshot. Older snapshots lack `floor`, and trailing empty lists are omitted. `ended` lists commits
  * and aborts, newest first. `appendTimes` has -1 for a batch whose timestamp was not set by the broker.
  */
-type Row = [
+type SavedProducer = [
   id: number,
   epoch: number,
   lastTimestamp: number,
@@ -133,7 +133,7 @@ type Row = [
   appendTimes?: number[]
 ]
 
-function rowOf (id: number, { epoch, lastTimestamp, batches, floor, ended: newest }: Producer): Row {
+function savedOf (id: number, { epoch, lastTimestamp, batches, floor, ended: newest }: Producer): SavedProducer {
   const last = floor === undefined ? [] : [floor.epoch, floor.lastSequence, floor.lastOffset]
   const ended: number[] = []
   for (let one = newest; one !== undefined; one = one.before) {
@@ -141,13 +141,13 @@ function rowOf (id: number, { epoch, lastTimestamp, batches, floor, ended: newes
   }
   const numbers: number[] = []
   for (const b of batches) numbers.push(b.baseSequence, b.lastSequence, b.baseOffset, b.lastOffset)
-  const row: Row = [id, epoch, lastTimestamp, numbers, last]
-  if (batches.some(b => b.appendTimeMs !== undefined)) row.push(ended, batches.map(b => b.appendTimeMs ?? -1))
-  else if (ended.length > 0) row.push(ended)
-  return row
+  const saved: SavedProducer = [id, epoch, lastTimestamp, numbers, last]
+  if (batches.some(b => b.appendTimeMs !== undefined)) saved.push(ended, batches.map(b => b.appendTimeMs ?? -1))
+  else if (ended.length > 0) saved.push(ended)
+  return saved
 }
 
-function producerOf ([, epoch, lastTimestamp, numbers, last = [], markers = [], times = []]: Row): Producer {
+function producerOf ([, epoch, lastTimestamp, numbers, last = [], markers = [], times = []]: SavedProducer): Producer {
   const batches: Batch[] = []
   for (let i = 0; i + 3 < numbers.length; i += 4) {
     batches.push({
@@ -178,7 +178,7 @@ const packing: Packing<Producer> = {
     for (let one = producer.ended; one !== undefined; one = one.before) {
       if (++markers > packedMarkersMax) return undefined
     }
-    return encodeInPlace(rowOf(id, producer))
+    return encodeInPlace(savedOf(id, producer))
   },
   unpack: bytes => producerOf(decodeInPlace(bytes)),
   stableFrom: ({ batches, ended }) =>
@@ -441,7 +441,7 @@ export class ProducerState {
       if (table.isStable(slot, below)) yield table.packed(slot)
       else {
         const before = producerBefore(table.peek(slot), below)
-        if (before !== undefined) yield encodeInPlace(rowOf(table.id(slot), before))
+        if (before !== undefined) yield encodeInPlace(savedOf(table.id(slot), before))
       }
     }
   }
@@ -451,9 +451,9 @@ export class ProducerState {
     this.#producers = new ProducerTable(packing)
     // Older snapshots lack the highest forgotten producer id, so assume that any producer may have been forgotten.
     this.#forgottenMax = Infinity
-    for (const row of decodeArray<number | Row>(bytes)) {
-      if (typeof row === 'number') this.#forgottenMax = row
-      else this.#producers.add(row[0], producerOf(row))
+    for (const saved of decodeArray<number | SavedProducer>(bytes)) {
+      if (typeof saved === 'number') this.#forgottenMax = saved
+      else this.#producers.add(saved[0], producerOf(saved))
     }
   }
 

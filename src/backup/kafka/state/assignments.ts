@@ -10,7 +10,7 @@ import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { consumerGroupDescribe } from '../../../protocol/apis/consumer-group-describe.ts'
 import { describeGroups } from '../../../protocol/apis/describe-groups.ts'
 import { shareGroupDescribe } from '../../../protocol/apis/share-group-describe.ts'
-import type { KafkaPort } from '../kafka-port.ts'
+import type { KafkaIo } from '../kafka-io.ts'
 import { checkCoordinator } from './coordinators.ts'
 import { inParts, someNames } from './requests.ts'
 
@@ -20,7 +20,7 @@ import { inParts, someNames } from './requests.ts'
  * @param assumedTopics  returns the topics to assume for a group that is rebalancing, or undefined to await it
  */
 export async function assignmentsOf (
-  port: KafkaPort,
+  io: KafkaIo,
   node: number,
   groups: ReadonlyArray<Record<'id' | 'type' | 'protocolType', string>>,
   assumedTopics: (groupId: string) => string[] | undefined
@@ -29,7 +29,7 @@ export async function assignmentsOf (
   const classic = groups.filter(one => one.type === 'classic' && one.protocolType === 'consumer').map(({ id }) => id)
   const described = await inParts(
     classic,
-    async groups => (await port.request(node, describeGroups, { groups })).groups
+    async groups => (await io.request(node, describeGroups, { groups })).groups
   )
   for (const { groupId, errorCode, groupState, members } of described) {
     checkCoordinator(errorCode)
@@ -45,7 +45,7 @@ export async function assignmentsOf (
   }
   for (const [type, api] of [['consumer', consumerGroupDescribe], ['share', shareGroupDescribe]] as const) {
     const ids = groups.filter(one => one.type === type).map(({ id }) => id)
-    const described = await inParts(ids, async groupIds => [...(await port.request(node, api, { groupIds })).groups])
+    const described = await inParts(ids, async groupIds => [...(await io.request(node, api, { groupIds })).groups])
     for (const { groupId, errorCode, members } of described) {
       checkCoordinator(errorCode)
       const names = members.flatMap(one => one.assignment.topicPartitions).map(({ topicName }) => topicName)

@@ -12,7 +12,7 @@ import type { TopicId } from '../../../base/ids.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { ErrorCode, isRetriable } from '../../../protocol/domain/error-code.ts'
 import { groupPartition } from '../../../protocol/domain/group-partition.ts'
-import { checkCode, type KafkaPort } from '../kafka-port.ts'
+import { checkCode, type KafkaIo } from '../kafka-io.ts'
 import type { Led } from '../leaders.ts'
 import { checkRight, lacksLeader, someNames } from './requests.ts'
 
@@ -28,12 +28,12 @@ export interface Coordinators<Item> {
   list(node: number): Promise<Item[]>
 }
 
-/** Call it within {@link KafkaPort.retrying}. It avoids FindCoordinator, which would create the internal topic. */
+/** Call it within {@link KafkaIo.retrying}. It avoids FindCoordinator, which would create the internal topic. */
 export async function listFromAll<Item extends { readonly id: string }> (
-  port: KafkaPort,
+  io: KafkaIo,
   coordinators: Coordinators<Item>
 ): Promise<Item[]> {
-  const before = await leadersOf(port, coordinators.topic)
+  const before = await leadersOf(io, coordinators.topic)
   const probes = probesFor(before.length)
   const leaders = Map.groupBy(before, ({ leaderId }) => leaderId)
   for (const [node, led] of leaders) {
@@ -41,10 +41,10 @@ export async function listFromAll<Item extends { readonly id: string }> (
       checkCoordinator(errorCode)
     }
   }
-  const nodes = leaders.size > 0 ? [...leaders.keys()] : await port.liveNodes()
+  const nodes = leaders.size > 0 ? [...leaders.keys()] : await io.liveNodes()
   const lists = await Promise.all(nodes.map(node => coordinators.list(node)))
   if (leaders.size === 0) await checkHidden(coordinators, nodes)
-  if (isDeepStrictEqual(before, await leadersOf(port, coordinators.topic))) return withoutRepeats(lists.flat())
+  if (isDeepStrictEqual(before, await leadersOf(io, coordinators.topic))) return withoutRepeats(lists.flat())
   throw new BrokerError(ErrorCode.NOT_COORDINATOR, `the leaders of ${coordinators.topic} keep changing`)
 }
 
@@ -67,8 +67,8 @@ export function checkCoordinator (errorCode: number): void {
  */
 async function checkHidden (coordinators: Coordinators<unknown>, nodes: readonly number[]): Promise<void> {
   const ids = [...probesFor(hiddenPartitions).values()]
-  const rows = (await Promise.all(nodes.map(node => coordinators.describe(node, ids)))).flat()
-  const answered = new Set(rows.filter(({ errorCode }) => !isRetriable(errorCode)).map(({ id }) => id))
+  const entries = (await Promise.all(nodes.map(node => coordinators.describe(node, ids)))).flat()
+  const answered = new Set(entries.filter(({ errorCode }) => !isRetriable(errorCode)).map(({ id }) => id))
   if (answered.size === 0 || answered.size === ids.length) return
   throw new BrokerError(ErrorCode.COORDINATOR_NOT_AVAILABLE, `a part of ${coordinators.topic} has no coordinator`)
 }
@@ -83,8 +83,8 @@ function probesFor (partitions: number): Map<number, string> {
 }
 
 /** Returns nothing if the topic has never been needed. Throws a retriable error if a partition has no leader. */
-export async function leadersOf (port: KafkaPort, topic: string): Promise<Led[]> {
-  const { errorCode, topicId, partitions } = (await port.metadata([topic])).topics[0]!
+export async function leadersOf (io: KafkaIo, topic: string): Promise<Led[]> {
+  const { errorCode, topicId, partitions } = (await io.metadata([topic])).topics[0]!
   if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return []
   checkRight(errorCode, `see the topic ${topic}`, 'Describe on every topic')
   return partitions.map(({ index, leaderId, leaderEpoch, ...replicas }) => {

@@ -5,7 +5,7 @@ import { describeShareGroupOffsets } from '../../../protocol/apis/describe-share
 import { listGroups } from '../../../protocol/apis/list-groups.ts'
 import { offsetFetch } from '../../../protocol/apis/offset-fetch.ts'
 import { BackupError } from '../../../storage/objects/backup-error.ts'
-import { checkCode, type KafkaPort } from '../kafka-port.ts'
+import { checkCode, type KafkaIo } from '../kafka-io.ts'
 import type { KafkaTopic } from '../topics.ts'
 import { assignmentsOf } from './assignments.ts'
 import { leadersOf, listFromAll } from './coordinators.ts'
@@ -37,7 +37,7 @@ export interface KafkaGroup {
 /** What an import must know about the groups if other clients may still be running. */
 export type GroupLookups = Readonly<Record<'assignments' | 'commits' | 'awaitsRebalances', boolean>>
 
-type Row =
+type Entry =
   { readonly index: number, readonly errorCode: number } &
   (
     { readonly committedOffset: number, readonly metadata: string | null } | { readonly startOffset: number }
@@ -45,12 +45,12 @@ type Row =
 interface Fetched {
   readonly groupId: string
   readonly errorCode: number
-  readonly topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly Row[] }>
+  readonly topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly Entry[] }>
 }
 
 /** Returns the groups in the order of their ids, with their offsets in these topics. */
 export async function readGroups (
-  port: KafkaPort,
+  io: KafkaIo,
   topics: readonly KafkaTopic[],
   lookups: GroupLookups
 ): Promise<KafkaGroup[]> {
@@ -58,17 +58,17 @@ export async function readGroups (
   const topicIds = new Map(topics.map(({ name, topicId }) => [name, topicId]))
   const describe = async (node: number, ids: string[]) =>
     (await committedOffsets(node, ids)).map(({ groupId: id, errorCode }) => ({ id, errorCode }))
-  return await port.retrying('list the groups', async () => {
-    const all = await listFromAll(port, { topic: groupsTopic.name, describe, list })
+  return await io.retrying('list the groups', async () => {
+    const all = await listFromAll(io, { topic: groupsTopic.name, describe, list })
     const unstarted = all.filter(({ type }) => type === 'share').flatMap(({ id, offsets }) =>
       offsets.filter(({ offset }) => offset < 0).map(one => ({ ...one, id, topicId: topicIds.get(one.topic)! }))
     )
-    await checkUnstarted(port, unstarted)
+    await checkUnstarted(io, unstarted)
     return all.sort((a, b) => a.id < b.id ? -1 : 1)
   })
 
   async function list (node: number): Promise<KafkaGroup[]> {
-    const { errorCode, groups } = await port.request(node, listGroups, {}, { versions: [4, 5] })
+    const { errorCode, groups } = await io.request(node, listGroups, {}, { versions: [4, 5] })
     checkRight(errorCode, 'list the groups', 'Describe on the cluster')
     const ids = (isShare: boolean): string[] =>
       groups.filter(({ groupType }) => /^share$/i.test(groupType) === isShare).map(({ groupId }) => groupId)
@@ -93,7 +93,7 @@ export async function readGroups (
     }))
     const active = found.filter(({ hasMembers }) => lookups.assignments && hasMembers)
     const withOffsets = new Set(fetched.filter(group => group.topics.length > 0).map(({ groupId }) => groupId))
-    const assigned = await assignmentsOf(port, node, active, id => {
+    const assigned = await assignmentsOf(io, node, active, id => {
       // The offsets of a group already show what it reads. Without any, it may read every topic.
       if (withOffsets.has(id)) return []
       return lookups.awaitsRebalances ? undefined : [...counts.keys()]
@@ -107,39 +107,39 @@ export async function readGroups (
 
   async function committedOffsets (node: number, ids: string[]): Promise<readonly Fetched[]> {
     const groups = ids.map(groupId => ({ groupId, topics: null }))
-    return (await port.request(node, offsetFetch, { groups }, { versions: [8, 9] })).groups
+    return (await io.request(node, offsetFetch, { groups }, { versions: [8, 9] })).groups
   }
 
   /** Names every partition, because Kafka would otherwise leave out those whose first commit is pending. */
   async function isCommitting (node: number, groupId: string): Promise<boolean> {
     const named = topics.map(({ name, partitions }) => ({ name, partitionIndexes: partitions.map(one => one.index) }))
     const request = { groups: [{ groupId, topics: named }], requireStable: true }
-    const group = (await port.request(node, offsetFetch, request, { versions: [8, 9] })).groups[0]!
+    const group = (await io.request(node, offsetFetch, request, { versions: [8, 9] })).groups[0]!
     checkRight(group.errorCode, `read the offsets of the group ${someNames([groupId])}`, 'Describe on every group')
-    return group.topics.some(one => one.partitions.some(row => row.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT))
+    return group.topics.some(one => one.partitions.some(entry => entry.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT))
   }
 
   async function startOffsets (node: number, ids: string[]): Promise<readonly Fetched[]> {
-    if (await port.versionOf(node, describeShareGroupOffsets) === undefined) {
+    if (await io.versionOf(node, describeShareGroupOffsets) === undefined) {
       const text = `only Kafka 4.1 or later reports the offsets of share groups; upgrade it, or delete ${
         someNames(ids)
       }`
       throw new BackupError('rejected', text)
     }
     // This names a missing coordinator at once, whereas Kafka would try it for half a minute.
-    await leadersOf(port, shareTopic)
+    await leadersOf(io, shareTopic)
     const groups = ids.map(groupId => ({ groupId, topics: null }))
-    return (await port.request(node, describeShareGroupOffsets, { groups })).groups
+    return (await io.request(node, describeShareGroupOffsets, { groups })).groups
   }
 }
 
 function offsetsOf ({ groupId, topics }: Fetched, partitionCounts: ReadonlyMap<string, number>): GroupOffset[] {
   return topics.toSorted((a, b) => a.name < b.name ? -1 : 1).flatMap(({ name: topic, partitions }) =>
-    partitions.filter(({ index }) => index < (partitionCounts.get(topic) ?? 0)).map(row => {
-      checkCode(row.errorCode, `read the offset of the group ${groupId} in ${topic}-${row.index}`)
-      return 'startOffset' in row
-        ? { topic, partition: row.index, offset: row.startOffset, metadata: '' }
-        : { topic, partition: row.index, offset: row.committedOffset, metadata: row.metadata ?? '' }
+    partitions.filter(({ index }) => index < (partitionCounts.get(topic) ?? 0)).map(entry => {
+      checkCode(entry.errorCode, `read the offset of the group ${groupId} in ${topic}-${entry.index}`)
+      return 'startOffset' in entry
+        ? { topic, partition: entry.index, offset: entry.startOffset, metadata: '' }
+        : { topic, partition: entry.index, offset: entry.committedOffset, metadata: entry.metadata ?? '' }
     }).sort((a, b) => a.partition - b.partition)
   )
 }

@@ -6,7 +6,7 @@
 import { byTopic } from '../../../client/cluster/by-topic.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { describeProducers } from '../../../protocol/apis/describe-producers.ts'
-import { checkCode, type KafkaPort } from '../kafka-port.ts'
+import { checkCode, type KafkaIo } from '../kafka-io.ts'
 import { listTopics } from '../topics.ts'
 import { listFromAll } from './coordinators.ts'
 import { type OpenTransaction, nameOf, type Survey } from './survey.ts'
@@ -18,31 +18,31 @@ type Write = Omit<OpenTransaction, 'startOffset'>
 const keyOf = (write: Write): string => `${nameOf(write)} ${write.producerId}`
 
 /** Returns none if this Kafka does not describe its transactions or producers. */
-export async function findHanging (port: KafkaPort, { state, ends }: Survey): Promise<OpenTransaction[]> {
+export async function findHanging (io: KafkaIo, { state, ends }: Survey): Promise<OpenTransaction[]> {
   if (state.transactions === undefined) return []
-  return await port.retrying('look for hanging transactions', async () => {
-    const before = await openIn(port, ends.filter(({ end, logEnd }) => end < logEnd).map(nameOf))
+  return await io.retrying('look for hanging transactions', async () => {
+    const before = await openIn(io, ends.filter(({ end, logEnd }) => end < logEnd).map(nameOf))
     if (before.length === 0) return []
-    const coordinated = new Set((await coordinatedWrites(port)).map(keyOf))
+    const coordinated = new Set((await coordinatedWrites(io)).map(keyOf))
     const suspects = before.filter(one => !coordinated.has(keyOf(one)))
-    const after = new Map((await openIn(port, suspects.map(nameOf))).map(one => [keyOf(one), one.startOffset]))
+    const after = new Map((await openIn(io, suspects.map(nameOf))).map(one => [keyOf(one), one.startOffset]))
     return suspects.filter(one => after.get(keyOf(one)) === one.startOffset)
   })
 }
 
 /** Asks the leaders of the named partitions for their open transactions. */
-async function openIn (port: KafkaPort, names: readonly string[]): Promise<OpenTransaction[]> {
+async function openIn (io: KafkaIo, names: readonly string[]): Promise<OpenTransaction[]> {
   if (names.length === 0) return []
   const wanted = new Set(names)
-  const led = (await listTopics(port)).topics
+  const led = (await listTopics(io)).topics
     .flatMap(({ name, partitions }) => partitions.map(one => ({ ...one, topic: name, partition: one.index })))
     .filter(one => wanted.has(nameOf(one)))
   const open: OpenTransaction[] = []
   for (const [node, own] of Map.groupBy(led, ({ leaderId }) => leaderId)) {
-    if (await port.versionOf(node, describeProducers) === undefined) continue
+    if (await io.versionOf(node, describeProducers) === undefined) continue
     const described = await inParts(own, async part => {
       const topics = byTopic(part, one => one.partition).map(one => ({ ...one, partitionIndexes: one.partitions }))
-      return (await port.request(node, describeProducers, { topics })).topics
+      return (await io.request(node, describeProducers, { topics })).topics
     })
     for (const { name: topic, partitions } of described) {
       for (const { index: partition, errorCode, activeProducers } of partitions) {
@@ -57,13 +57,13 @@ async function openIn (port: KafkaPort, names: readonly string[]): Promise<OpenT
 }
 
 /** Returns the partitions to which the coordinators still owe a marker, for each producer. */
-async function coordinatedWrites (port: KafkaPort): Promise<Write[]> {
-  const coordinators = transactionCoordinators(port)
+async function coordinatedWrites (io: KafkaIo): Promise<Write[]> {
+  const coordinators = transactionCoordinators(io)
   const list = async (node: number) => {
     const ids = (await coordinators.list(node)).filter(({ isOpen }) => isOpen).map(({ id }) => id)
     return await inParts(ids, part => coordinators.describe(node, part))
   }
-  return (await listFromAll(port, { ...coordinators, list })).flatMap(({ errorCode, producerId, topics }) => {
+  return (await listFromAll(io, { ...coordinators, list })).flatMap(({ errorCode, producerId, topics }) => {
     if (errorCode !== ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) checkCode(errorCode, 'describe a transaction')
     return topics.flatMap(({ name, partitions }) =>
       partitions.map(partition => ({ topic: name, partition, producerId }))

@@ -3,7 +3,7 @@ import { printable } from '../../../base/text/printable.ts'
 import { ErrorCode, errorName } from '../../../protocol/domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../protocol/api.ts'
 import { BackupError } from '../../../storage/objects/backup-error.ts'
-import { checkCode, type KafkaPort } from '../kafka-port.ts'
+import { checkCode, type KafkaIo } from '../kafka-io.ts'
 
 const namesPerRequest = 200
 const namesShownMax = 10
@@ -22,14 +22,14 @@ export async function inParts<Item, Result> (
 
 /** Returns undefined only if no live broker serves the request, because they differ during an upgrade. */
 export async function askIfServed<A extends AnyApi> (
-  port: KafkaPort,
+  io: KafkaIo,
   api: A,
   request: RequestToWrite<A>,
   versionMin = 0
 ): Promise<ResponseToRead<A> | undefined> {
-  for (const node of await port.liveNodes()) {
-    if ((await port.versionOf(node, api) ?? -1) < versionMin) continue
-    const response = await port.request(node, api, request)
+  for (const node of await io.liveNodes()) {
+    if ((await io.versionOf(node, api) ?? -1) < versionMin) continue
+    const response = await io.request(node, api, request)
     if ((response as { errorCode: number }).errorCode !== ErrorCode.UNSUPPORTED_VERSION) return response
   }
   return undefined

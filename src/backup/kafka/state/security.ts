@@ -13,7 +13,7 @@ import { describeAcls } from '../../../protocol/apis/describe-acls.ts'
 import { describeClientQuotas } from '../../../protocol/apis/describe-client-quotas.ts'
 import { describeUserScramCredentials } from '../../../protocol/apis/describe-user-scram-credentials.ts'
 import type { Quota } from '../../../security/quota.ts'
-import type { KafkaPort } from '../kafka-port.ts'
+import type { KafkaIo } from '../kafka-io.ts'
 import { askIfServed, checkRight } from './requests.ts'
 
 /** A list is undefined if the cluster does not serve its request, as some managed services do not. */
@@ -35,7 +35,7 @@ const everyAcl: AclFilter = {
   permissionType: Permission.Any
 }
 
-export async function readSecurity (port: KafkaPort): Promise<KafkaSecurity> {
+export async function readSecurity (io: KafkaIo): Promise<KafkaSecurity> {
   const acls = await list('ACLs and all groups', 'Describe', describeAcls, everyAcl)
   const quotas = await list('quotas', 'DescribeConfigs', describeClientQuotas, { components: [], strict: false })
   const users = await list('users', 'Describe', describeUserScramCredentials, { users: null })
@@ -56,8 +56,8 @@ export async function readSecurity (port: KafkaPort): Promise<KafkaSecurity> {
     request: RequestToWrite<A>
   ): Promise<ResponseToRead<A> | undefined> {
     const action = `list the ${what}`
-    return await port.retrying(action, async () => {
-      const response = await askIfServed(port, api, request)
+    return await io.retrying(action, async () => {
+      const response = await askIfServed(io, api, request)
       if (response === undefined) return undefined
       const { errorCode } = response as { errorCode: number }
       if (errorCode !== ErrorCode.SECURITY_DISABLED) checkRight(errorCode, action, `${operation} on the cluster`)

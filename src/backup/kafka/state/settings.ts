@@ -2,7 +2,7 @@
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
 import { listConfigResources } from '../../../protocol/apis/list-config-resources.ts'
-import type { KafkaPort } from '../kafka-port.ts'
+import type { KafkaIo } from '../kafka-io.ts'
 import type { KafkaTopic } from '../topics.ts'
 import type { KafkaGroup } from './groups.ts'
 import { askIfServed, checkRight, inParts, someNames } from './requests.ts'
@@ -26,49 +26,49 @@ export function tombstoneMsOf (settings: Settings): number | undefined {
 
 /** Returns the settings by topic name, without the topics that have been deleted meanwhile. */
 export async function readTopicSettings (
-  port: KafkaPort,
+  io: KafkaIo,
   topics: readonly KafkaTopic[]
 ): Promise<Map<string, Settings>> {
-  return await port.retrying('read the settings of the topics', async () => {
-    const { brokers, topics: current } = await port.metadata(null)
+  return await io.retrying('read the settings of the topics', async () => {
+    const { brokers, topics: current } = await io.metadata(null)
     const [live, ids] = [brokers.map(({ nodeId }) => nodeId), new Set(current.map(({ topicId }) => topicId))]
     // A broker fills in its own defaults, so one that stores the topic is asked.
     const byBroker = Map.groupBy(
       topics.filter(({ topicId }) => ids.has(topicId)),
       ({ partitions }) => partitions[0]?.replicaNodes.find(node => live.includes(node))
     )
-    const lists = byBroker.entries().map(([node, own]) => describe(port, node, 'topic', own.map(({ name }) => name)))
+    const lists = byBroker.entries().map(([node, own]) => describe(io, node, 'topic', own.map(({ name }) => name)))
     return new Map((await Promise.all(lists)).flat())
   })
 }
 
-export async function readBrokerSettings (port: KafkaPort): Promise<Settings[]> {
-  return await port.retrying('read the settings of the brokers', async () => {
-    const nodes = await port.liveNodes()
-    const lists = await Promise.all(nodes.map(node => describe(port, node, 'broker', [String(node)])))
+export async function readBrokerSettings (io: KafkaIo): Promise<Settings[]> {
+  return await io.retrying('read the settings of the brokers', async () => {
+    const nodes = await io.liveNodes()
+    const lists = await Promise.all(nodes.map(node => describe(io, node, 'broker', [String(node)])))
     return lists.flat().map(([, settings]) => settings)
   })
 }
 
 /** Groups have settings since Kafka 4.0. Since 4.1 it also lists the groups that have nothing else. */
 export async function readGroupSettings (
-  port: KafkaPort,
+  io: KafkaIo,
   groups: readonly KafkaGroup[]
 ): Promise<Map<string, Settings>> {
   const action = 'read the settings of the groups'
-  return await port.retrying(action, async () => {
+  return await io.retrying(action, async () => {
     const ids = new Set(groups.filter(({ type }) => type !== 'classic').map(({ id }) => id))
-    const listed = await askIfServed(port, listConfigResources, { resourceTypes: [resourceTypes.group] }, 1)
+    const listed = await askIfServed(io, listConfigResources, { resourceTypes: [resourceTypes.group] }, 1)
     if (listed !== undefined) {
       checkRight(listed.errorCode, action, 'DescribeConfigs on the cluster')
       for (const { resourceName } of listed.configResources) ids.add(resourceName)
     }
-    return new Map(await describe(port, undefined, 'group', [...ids]))
+    return new Map(await describe(io, undefined, 'group', [...ids]))
   })
 }
 
 async function describe (
-  port: KafkaPort,
+  io: KafkaIo,
   node: number | undefined,
   kind: keyof typeof resourceTypes,
   names: readonly string[]
@@ -77,7 +77,7 @@ async function describe (
   return await inParts(names, async part => {
     const resourceType = resourceTypes[kind]
     const resources = part.map(resourceName => ({ resourceType, resourceName, configurationKeys: null }))
-    const { results } = await port.request(node, describeConfigs, { resources })
+    const { results } = await io.request(node, describeConfigs, { resources })
     for (const [errorCode, alike] of Map.groupBy(results, result => result.errorCode)) {
       // Kafka 3 can have groups of the newer types as a preview, but it knows no settings for them.
       if (kind === 'group' && errorCode === ErrorCode.INVALID_REQUEST) continue

@@ -20,7 +20,7 @@ import { readRecords } from '../../../protocol/record/records.ts'
 import { batchesOf } from '../../../storage/objects/batches.ts'
 import { copyTuning } from '../../copy/tuning.ts'
 import { KafkaLog } from '../kafka-log.ts'
-import type { KafkaPort } from '../kafka-port.ts'
+import type { KafkaIo } from '../kafka-io.ts'
 import { Leaders } from '../leaders.ts'
 import { leadersOf } from './coordinators.ts'
 import { someNames } from './requests.ts'
@@ -43,9 +43,9 @@ const keyOf = ({ id, topicId, partition }: SharePartition): string =>
   `${id}:${Buffer.from(topicId, 'hex').toString('base64url')}:${partition}`
 
 /** Throws a retriable error if Kafka has stored a start offset for any of these. */
-export async function checkUnstarted (port: KafkaPort, unstarted: readonly SharePartition[]): Promise<void> {
+export async function checkUnstarted (io: KafkaIo, unstarted: readonly SharePartition[]): Promise<void> {
   if (unstarted.length === 0) return
-  const [coordinators, leaders] = [await leadersOf(port, shareTopic), new Leaders(port)]
+  const [coordinators, leaders] = [await leadersOf(io, shareTopic), new Leaders(io)]
   const byCoordinator = Map.groupBy(unstarted.map(keyOf), key => groupPartition(key, coordinators.length))
   for (const led of coordinators.filter(({ partition }) => byCoordinator.has(partition))) {
     const started = await startedAmong(new Set(byCoordinator.get(led.partition)), new KafkaLog(leaders, led))

@@ -3,7 +3,7 @@
  * except that it leaves out ACLs, quotas, users or transactions, with a warning, if no live broker serves their
  * request. docs/internals/backup.md lists the responses in which Kafka omits something without an error.
  */
-import type { KafkaPort } from '../kafka-port.ts'
+import type { KafkaIo } from '../kafka-io.ts'
 import { type KafkaTopic, type KafkaTopics, listTopics } from '../topics.ts'
 import { type KafkaGroup, readGroups } from './groups.ts'
 import { asObstacle, type OnObstacle } from './obstacles.ts'
@@ -40,26 +40,26 @@ export interface ImportRun {
  * @throws BackupError  `denied` with the missing right, or `unreachable` if a coordinator stays away
  */
 export async function readState (
-  port: KafkaPort,
+  io: KafkaIo,
   excluded: readonly string[] = [],
   run?: ImportRun
 ): Promise<KafkaState> {
   const or = <Result>(fallback: Result) => asObstacle(run?.onObstacle, fallback)
   // This comes first, because it proves Describe on the cluster, without which later lists would be filtered.
-  const security = await readSecurity(port)
-  const listed = await listTopics(port)
-  const { sizes, hidden } = await checkTopicsVisible(port, listed, security.acls ?? [], excluded)
+  const security = await readSecurity(io)
+  const listed = await listTopics(io)
+  const { sizes, hidden } = await checkTopicsVisible(io, listed, security.acls ?? [], excluded)
     .catch(or({ sizes: new Map(), hidden: excluded }))
   const ofUsers = listed.topics.filter(({ isInternal }) => !isInternal)
-  const settings = await readTopicSettings(port, ofUsers.filter(({ name }) => !excluded.includes(name)))
+  const settings = await readTopicSettings(io, ofUsers.filter(({ name }) => !excluded.includes(name)))
     .catch(or(new Map<string, Settings>()))
   const topics = ofUsers.filter(({ name }) => settings.has(name))
     .map(topic => ({ ...topic, settings: settings.get(topic.name)! }))
   const excludedTopics = ofUsers.filter(({ name }) => excluded.includes(name))
   const excludedNames = [...excludedTopics.map(({ name }) => name), ...hidden]
   // A transaction that ends after this listing may still commit offsets, so the groups are read later.
-  const transactions = await readTransactions(port, security.acls ?? []).catch(or(undefined))
-  const groups = await readGroups(port, topics, {
+  const transactions = await readTransactions(io, security.acls ?? []).catch(or(undefined))
+  const groups = await readGroups(io, topics, {
     awaitsRebalances: run?.isFinal === true,
     assignments: run !== undefined && excludedNames.length > 0,
     commits: run !== undefined &&
@@ -74,8 +74,8 @@ export async function readState (
     sizes,
     transactions,
     groups,
-    groupSettings: await readGroupSettings(port, groups).catch(or(new Map())),
-    brokerSettings: await readBrokerSettings(port),
-    hasLoggedIn: port.cluster.username !== undefined
+    groupSettings: await readGroupSettings(io, groups).catch(or(new Map())),
+    brokerSettings: await readBrokerSettings(io),
+    hasLoggedIn: io.cluster.username !== undefined
   }
 }

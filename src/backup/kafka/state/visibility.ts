@@ -9,7 +9,7 @@ import { describeCluster } from '../../../protocol/apis/describe-cluster.ts'
 import { describeLogDirs } from '../../../protocol/apis/describe-log-dirs.ts'
 import { describeTransactions } from '../../../protocol/apis/describe-transactions.ts'
 import { listTransactions } from '../../../protocol/apis/list-transactions.ts'
-import { checkCode, type KafkaPort } from '../kafka-port.ts'
+import { checkCode, type KafkaIo } from '../kafka-io.ts'
 import type { KafkaTopics } from '../topics.ts'
 import { leadersOf, listFromAll, probeName } from './coordinators.ts'
 import { askIfServed, denial, inParts, isDenial, someNames } from './requests.ts'
@@ -27,15 +27,15 @@ export type Sizes = ReadonlyMap<string, readonly number[]>
  * @throws BackupError  `denied` if a topic that is not excluded is hidden, or may be
  */
 export async function checkTopicsVisible (
-  port: KafkaPort,
+  io: KafkaIo,
   { topics }: KafkaTopics,
   acls: readonly Acl[],
   excluded: readonly string[]
 ): Promise<{ sizes: Sizes, hidden: string[] }> {
   const known = new Set(topics.map(({ name }) => name))
   const replicaNodes = topics.flatMap(({ partitions }) => partitions.flatMap(partition => partition.replicaNodes))
-  return await port.retrying('look for hidden topics', async () => {
-    const { sizes, isAll } = await storedTopics(port, replicaNodes)
+  return await io.retrying('look for hidden topics', async () => {
+    const { sizes, isAll } = await storedTopics(io, replicaNodes)
     await check([...sizes.keys()], '')
     if (!isAll) await check(probesFor(ResourceType.Topic, acls), ', if it exists on a disk that Kafka does not list')
     return { sizes, hidden: await deniedAmong(excluded.filter(name => !isAll || sizes.has(name))) }
@@ -43,7 +43,7 @@ export async function checkTopicsVisible (
 
   async function deniedAmong (names: readonly string[]): Promise<string[]> {
     const unlisted = [...new Set(names).difference(known)].filter(name => topicNameProblem(name) === undefined)
-    const described = await inParts(unlisted, async part => (await port.metadata(part)).topics)
+    const described = await inParts(unlisted, async part => (await io.metadata(part)).topics)
     return described.filter(({ errorCode }) => isDenial(errorCode)).map(({ name }) => name!)
   }
 
@@ -56,15 +56,15 @@ export async function checkTopicsVisible (
 }
 
 /** Returns the topics on the brokers' disks, which Kafka does not filter, and whether every disk was listed. */
-async function storedTopics (port: KafkaPort, replicaNodes: number[]): Promise<{ sizes: Sizes, isAll: boolean }> {
-  const live = await port.liveNodes()
-  const registered = await port.versionOf(undefined, describeCluster) === 2
-    ? (await port.request(undefined, describeCluster, { includeFencedBrokers: true })).brokers
+async function storedTopics (io: KafkaIo, replicaNodes: number[]): Promise<{ sizes: Sizes, isAll: boolean }> {
+  const live = await io.liveNodes()
+  const registered = await io.versionOf(undefined, describeCluster) === 2
+    ? (await io.request(undefined, describeCluster, { includeFencedBrokers: true })).brokers
     : []
   const disks = await Promise.all(live.map(async node =>
-    await port.versionOf(node, describeLogDirs) === undefined
+    await io.versionOf(node, describeLogDirs) === undefined
       ? []
-      : (await port.request(node, describeLogDirs, { topics: null })).results
+      : (await io.request(node, describeLogDirs, { topics: null })).results
   ))
   const sizes = new Map<string, number[]>()
   for (const { name, partitions } of disks.flat().flatMap(({ topics }) => topics)) {
@@ -81,33 +81,33 @@ async function storedTopics (port: KafkaPort, replicaNodes: number[]): Promise<{
 
 /** @throws BackupError  `denied` if the cluster has had transactions, and this login may not see all possible ids */
 export async function readTransactions (
-  port: KafkaPort,
+  io: KafkaIo,
   acls: readonly Acl[]
 ): Promise<KafkaTransaction[] | undefined> {
-  const coordinators = transactionCoordinators(port)
+  const coordinators = transactionCoordinators(io)
   const { topic, describe } = coordinators
-  return await port.retrying('list the transactions', async () => {
-    if (await askIfServed(port, listTransactions, { statesFilter: ['Ongoing'], producerIdsFilter: [] }) === undefined) {
+  return await io.retrying('list the transactions', async () => {
+    if (await askIfServed(io, listTransactions, { statesFilter: ['Ongoing'], producerIdsFilter: [] }) === undefined) {
       return undefined
     }
-    const probes = (await leadersOf(port, topic)).length > 0 ? probesFor(ResourceType.TransactionalId, acls) : []
+    const probes = (await leadersOf(io, topic)).length > 0 ? probesFor(ResourceType.TransactionalId, acls) : []
     const probed = await inParts(probes, part => describe(undefined, part))
     const hidden = probed.filter(({ errorCode }) => isDenial(errorCode)).map(({ id }) => id)
-    if (hidden.length === 0) return await listFromAll(port, coordinators)
+    if (hidden.length === 0) return await listFromAll(io, coordinators)
     throw denial(`see the transactions with the id ${patternsOf(hidden)}`, 'Describe on every transactional id')
   })
 }
 
-export function transactionCoordinators (port: KafkaPort) {
+export function transactionCoordinators (io: KafkaIo) {
   return { topic: '__transaction_state', describe, list }
 
   async function describe (node: number | undefined, transactionalIds: string[]) {
-    const { transactions } = await port.request(node, describeTransactions, { transactionalIds })
+    const { transactions } = await io.request(node, describeTransactions, { transactionalIds })
     return transactions.map(one => ({ ...one, id: one.transactionalId }))
   }
 
   async function list (node: number): Promise<KafkaTransaction[]> {
-    const listed = await port.request(node, listTransactions, { statesFilter: [], producerIdsFilter: [] })
+    const listed = await io.request(node, listTransactions, { statesFilter: [], producerIdsFilter: [] })
     checkCode(listed.errorCode, 'list the transactions')
     return listed.transactions.map(one => ({ id: one.transactionalId, isOpen: /^(Ongoing|Prepare)/.test(one.state) }))
   }

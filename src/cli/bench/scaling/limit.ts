@@ -49,7 +49,7 @@ export function limitOf (evidence: Evidence): Limit {
   return hadWork ? 'unknown' : 'load'
 }
 
-export class UsageWatch {
+export class UsageObserver {
   /** The result of the measurement, which is undefined until {@link end} is called. */
   usage: Usage | undefined
   readonly #broker: HostPort | undefined

@@ -14,7 +14,7 @@ import { measure, type OnProgress, reach } from '../round.ts'
 import { medianRound } from '../summary.ts'
 import { whole } from '../wording.ts'
 import { svgChart, textChart } from './chart.ts'
-import { limitOf, UsageWatch } from './limit.ts'
+import { limitOf, UsageObserver } from './limit.ts'
 import { withOwnBroker } from './own-broker.ts'
 import { fitToDisk, type Plan, planScaling, type ScalingFlags, type Step } from './plan.ts'
 import { headingOf, jsonOf, legendOf, notesOf, panelsOf, type Result, tableOf } from './report.ts'
@@ -112,7 +112,7 @@ async function measureRow (
   signal: AbortSignal
 ): Promise<Result> {
   const isCompared = other !== undefined
-  const observer = new UsageWatch(isCompared ? undefined : brokers[0])
+  const observer = new UsageObserver(isCompared ? undefined : brokers[0])
   const round = await measure(
     targetOf(brokers),
     { ...fitToDisk(step, plan), observer, keepsTopic: !isCompared },

@@ -7,10 +7,10 @@
  * that end in `.dlq`, and those for which a topic with the same stem and the suffix `.retry` exists.
  */
 import {
-  claimSetting,
+  retrySourceKey,
   derivedName,
   nameCharsMax,
-  parseClaim,
+  parseRetrySource,
   retrySuffix
 } from '../../../protocol/domain/dead-letters.ts'
 import type { TopicInfo } from '../../cluster/cluster.ts'
@@ -137,18 +137,18 @@ export class Subscription {
       // Only its setting reveals the topic of a name that was truncated.
       const mayBeTruncated = name.length === nameCharsMax && name.endsWith(retrySuffix)
       if (!mayBeTruncated && !name.endsWith(suffix)) continue
-      const topic = name.endsWith(suffix) ? name.slice(0, -suffix.length) : await this.#claimedTopic(name)
+      const topic = name.endsWith(suffix) ? name.slice(0, -suffix.length) : await this.#sourceTopic(name)
       const isOrphan = retriesOf(topic) === name && !names.has(topic) && !topics.includes(topic)
       if (isOrphan && matchesAny(patterns, topic)) orphans.set(name, topic)
     }
     return orphans
   }
 
-  async #claimedTopic (name: string): Promise<string> {
-    const settings = await this.#router.cluster.effectiveSettings(name, [claimSetting]).catch(error => {
+  async #sourceTopic (name: string): Promise<string> {
+    const settings = await this.#router.cluster.effectiveSettings(name, [retrySourceKey]).catch(error => {
       if (!isDenial(error)) throw error
     })
-    return parseClaim(settings?.get(claimSetting) ?? '')?.topic ?? ''
+    return parseRetrySource(settings?.get(retrySourceKey) ?? '')?.topic ?? ''
   }
 
   /** Whether this is a retry or dead-letter topic. A client that may not read its settings judges by the name. */
@@ -156,7 +156,7 @@ export class Subscription {
     const dotAt = topic.lastIndexOf('.')
     if (dotAt < 0) return false
     try {
-      return Boolean((await this.#router.cluster.effectiveSettings(topic, [claimSetting])).get(claimSetting))
+      return Boolean((await this.#router.cluster.effectiveSettings(topic, [retrySourceKey])).get(retrySourceKey))
     } catch (error) {
       if (!isDenial(error)) throw error
       const retries = topic.slice(0, dotAt) + retrySuffix

@@ -60,7 +60,7 @@ export const clientRoutes = [
       const response = await context.request(connectionsApi, 0, { search, limit }, broker)
       check(response.errorCode, response.errorMessage, { cluster: 'Describe' })
       total += response.total
-      return response.connections.map(row => ({ ...row, broker, id: `${broker}-${row.thread}-${row.id}` }))
+      return response.connections.map(entry => ({ ...entry, broker, id: `${broker}-${entry.thread}-${entry.id}` }))
     })
     return { items: items.sort((a, b) => rateOf(b) - rateOf(a)).slice(0, limit), total, incomplete }
   }),

@@ -60,7 +60,9 @@ export const deadLetterRoutes = [
     const page: Array<{ key: string, bytes: number, letter: schemas.DeadLetter }> = []
     let [beyond, pageBytes] = ['z', 0]
     await messageMemory.reserve(context, unpackedBytesMax)
-    for await (const letter of new DeadLetterBox(context.parts, await find(context, params)).letters(context.signal)) {
+    for await (
+      const letter of new DeadLetterBox(context.dependencies, await find(context, params)).letters(context.signal)
+    ) {
       const key = letter.id.split('-').map(part => padded(Number(part))).reverse().join()
       if (key <= after || key >= beyond || !await isChosen(letter)) continue
       await contents.maybeYield()
@@ -87,7 +89,7 @@ export const deadLetterRoutes = [
       throw invalid('choose the letters with either {"all": true} or a filter: ids, key, error or pattern')
     }
     const { isChosen, gaps } = choice(filter, new Contents(context, params.topic, {}))
-    const box = new DeadLetterBox(context.parts, await find(context, params))
+    const box = new DeadLetterBox(context.dependencies, await find(context, params))
     if (!dryRun) {
       await settlementMemory.reserve(context, unpackedBytesMax, { waitMs: settlementWaitMs })
       return { executed: true, count: await box.settle(params.action, isChosen, context.signal), incomplete: gaps() }
@@ -137,11 +139,11 @@ function choice (
 /** Counts a group's dead letters by kind of error. Returns an empty list if the caller may not read them. */
 async function count (survey: Survey, names: RetryNames, timeout: AbortSignal): Promise<schemas.DeadLetterBox[]> {
   const { topic, group, deadLetters } = names
-  const { parts, signal } = survey.context
+  const { dependencies, signal } = survey.context
   const errors = new Map<string, { -readonly [Name in keyof schemas.ErrorGroup]: schemas.ErrorGroup[Name] }>()
   let [count, lastMs] = [0, null as number | null]
   try {
-    for await (const letter of new DeadLetterBox(parts, names).letters(AbortSignal.any([signal, timeout]))) {
+    for await (const letter of new DeadLetterBox(dependencies, names).letters(AbortSignal.any([signal, timeout]))) {
       const [pattern, error, ms] = [patternOf(letter.error), letter.error ?? '', letter.lastFailure?.getTime() ?? null]
       count++
       lastMs = largest([lastMs, ms])

@@ -31,7 +31,7 @@ export const delayedRoutes = [
   }),
 
   route(schemas.listDelayed, async (context, { params, query: { since = 0, until = -1, limit, cursor } }) => {
-    const { router } = context.parts
+    const { router } = context.dependencies
     const topic = await router.find((await userTopic(context, params.topic)).name, false)
     const after = cursor === undefined
       ? undefined
@@ -92,7 +92,7 @@ export const halfRoutes = [
 
   route(schemas.decideHalf, async (context, { params }) => {
     await nameIn(context, params)
-    const message = await context.parts.transactions.decide(params.id, params.decision)
+    const message = await context.dependencies.transactions.decide(params.id, params.decision)
     return changed(message, params.decision === 'commit' ? 'delivered' : 'rolledBack')
   })
 ]
@@ -161,9 +161,14 @@ async function halves (
     .filter(({ key }) => key >= afterKey).sort((a, b) => a.key < b.key ? -1 : 1)
   async function* all (): AsyncGenerator<schemas.HalfMessage> {
     for (const { topic: name, partition, key } of used) {
-      const topic = await context.parts.router.find(name, false)
+      const topic = await context.dependencies.router.find(name, false)
       const one = { ...topic, partitions: topic.partitions.slice(partition, partition + 1) }
-      const found = listHalves(context.parts.router, one, query.inDoubt, key === afterKey ? Number(afterOffset) : -1)
+      const found = listHalves(
+        context.dependencies.router,
+        one,
+        query.inDoubt,
+        key === afterKey ? Number(afterOffset) : -1
+      )
       try {
         for await (const { due, ...message } of found) yield { ...message, dueMs: due.getTime() }
       } catch (error) {

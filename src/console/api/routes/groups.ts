@@ -116,7 +116,7 @@ export const groupRoutes = [
     await explainDenial(context, 'Read', 'group', group)
     if ((await findGroup(new Survey(context), group)).type !== 'share') throw wrongType(group, 'consumer')
     if (dryRun) {
-      const deadLetterTopic = await deadLetterTopicOf(context.parts, group, message)
+      const deadLetterTopic = await deadLetterTopicOf(context.dependencies, group, message)
       return { ...message, deadLetterTopic: deadLetter ? deadLetterTopic : null }
     }
     await messageMemory.reserve(context, unpackedBytesMax)
@@ -236,17 +236,19 @@ async function describe (context: RouteContext, name: string, isCounting: boolea
   const lags = (await lagsOf(survey, logs, positions, ageLimits.details)).sort(byPartition)
   if (isCounting) await countUnread(survey, logs, lags)
   const failures = await new GroupFailures(visible, new Map([[name, lags]])).read(survey, [listed])
-  const rows = lags.map(({ group, ...lag }) => {
+  const entries = lags.map(({ group, ...lag }) => {
     const { leader } = logs.topics.get(lag.topic)!.partitions[lag.partition]!
     const member = readers.get(`${lag.topic}/${lag.partition}`) ?? null
     return { ...lag, member, leader: leader < 0 ? null : leader, stableEnd: stableEnds.get(lag.topic, lag.partition) }
   })
   const isShared = listed.type === 'share'
-  const keepsUp = rows.filter(row => row.member !== null && row.end !== 0 && row.lagSeconds !== null && !isBehind(row))
-  const partitions = rows.map(row => ({
-    ...row,
-    delayedRetries: failures.delayedIn(name, row.topic, row.partition),
-    isStuck: !isShared && row.member !== null && isBehind(row) && !isHeld(row) && keepsUp.length > 0
+  const keepsUp = entries.filter(entry =>
+    entry.member !== null && entry.end !== 0 && entry.lagSeconds !== null && !isBehind(entry)
+  )
+  const partitions = entries.map(entry => ({
+    ...entry,
+    delayedRetries: failures.delayedIn(name, entry.topic, entry.partition),
+    isStuck: !isShared && entry.member !== null && isBehind(entry) && !isHeld(entry) && keepsUp.length > 0
   }))
   const group = {
     ...summaryOf({ ...listed, state: found?.state ?? listed.state }, lags, logs, sample, failures),

@@ -20,7 +20,7 @@ import { cancelJob, changeJob, hasQueue, requireJob } from '../survey/jobs.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { currentSamples, type Samples } from '../survey/samples.ts'
 import { Survey } from '../survey/survey.ts'
-import { ownIdRoutes } from './job-own-ids.ts'
+import { idempotencyKeyRoutes } from './job-idempotency-keys.ts'
 import { jobResultRoutes } from './job-results.ts'
 
 const sampled = ['tube.put', 'tube.deleted'] as const
@@ -153,7 +153,7 @@ export const jobRoutes = [
     await changeJob(context, { id, token, to, delayMs: delay, holdKey, priority, error, stack })
   }),
 
-  ...ownIdRoutes,
+  ...idempotencyKeyRoutes,
   ...jobResultRoutes
 ]
 

@@ -74,16 +74,16 @@ export const scheduleRoutes = [
     if (!await client.delayedProducer().deleteSchedule({ ...params, ...query })) throw notInTopic(params)
   }),
 
-  route(schemas.pauseTopicSchedule, async ({ parts }, { params, query }) => {
-    if (!await parts.delayed.schedules.setPaused({ ...params, ...query }, true)) throw notInTopic(params)
+  route(schemas.pauseTopicSchedule, async ({ dependencies }, { params, query }) => {
+    if (!await dependencies.delayed.schedules.setPaused({ ...params, ...query }, true)) throw notInTopic(params)
   }),
 
-  route(schemas.resumeTopicSchedule, async ({ parts }, { params, query }) => {
-    if (!await parts.delayed.schedules.setPaused({ ...params, ...query }, false)) throw notInTopic(params)
+  route(schemas.resumeTopicSchedule, async ({ dependencies }, { params, query }) => {
+    if (!await dependencies.delayed.schedules.setPaused({ ...params, ...query }, false)) throw notInTopic(params)
   }),
 
-  route(schemas.triggerTopicSchedule, async ({ parts }, { params, query }) => {
-    const items = await parts.delayed.schedules.trigger({ ...params, ...query })
+  route(schemas.triggerTopicSchedule, async ({ dependencies }, { params, query }) => {
+    const items = await dependencies.delayed.schedules.trigger({ ...params, ...query })
     if (items.length === 0) throw notInTopic(params)
     return { items }
   }),
@@ -150,7 +150,7 @@ function showChild ({ tube, body, priority, delayMs, ttrMs, key, keepMs, keepFai
 
 /** Lists the topics' schedules. They count towards `pendingBytes`, so partitions where that is 0 are skipped. */
 async function topicSchedules (survey: Survey, topics: readonly TopicInfo[]): Promise<Schedule[]> {
-  const { schedules } = survey.context.parts.delayed
+  const { schedules } = survey.context.dependencies.delayed
   const used = (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0)
   const lists: Array<Schedule[] | undefined> = []
   for (const chunk of chunksOf(used, partitionsAtOnce)) {

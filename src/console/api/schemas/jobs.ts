@@ -229,23 +229,23 @@ export const searchJobs = endpoint({
   response: page(job, {})
 })
 
-const ofOwnId = { ...ofTube, ownId: boundedBytes(255) }
+const ofIdempotencyKey = { ...ofTube, ownId: boundedBytes(255) }
 
-export const findOwnId = endpoint({
+export const findByIdempotencyKey = endpoint({
   method: 'GET',
   path: '/tubes/:tube/own-ids/:ownId',
   summary: 'Find the id of the job that has an idempotency key',
   right: 'Describe on the tube',
-  params: ofOwnId,
+  params: ofIdempotencyKey,
   response: v.object({ id: v.number() })
 })
 
-export const cancelOwnId = endpoint({
+export const cancelByIdempotencyKey = endpoint({
   method: 'POST',
   path: '/tubes/:tube/own-ids/:ownId/cancel',
   summary: 'Cancel the job that has an idempotency key',
   right: 'Delete on the tube',
-  params: ofOwnId,
+  params: ofIdempotencyKey,
   response: v.object({ id: v.number() })
 })
 

@@ -24,7 +24,7 @@ const messageId = v.pipe(
   v.regex(/^[0-9a-f]{8}-[0-9]{1,9}-[0-9]{1,15}$/, 'expected the id of a message, such as 4f1c22ab-0-17')
 )
 const ofDelayed = { ...ofTopic, id: doc(text(1), 'The id of the message, or `own:` and its idempotency key.') }
-const byOwnId = {
+const byIdempotencyKey = {
   partitionBy: v.optional(
     doc(boundedBytes(255), 'The text that chose the partition, if it was not the idempotency key.')
   )
@@ -92,7 +92,7 @@ export const getDelayed = endpoint({
   description: 'In every route of a delayed message, `{id}` may also be `own:KEY`, with its idempotency key.',
   right: 'Read on the topic',
   params: ofDelayed,
-  query: { ...byOwnId, ...showing },
+  query: { ...byIdempotencyKey, ...showing },
   response: v.object({
     ...pending,
     key: v.optional(content.key),
@@ -109,7 +109,7 @@ export const cancelDelayed = endpoint({
   summary: 'Cancel a delayed message',
   right: 'Write on the topic',
   params: ofDelayed,
-  query: byOwnId,
+  query: byIdempotencyKey,
   response: delayedMessage
 })
 
@@ -119,7 +119,7 @@ export const releaseDelayed = endpoint({
   summary: 'Release a held message',
   right: 'Write on the topic',
   params: ofDelayed,
-  query: byOwnId,
+  query: byIdempotencyKey,
   response: delayedMessage
 })
 
@@ -129,7 +129,7 @@ export const rescheduleDelayed = endpoint({
   summary: 'Give a delayed message another due time',
   right: 'Write on the topic',
   params: ofDelayed,
-  query: byOwnId,
+  query: byIdempotencyKey,
   body: v.union(
     [v.strictObject({ at: moment }), v.strictObject({ delay: messageDelay })],
     'expected {"at": "2026-12-31T18:00:00Z"} or {"delay": "30m"}'

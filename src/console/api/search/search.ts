@@ -20,7 +20,7 @@ import { arrivals } from './arrivals.ts'
 import { formatCursor, parseCursor, type Positions } from './cursor.ts'
 import { type FilterQuery, filtersOf } from './filter.ts'
 import { type Found, showMessage } from './matches.ts'
-import { pace } from './pace.ts'
+import { throttleRead } from './read-budget.ts'
 import { PartitionScan, type ScanContext } from './partition-scan.ts'
 import { misfitGaps, Unjudged } from './unjudged.ts'
 
@@ -238,7 +238,7 @@ export class Search {
       }
     }, leader)
     if (denial !== undefined) throw denial
-    await pace(this.#survey.context, bytes?.length ?? 0)
+    await throttleRead(this.#survey.context, bytes?.length ?? 0)
     return bytes
   }
 }

@@ -16,7 +16,7 @@ import { addCsvLine, csvHead } from './csv.ts'
 import { formatCursor } from './cursor.ts'
 import { filtersOf } from './filter.ts'
 import { decodesFor, type Found, searchBatches, showMessage } from './matches.ts'
-import { pace } from './pace.ts'
+import { throttleRead } from './read-budget.ts'
 import { Search, type SearchQuery } from './search.ts'
 import { misfitGaps, misfitKey, undecoded, Unjudged } from './unjudged.ts'
 
@@ -130,7 +130,7 @@ async function* tailEvents (
         messageMemory.keep(context, 0)
         if (stop === 'rate') return
       }
-      await pace(context, fetched.bytes.length)
+      await throttleRead(context, fetched.bytes.length)
     }
   }
 

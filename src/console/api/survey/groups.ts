@@ -46,9 +46,9 @@ async function fromCoordinators<T> (
   await Promise.all(Array.from(Map.groupBy(groups, ({ coordinator }) => coordinator), async ([coordinator, own]) => {
     for (const names of chunksOf(own.map(({ name }) => name), groupsAtOnce)) {
       await survey.attempt(what, async () => {
-        const rows = await ask(names, coordinator)
-        for (const { groupId, errorCode, result } of rows) if (errorCode === 0) results.set(groupId, result)
-        for (const { errorCode } of rows) check(errorCode)
+        const entries = await ask(names, coordinator)
+        for (const { groupId, errorCode, result } of entries) if (errorCode === 0) results.set(groupId, result)
+        for (const { errorCode } of entries) check(errorCode)
       }, coordinator)
     }
   }))
@@ -80,8 +80,8 @@ const committedOffsets = async (
 ): Promise<Map<string, GroupOffset[]>> =>
   await fromCoordinators(survey, 'the committed offsets', groups, async (names, coordinator) => {
     const request = { groups: names.map(groupId => ({ groupId, topics: null })) }
-    return (await survey.context.request(offsetFetch, 8, request, coordinator)).groups.map(({ topics, ...row }) => ({
-      ...row,
+    return (await survey.context.request(offsetFetch, 8, request, coordinator)).groups.map(({ topics, ...entry }) => ({
+      ...entry,
       result: topics.flatMap(({ name, partitions }) =>
         partitions.filter(({ committedOffset }) => committedOffset >= 0)
           .map(({ index, committedOffset }) => ({ topic: name, partition: index, offset: committedOffset }))
@@ -93,8 +93,8 @@ const committedOffsets = async (
 export const retriesInPlace = async (survey: Survey, groups: readonly ListedGroup[]): Promise<Map<string, number>> =>
   await fromCoordinators(survey, 'the committed offsets', groups, async (names, coordinator) => {
     const request = { groups: names.map(groupId => ({ groupId, topics: null })) }
-    return (await survey.context.request(offsetFetch, 8, request, coordinator)).groups.map(({ topics, ...row }) => ({
-      ...row,
+    return (await survey.context.request(offsetFetch, 8, request, coordinator)).groups.map(({ topics, ...entry }) => ({
+      ...entry,
       result: topics.flatMap(({ partitions }) => partitions)
         .filter(({ metadata }) => hasRetryingMark(metadata)).length
     }))

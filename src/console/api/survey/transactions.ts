@@ -20,10 +20,10 @@ export async function transactionsIn (
     check(listed.errorCode)
     const infos: TransactionInfo[] = []
     for (
-      const transactionalIds of chunksOf(listed.transactions.map(row => row.transactionalId).filter(isWanted), 500)
+      const transactionalIds of chunksOf(listed.transactions.map(entry => entry.transactionalId).filter(isWanted), 500)
     ) {
       const { transactions } = await context.request(describeTransactions, 0, { transactionalIds }, broker.id)
-      infos.push(...transactions.filter(({ errorCode }) => errorCode === 0).map(row => infoOf(row, broker)))
+      infos.push(...transactions.filter(({ errorCode }) => errorCode === 0).map(entry => infoOf(entry, broker)))
     }
     return infos
   })

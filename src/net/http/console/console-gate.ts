@@ -23,7 +23,7 @@ const keptConnectionsMax = 512
 const loginPath = '/api/v1/login'
 const logoutPath = '/api/v1/logout'
 
-export interface ConsoleGateParts extends Pick<Delegation, 'broker' | 'dialAt'> {
+export interface ConsoleGateDependencies extends Pick<Delegation, 'broker' | 'dialAt'> {
   /** The socket that leads to the console's process. */
   readonly socket: LocalSocket
   readonly clockCorrectionMs?: () => number
@@ -38,7 +38,7 @@ export interface ConsoleGateParts extends Pick<Delegation, 'broker' | 'dialAt'> 
 }
 
 export class ConsoleGate {
-  readonly #parts: ConsoleGateParts
+  readonly #dependencies: ConsoleGateDependencies
   readonly #forwarder: Forwarder
   /** The host names under which proxies serve the console, from `http.hosts` and `http.public_url`. */
   readonly #hosts: readonly string[]
@@ -46,10 +46,10 @@ export class ConsoleGate {
   readonly #keptShares = new SharedPool(keptConnectionsMax)
   readonly #kept = new WeakSet<object>()
 
-  constructor (parts: ConsoleGateParts) {
-    this.#parts = parts
-    this.#forwarder = new Forwarder(parts.socket)
-    const { hosts, publicUrl = '' } = parts
+  constructor (dependencies: ConsoleGateDependencies) {
+    this.#dependencies = dependencies
+    this.#forwarder = new Forwarder(dependencies.socket)
+    const { hosts, publicUrl = '' } = dependencies
     this.#hosts = publicUrl === '' ? hosts : [...hosts, new URL(publicUrl).host]
     this.#pathPrefix = pathPrefixOf(publicUrl)
   }
@@ -57,7 +57,9 @@ export class ConsoleGate {
   async serve (exchange: HttpExchange): Promise<void> {
     const problem = this.#check(exchange) ?? await this.#route(exchange)
     if (problem === undefined) return
-    if (problem.status === 403 || problem.status === 421) this.#parts.logins?.auditRefusal(exchange, problem.detail)
+    if (problem.status === 403 || problem.status === 421) {
+      this.#dependencies.logins?.auditRefusal(exchange, problem.detail)
+    }
     respondWithProblem(exchange, problem)
   }
 
@@ -68,7 +70,7 @@ export class ConsoleGate {
   #check (
     { request: { headers }, path, stream: { client: { connection, listener } } }: HttpExchange
   ): Problem | undefined {
-    const { featureLevel } = this.#parts.metadata.cluster
+    const { featureLevel } = this.#dependencies.metadata.cluster
     const { isTls } = connection.channel
     if (listener.tls === 'required' && !isTls) {
       return { status: 403, detail: 'this port serves only /health and /ready without TLS; use https' }
@@ -105,7 +107,7 @@ export class ConsoleGate {
     // These files need no login, so close the connection afterwards. Only logged-in clients may keep one open.
     response.setHeader('connection', 'close')
     client.admit!(anonymousOf(exchange).caller)
-    const { signIn } = this.#parts
+    const { signIn } = this.#dependencies
     if (signIn !== undefined && (path === signInPath || path === callbackPath)) return await signIn.serve(exchange)
     if (path === '/') response.writeHead(302, { location: `${this.#pathPrefix}/ui`, 'content-length': 0 }).end()
     else this.#forwarder.forward(exchange, undefined)
@@ -114,7 +116,7 @@ export class ConsoleGate {
 
   async #serveForm (exchange: HttpExchange): Promise<Problem | undefined> {
     const { request, response, path, stream } = exchange
-    const { logins } = this.#parts
+    const { logins } = this.#dependencies
     if (request.method !== 'POST') return notAllowed('POST')
     if (path === loginPath && (logins === undefined || stream.client.listener.login === 'none')) {
       return { status: 400, detail: 'this listener has no login' }
@@ -129,7 +131,7 @@ export class ConsoleGate {
 
   async #serveApi (exchange: HttpExchange): Promise<Problem | undefined> {
     const { response, stream } = exchange
-    const { logins, broker, dialAt } = this.#parts
+    const { logins, broker, dialAt } = this.#dependencies
     const login = await logins?.identify(exchange) ?? anonymousOf(exchange)
     if ('status' in login) return login
     const { caller, hasCookie } = login
@@ -145,7 +147,7 @@ export class ConsoleGate {
       broker,
       dialAt,
       pathPrefix: this.#pathPrefix,
-      clockCorrectionMs: this.#parts.clockCorrectionMs?.()
+      clockCorrectionMs: this.#dependencies.clockCorrectionMs?.()
     }
     const fail = this.#forwarder.forward(exchange, { caller, hasCookie, ...ofBroker })
     if (logins !== undefined) {
@@ -163,7 +165,7 @@ export class ConsoleGate {
   }
 
   #hostProblem ({ request }: HttpExchange): Problem | undefined {
-    const { metadata, broker } = this.#parts
+    const { metadata, broker } = this.#dependencies
     const hosts = this.#hosts
     const advertised = metadata.cluster.brokers.flatMap(other => [other, ...other.listeners ?? []])
     return hostProblem(request.headers, [...hosts, ...[broker, ...advertised].map(formatAddress)]) ??

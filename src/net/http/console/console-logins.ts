@@ -23,7 +23,7 @@ export interface Login {
   readonly expiresAtMs: number
 }
 
-export interface ConsoleLoginParts {
+export interface ConsoleLoginDependencies {
   readonly logins: Logins
   readonly audit: Audit
   readonly cookies: Cookies
@@ -36,16 +36,16 @@ const formFields: Record<Scheme, string> = { basic: 'password', bearer: 'token' 
 const unavailable: Problem = { status: 503, detail: 'the broker cannot check credentials now; retry' }
 
 export class ConsoleLogins {
-  readonly #parts: ConsoleLoginParts
+  readonly #dependencies: ConsoleLoginDependencies
   readonly #cookies: Cookies
 
-  constructor (parts: ConsoleLoginParts) {
-    this.#parts = parts
-    this.#cookies = parts.cookies
+  constructor (dependencies: ConsoleLoginDependencies) {
+    this.#dependencies = dependencies
+    this.#cookies = dependencies.cookies
   }
 
   async identify (exchange: HttpExchange): Promise<Login | Problem> {
-    const { logins, audit } = this.#parts
+    const { logins, audit } = this.#dependencies
     const { connection, listener, isSurplus } = exchange.stream.client
     const { authorization, cookie } = exchange.request.headers
     const implied = logins.identify(connection, listener)
@@ -72,7 +72,7 @@ export class ConsoleLogins {
 
   /** Checks the fields of the login form. @returns the value of `Set-Cookie` */
   async logIn (exchange: HttpExchange, { user, password, token }: Record<string, unknown>): Promise<string | Problem> {
-    const { logins } = this.#parts
+    const { logins } = this.#dependencies
     const { connection, listener, isSurplus } = exchange.stream.client
     const origin = originOf(connection, listener.name)
     const hasPassword = typeof user === 'string' && typeof password === 'string'
@@ -98,12 +98,15 @@ export class ConsoleLogins {
 
   /** Records a request that was refused before its credentials could name a user. */
   auditRefusal ({ stream: { client: { connection, listener } } }: HttpExchange, failure: string): void {
-    this.#parts.audit.login({ ...originOf(connection, listener.name), principal: '' }, { mechanism: 'none', failure })
+    this.#dependencies.audit.login(
+      { ...originOf(connection, listener.name), principal: '' },
+      { mechanism: 'none', failure }
+    )
   }
 
   /** Calls `end` when the login expires or is withdrawn, until the returned function is called. */
   watch ({ caller, expiresAtMs }: Login, end: () => void): () => void {
-    const { logins, wallMs } = this.#parts
+    const { logins, wallMs } = this.#dependencies
     const stamp = logins.stampOf(caller)
     const unwatch = logins.watch(caller, end)
     const timer = realTimers.setInterval(() => {
@@ -116,7 +119,7 @@ export class ConsoleLogins {
   }
 
   #isSecure ({ request, stream }: HttpExchange): boolean {
-    return usesHttps(request.headers, stream.client.connection.channel.isTls, this.#parts.publicUrl)
+    return usesHttps(request.headers, stream.client.connection.channel.isTls, this.#dependencies.publicUrl)
   }
 
   #failureOf (exchange: HttpExchange, { kind }: LoginResult): Problem {
@@ -131,7 +134,7 @@ export class ConsoleLogins {
       : listener.certificate
       ? '; use a client certificate'
       : '; passwords need https, or "plain" in the auth of a listener behind a proxy that ends TLS'
-    const signIn = this.#parts.hasSignIn ? this.#parts.publicUrl + signInPath : undefined
+    const signIn = this.#dependencies.hasSignIn ? this.#dependencies.publicUrl + signInPath : undefined
     // The console's own page gets no WWW-Authenticate header, or the browser would open its login dialog over the form.
     const isPage = request.headers['x-requested-with'] !== undefined
     return {

@@ -13,7 +13,7 @@ const attemptsLengthMax = 5000
 /** Browsers accept a cookie with this prefix only from an `https` origin, and only for its own host. */
 const securePrefix = '__Host-'
 
-export interface CookieParts {
+export interface CookieDependencies {
   readonly clusterId: string
   /** The setting `http.login_time`. */
   readonly loginMs: number
@@ -32,19 +32,20 @@ export interface CookieLogin {
 type Claims = [principal: string, mechanism: LoginMechanism, expiresAtMs: number]
 
 export class Cookies {
-  readonly #parts: CookieParts
+  readonly #dependencies: CookieDependencies
   /** The cookie's name. It differs for each cluster, because browsers share cookies among all ports of a host. */
   readonly #name: string
 
-  constructor (parts: CookieParts) {
-    this.#parts = parts
-    this.#name = `ringmq-${Buffer.from(hash('SCRAM-SHA-256', Buffer.from(parts.clusterId))).toString('hex', 0, 4)}`
+  constructor (dependencies: CookieDependencies) {
+    this.#dependencies = dependencies
+    const { clusterId } = dependencies
+    this.#name = `ringmq-${Buffer.from(hash('SCRAM-SHA-256', Buffer.from(clusterId))).toString('hex', 0, 4)}`
   }
 
   /** Returns the `Set-Cookie` value for a new login. `isSecure` says whether the browser uses `https`. */
   issue ({ caller, expiresAtMs }: CookieLogin, isSecure: boolean): string {
-    const nowMs = this.#parts.wallMs()
-    const lifetimeMs = Math.min(this.#parts.loginMs, expiresAtMs - nowMs)
+    const nowMs = this.#dependencies.wallMs()
+    const lifetimeMs = Math.min(this.#dependencies.loginMs, expiresAtMs - nowMs)
     const claims: Claims = [caller.principal, caller.mechanism, Math.floor(nowMs + lifetimeMs)]
     return setCookie(this.#nameFor(isSecure), this.#seal(claims, caller), lifetimeMs)
   }
@@ -77,7 +78,7 @@ export class Cookies {
   /** Returns `Set-Cookie` values that save this sign-in attempt and, if there are too many, delete the oldest. */
   keepAttempt (header: string | undefined, attempt: { readonly state: string }, isSecure: boolean): string[] {
     const stem = `${this.#nameFor(isSecure)}-`
-    const value = this.#seal([attempt, this.#parts.wallMs() + attemptMs])
+    const value = this.#seal([attempt, this.#dependencies.wallMs() + attemptMs])
     // Use SameSite=Lax: the browser would not send a Strict cookie when the identity provider redirects it back.
     const headers = [setCookie(stem + attempt.state, value, attemptMs, 'Lax')]
     let length = headers[0]!.length
@@ -100,7 +101,7 @@ export class Cookies {
     const [text = '', signature = ''] = valuesOf(header).get(name)?.split('.') ?? []
     if (!this.#isSigned(text, signature)) return undefined
     const [attempt, expiresAtMs] = JSON.parse(Buffer.from(text, 'base64url').toString()) as [Attempt, number]
-    return this.#parts.wallMs() < expiresAtMs ? { attempt, removal: removalOf(name) } : undefined
+    return this.#dependencies.wallMs() < expiresAtMs ? { attempt, removal: removalOf(name) } : undefined
   }
 
   #verify (value: string, origin: Origin): CookieLogin | undefined {
@@ -109,17 +110,17 @@ export class Cookies {
     if (claims === undefined) return undefined
     const [principal, mechanism, expiresAtMs] = claims
     const caller = callerOf(origin, principal, mechanism)
-    const isValid = this.#isSigned(text, signature, caller) && this.#parts.wallMs() < expiresAtMs
+    const isValid = this.#isSigned(text, signature, caller) && this.#dependencies.wallMs() < expiresAtMs
     return isValid ? { caller, expiresAtMs } : undefined
   }
 
   #seal (content: unknown, caller?: Caller): string {
     const text = Buffer.from(JSON.stringify(content)).toString('base64url')
-    return `${text}.${this.#sign(this.#parts.secrets()[0]!, text, caller)}`
+    return `${text}.${this.#sign(this.#dependencies.secrets()[0]!, text, caller)}`
   }
 
   #isSigned (text: string, signature: string, caller?: Caller): boolean {
-    return this.#parts.secrets()
+    return this.#dependencies.secrets()
       .some(secret => isSameKey(Buffer.from(this.#sign(secret, text, caller)), Buffer.from(signature)))
   }
 
@@ -130,10 +131,10 @@ export class Cookies {
   #sign (secret: Uint8Array, text: string, caller: Caller | undefined): string {
     const key = hmac('SCRAM-SHA-256', secret, 'ringmq cookie key')
     const signed = JSON.stringify([
-      this.#parts.clusterId,
+      this.#dependencies.clusterId,
       caller?.listener,
       text,
-      caller && this.#parts.stampOf(caller)
+      caller && this.#dependencies.stampOf(caller)
     ])
     return Buffer.from(hmac('SCRAM-SHA-256', key, signed)).toString('base64url')
   }

@@ -1,5 +1,5 @@
 /** Streams requests to the console's process, and its responses back. Neither is ever held in memory as a whole. */
-import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
+import type { Agent, IncomingMessage, OutgoingHttpHeaders } from 'node:http'
 import net from 'node:net'
 import {
   bodyBytesMax,
@@ -48,7 +48,7 @@ const unreachable: Problem = {
 export class Forwarder {
   readonly #socket: LocalSocket
   /** Pools connections to the console. Only this side closes idle ones, so a request never races with a close. */
-  readonly #agent: http.Agent
+  readonly #agent: Agent
 
   constructor (socket: LocalSocket) {
     this.#socket = socket

@@ -38,7 +38,7 @@ const openMax = 64
 /** The length limit for the page to show after sign-in. Its path goes in a cookie; nginx defaults to 4 KiB headers. */
 const nextLengthMax = 1500
 
-export interface SignInParts {
+export interface SignInDependencies {
   readonly settings: ProviderSettings
   readonly files: SecurityFiles
   readonly logins: Logins
@@ -59,14 +59,14 @@ interface Redirect {
 type Outcome = 'expired' | 'denied' | 'rejected' | 'unavailable'
 
 export class SignIn {
-  readonly #parts: SignInParts
+  readonly #dependencies: SignInDependencies
   readonly #isSecure: boolean
   #provider: Promise<IdentityProvider> | undefined
   #openCount = 0
 
-  constructor (parts: SignInParts) {
-    this.#parts = parts
-    this.#isSecure = parts.settings.httpPublicUrl.startsWith('https:')
+  constructor (dependencies: SignInDependencies) {
+    this.#dependencies = dependencies
+    this.#isSecure = dependencies.settings.httpPublicUrl.startsWith('https:')
   }
 
   /** Serves the start of a sign-in, and the provider's callback. */
@@ -92,7 +92,7 @@ export class SignIn {
     try {
       const location = await (await this.#discover()).authorizationUrl(attempt)
       const { cookie } = exchange.request.headers
-      return { location, cookies: this.#parts.cookies.keepAttempt(cookie, attempt, this.#isSecure) }
+      return { location, cookies: this.#dependencies.cookies.keepAttempt(cookie, attempt, this.#isSecure) }
     } catch (error) {
       await this.#decide(exchange, { ...failureOf(error), isTemporary: true })
       return this.#back(attempt.next, [], 'unavailable')
@@ -100,7 +100,7 @@ export class SignIn {
   }
 
   async #finish (exchange: HttpExchange, query: URLSearchParams): Promise<Redirect> {
-    const { cookies } = this.#parts
+    const { cookies } = this.#dependencies
     const kept = cookies.takeAttempt<Attempt>(exchange.request.headers.cookie, query.get('state') ?? '', this.#isSecure)
     if (kept === undefined) {
       await this.#decide(exchange, { failure: 'the state belongs to no recent sign-in of this browser' })
@@ -121,17 +121,17 @@ export class SignIn {
 
   async #decide ({ stream }: HttpExchange, found: Parameters<Logins['bySignIn']>[1]): ReturnType<Logins['bySignIn']> {
     const { connection, listener } = stream.client
-    return await this.#parts.logins.bySignIn(originOf(connection, listener.name), found)
+    return await this.#dependencies.logins.bySignIn(originOf(connection, listener.name), found)
   }
 
   #back (next: string, cookies: readonly string[], outcome?: Outcome): Redirect {
     const fragment = outcome === undefined ? '' : `#sign-in-${outcome}`
-    return { location: this.#parts.settings.httpPublicUrl + next + fragment, cookies }
+    return { location: this.#dependencies.settings.httpPublicUrl + next + fragment, cookies }
   }
 
   /** Refetches the provider's metadata, to pick up new keys at once and avoid sending browsers to a dead provider. */
   async #discover (): Promise<IdentityProvider> {
-    const { settings, files: { current: { providerAccess } } } = this.#parts
+    const { settings, files: { current: { providerAccess } } } = this.#dependencies
     if (providerAccess === undefined) throw new ProviderDown('the provider has not accepted this broker as its client')
     return await (this.#provider ??= IdentityProvider.discover(settings, providerAccess).finally(() => {
       realTimers.setTimeout(() => (this.#provider = undefined), discoveryMs).unref()

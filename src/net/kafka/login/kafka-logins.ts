@@ -2,25 +2,25 @@
 import { ConnectionMemory, RequestMemory } from '../../login/request-memory.ts'
 import type { FrameMemory, FramePool } from '../../frame-pool.ts'
 import type { SavedLogin, Session } from '../session.ts'
-import { messageBytesMax, SaslLogin, type SaslParts } from './sasl-login.ts'
-import { type StrangerLimits, Strangers } from './strangers.ts'
+import { messageBytesMax, SaslLogin, type SaslDependencies } from './sasl-login.ts'
+import { type UnauthenticatedLimits, UnauthenticatedConnections } from './unauthenticated-connections.ts'
 
-export interface KafkaLoginOptions extends Omit<SaslParts, 'strangers' | 'memory'> {
+export interface KafkaLoginOptions extends Omit<SaslDependencies, 'unauthenticated' | 'memory'> {
   readonly requestMemoryBytes: number
-  readonly limits: StrangerLimits
+  readonly limits: UnauthenticatedLimits
 }
 
 export class KafkaLogins {
-  readonly #parts: SaslParts & { readonly strangers: Strangers }
+  readonly #dependencies: SaslDependencies & { readonly unauthenticated: UnauthenticatedConnections }
 
-  constructor ({ requestMemoryBytes, limits, ...parts }: KafkaLoginOptions) {
-    const strangers = new Strangers(limits, parts.gateway, parts.metrics)
-    this.#parts = { ...parts, strangers, memory: new RequestMemory(requestMemoryBytes) }
+  constructor ({ requestMemoryBytes, limits, ...dependencies }: KafkaLoginOptions) {
+    const unauthenticated = new UnauthenticatedConnections(limits, dependencies.gateway, dependencies.metrics)
+    this.#dependencies = { ...dependencies, unauthenticated, memory: new RequestMemory(requestMemoryBytes) }
   }
 
   /** The memory for the requests of all clients that have logged in. */
   get pool (): FramePool {
-    return this.#parts.memory.whole
+    return this.#dependencies.memory.whole
   }
 
   /**
@@ -28,26 +28,26 @@ export class KafkaLogins {
    * @param saved   the login of a session that comes from another thread
    */
   open (create: (memory: FrameMemory) => Session, isFull: () => boolean, saved?: SavedLogin): Session {
-    const memory = new ConnectionMemory(this.#parts.memory.strangers)
+    const memory = new ConnectionMemory(this.#dependencies.memory.unauthenticated)
     const session = create(memory)
-    session.login = new SaslLogin(session, memory, { ...this.#parts, isFull }, saved)
+    session.login = new SaslLogin(session, memory, { ...this.#dependencies, isFull }, saved)
     return session
   }
 
   /** Opens a session for a connection that exceeds a connection limit. Only the administrator can log in on it. */
   openSurplus (create: (memory: FrameMemory) => Session): Session {
-    const memory = new ConnectionMemory(this.#parts.memory.strangers)
+    const memory = new ConnectionMemory(this.#dependencies.memory.unauthenticated)
     const session = create(memory)
     // Connections that have not logged in are normally tracked, so that one can be closed to make room. Skip that here:
     // excess connections have their own limit, and closing one makes no room for a regular client.
-    const strangers = { add: () => () => {} }
-    session.login = new SaslLogin(session, memory, { ...this.#parts, strangers, isSurplus: true })
+    const unauthenticated = { add: () => () => {} }
+    session.login = new SaslLogin(session, memory, { ...this.#dependencies, unauthenticated, isSurplus: true })
     session.connection.limitFrames(messageBytesMax)
     return session
   }
 
   /** Closes one connection that has not logged in, if there is any, so that such clients cannot fill a thread. */
   makeRoom (): boolean {
-    return this.#parts.strangers.evict()
+    return this.#dependencies.unauthenticated.evict()
   }
 }

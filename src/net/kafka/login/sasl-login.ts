@@ -10,7 +10,7 @@
  */
 import type { Clock } from '../../../base/clock.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
-import { apiIndex, type MetricRow, metrics } from '../../../runtime/metrics/metrics.ts'
+import { apiIndex, type ThreadCounters, metrics } from '../../../runtime/metrics/metrics.ts'
 import type { ResponseOf } from '../../../protocol/api.ts'
 import { apiVersions } from '../../../protocol/apis/api-versions.ts'
 import { saslAuthenticate } from '../../../protocol/apis/sasl-authenticate.ts'
@@ -26,12 +26,12 @@ import type { Accepted, Conversation, Logins, SaslStep } from '../../login/login
 import type { ConnectionMemory, RequestMemory } from '../../login/request-memory.ts'
 import { surplusReason } from '../../login/verdict.ts'
 import { Exchange, type SavedLogin, type Session, type SessionLogin } from '../session.ts'
-import type { Strangers } from './strangers.ts'
+import type { UnauthenticatedConnections } from './unauthenticated-connections.ts'
 
 /** The maximum size of a SASL message. It fits an OAuth token that lists many groups. */
 export const messageBytesMax = 64 * 1024
 /** The request limit before login, so that unread responses cannot pile up. Logging in takes up to 5 requests. */
-const strangerRequestsMax = 8
+const requestsBeforeLoginMax = 8
 /** The longest lifetime of an expiring login. More would overflow clients' timers, causing an immediate re-login. */
 const lifetimeMsMax = 2 ** 31 - 1
 /** Every rejection has this text, so that it does not tell which users exist. */
@@ -42,17 +42,17 @@ const noBytes = new Uint8Array(0)
 
 type Answer = Exclude<SaslStep, { kind: 'unavailable' }>
 
-export interface SaslParts {
+export interface SaslDependencies {
   readonly logins: Logins
   readonly gateway: Gateway
-  readonly strangers: Pick<Strangers, 'add'>
+  readonly unauthenticated: Pick<UnauthenticatedConnections, 'add'>
   /** Whether this connection exceeds the thread's connection limit, or a quota of the client's IP address. */
   readonly isSurplus?: boolean
   /** Whether other clients have used up the broker's connection limit while this one was logging in. */
   readonly isFull?: () => boolean
   readonly memory: RequestMemory
   readonly clock: Clock
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   /** The longest time between two SASL logins of a connection, or Infinity. */
   readonly reauthMs: number
 }
@@ -68,14 +68,14 @@ const retriesCutLogin = ({ takesHints, clientId }: Session): boolean =>
 export class SaslLogin implements SessionLogin {
   readonly #session: Session
   readonly #memory: ConnectionMemory
-  readonly #parts: SaslParts
+  readonly #dependencies: SaslDependencies
   /** Who the client is if it skips SASL, for example the user in its certificate. Undefined if SASL is required. */
   readonly #implied: Caller | undefined
   /** Everything that the connection must undo when it closes. */
   readonly #cleanups: Array<() => void> = []
-  #leaveStrangers: (() => void) | undefined
+  #untrack: (() => void) | undefined
   #isLoggedIn = false
-  #strangerRequests = 0
+  #requestsBeforeLogin = 0
   /** Takes the client's next message; undefined outside of a SASL exchange. */
   #conversation: Conversation | undefined
   /** Whether the client used SaslHandshake version 0, in which case its SASL messages have no Kafka header. */
@@ -91,16 +91,16 @@ export class SaslLogin implements SessionLogin {
    * @param memory the connection's request memory, at first from the pool for clients that have not logged in
    * @param saved   the login of a session that comes from another thread, and already has its caller
    */
-  constructor (session: Session, memory: ConnectionMemory, parts: SaslParts, saved?: SavedLogin) {
+  constructor (session: Session, memory: ConnectionMemory, dependencies: SaslDependencies, saved?: SavedLogin) {
     const { connection, listener } = session
     this.#session = session
     this.#memory = memory
-    this.#parts = parts
+    this.#dependencies = dependencies
     if (saved !== undefined) {
       this.#restore(saved)
       return
     }
-    const caller = parts.logins.identify(connection, listener)
+    const caller = dependencies.logins.identify(connection, listener)
     if (caller.mechanism !== 'none' || listener.login !== 'required') {
       // This client needs no SASL login, so its first request may already be large. Let it use its user's memory pool
       // now, instead of the pool for clients that have not logged in.
@@ -108,7 +108,7 @@ export class SaslLogin implements SessionLogin {
       this.#lendAs(caller)
     } else {
       connection.limitFrames(messageBytesMax)
-      this.#leaveStrangers = parts.strangers.add(caller.host, connection)
+      this.#untrack = dependencies.unauthenticated.add(caller.host, connection)
     }
   }
 
@@ -117,7 +117,7 @@ export class SaslLogin implements SessionLogin {
     if (this.#isBare) return this.#check(bytes.subarray(start, end), step => this.#sendBare(step))
     if (end - start < 2) throw new ProtocolError(`a frame of ${end - start} bytes`)
     const key = bytes[start]! << 8 | bytes[start + 1]!
-    if (this.#leaveStrangers !== undefined && ++this.#strangerRequests > strangerRequestsMax) {
+    if (this.#untrack !== undefined && ++this.#requestsBeforeLogin > requestsBeforeLoginMax) {
       return this.#close('the client sent too many requests before its login')
     }
     if (key === saslHandshake.key || key === saslAuthenticate.key) return this.#handle(new Reader(bytes, start, end))
@@ -127,10 +127,13 @@ export class SaslLogin implements SessionLogin {
     }
     if (key === apiVersions.key) return undefined
     if (this.#implied === undefined || this.#conversation !== undefined) {
-      this.#parts.gateway.audit.login(this.#session.caller, { mechanism: 'none', failure: 'a request without a login' })
+      this.#dependencies.gateway.audit.login(this.#session.caller, {
+        mechanism: 'none',
+        failure: 'a request without a login'
+      })
       return this.#close('the client did not log in; configure SASL in it (security.protocol=SASL_SSL)')
     }
-    if (!this.#parts.logins.isReady && this.#implied.principal !== adminPrincipal) {
+    if (!this.#dependencies.logins.isReady && this.#implied.principal !== adminPrincipal) {
       return this.#close('the broker has not reached the controller since its start')
     }
     return this.#admitOrClose(this.#implied) ? undefined : false
@@ -143,17 +146,17 @@ export class SaslLogin implements SessionLogin {
 
   save (): SavedLogin | undefined {
     if (!this.#isLoggedIn || this.#conversation !== undefined) return undefined
-    return { expiresAt: this.#expiresAt, epoch: this.#parts.logins.epochOf(this.#session.caller) }
+    return { expiresAt: this.#expiresAt, epoch: this.#dependencies.logins.epochOf(this.#session.caller) }
   }
 
   endDeadline (): void {
-    this.#leaveStrangers?.()
+    this.#untrack?.()
   }
 
   restartDeadline (extraMs: number): void {
-    if (this.#leaveStrangers === undefined) return
-    this.#leaveStrangers()
-    this.#leaveStrangers = this.#parts.strangers.add(this.#session.caller.host, this.#session.connection, extraMs)
+    if (this.#untrack === undefined) return
+    this.#untrack()
+    this.#untrack = this.#dependencies.unauthenticated.add(this.#session.caller.host, this.#session.connection, extraMs)
   }
 
   closed (): void {
@@ -163,7 +166,9 @@ export class SaslLogin implements SessionLogin {
 
   get #remainingMs (): number {
     // Read the clock, because the cached `gateway.now` can be seconds old on an idle thread.
-    return this.#expiresAt === Infinity ? Infinity : Math.floor(this.#expiresAt - this.#parts.clock.monotonicMs())
+    return this.#expiresAt === Infinity
+      ? Infinity
+      : Math.floor(this.#expiresAt - this.#dependencies.clock.monotonicMs())
   }
 
   // ---- SASL
@@ -172,10 +177,10 @@ export class SaslLogin implements SessionLogin {
     const { api, apiKey, apiVersion, codec, correlationId, clientId } = readRequestHeader(frame)
     if (codec === undefined) throw new ProtocolError(`version ${apiVersion} of ${api!.name} is not known`)
     const request = readRequest(frame, codec)
-    const exchange = new Exchange(this.#session, api!, apiVersion, correlationId, this.#parts.gateway.now)
+    const exchange = new Exchange(this.#session, api!, apiVersion, correlationId, this.#dependencies.gateway.now)
     this.#session.clientId = clientId
     this.#session.begin(exchange)
-    this.#parts.metrics.add(metrics.requests, 1, apiIndex(apiKey))
+    this.#dependencies.metrics.add(metrics.requests, 1, apiIndex(apiKey))
     if (api === saslHandshake) return this.#handshake(exchange, request.mechanism)
     if (this.#conversation !== undefined) return this.#check(request.authBytes, step => this.#respond(exchange, step))
     const mustLogIn = this.#implied === undefined && !this.#isLoggedIn
@@ -200,12 +205,15 @@ export class SaslLogin implements SessionLogin {
       return this.#close('the client began a second login that does not renew its first')
     }
     if (this.#isSurplus && !retriesCutLogin(this.#session)) {
-      this.#parts.gateway.audit.login(caller, { mechanism, failure: surplusReason })
+      this.#dependencies.gateway.audit.login(caller, { mechanism, failure: surplusReason })
       this.#session.connection.destroy(surplusReason)
       return false
     }
     const principal = this.#isLoggedIn ? caller.principal : undefined
-    this.#conversation = this.#parts.logins.converse(caller, mechanism, { principal, isSurplus: this.#parts.isSurplus })
+    this.#conversation = this.#dependencies.logins.converse(caller, mechanism, {
+      principal,
+      isSurplus: this.#dependencies.isSurplus
+    })
     this.#isBare = exchange.version === 0
     respond(ErrorCode.NONE)
     return true
@@ -222,7 +230,7 @@ export class SaslLogin implements SessionLogin {
       const shortage = step.kind === 'accepted' ? this.#accept(step) : undefined
       // The login is valid, but there are too many connections. Most clients are just disconnected. KafkaJS would take
       // that for a wrong password and give up, so it gets the successful response first.
-      if (shortage !== undefined && (this.#parts.isSurplus === true || retriesCutLogin(this.#session))) {
+      if (shortage !== undefined && (this.#dependencies.isSurplus === true || retriesCutLogin(this.#session))) {
         return connection.destroy(shortage)
       }
       send(step)
@@ -233,7 +241,7 @@ export class SaslLogin implements SessionLogin {
       this.#isChecking = false
       // Resuming runs the requests that waited for the login. Do that inside the gateway actor, not in this promise, so
       // that the actor runtime handles any exception.
-      this.#parts.gateway.flushAtTurnEnd({ flush: () => connection.resume() })
+      this.#dependencies.gateway.flushAtTurnEnd({ flush: () => connection.resume() })
     }).catch((error: Error) => connection.destroy(`the login could not be completed: ${error.name}`))
     return true
   }
@@ -266,26 +274,28 @@ export class SaslLogin implements SessionLogin {
   /** Restores the login of a connection from another thread, unless its user was revoked during the move. */
   #restore ({ expiresAt, epoch }: SavedLogin): void {
     const { caller, connection } = this.#session
-    if (epoch !== this.#parts.logins.epochOf(caller)) return connection.destroy('the user was deleted or disconnected')
+    if (epoch !== this.#dependencies.logins.epochOf(caller)) {
+      return connection.destroy('the user was deleted or disconnected')
+    }
     this.#expiresAt = expiresAt
     this.#lendAs(caller)
     this.#admitOrClose(caller)
   }
 
   #accept ({ caller, expiresAtMs }: Accepted): string | undefined {
-    const { clock, reauthMs } = this.#parts
+    const { clock, reauthMs } = this.#dependencies
     const lifetimeMs = Math.min(reauthMs, expiresAtMs - clock.wallMs())
     this.#expiresAt = lifetimeMs === Infinity ? Infinity : clock.monotonicMs() + Math.min(lifetimeMs, lifetimeMsMax)
     if (this.#isLoggedIn) return undefined
     const isSurplus = this.#isSurplus
-    this.#leaveStrangers?.()
-    this.#leaveStrangers = undefined
+    this.#untrack?.()
+    this.#untrack = undefined
     this.#lendAs(caller)
     return this.#admit(caller, isSurplus)
   }
 
   get #isSurplus (): boolean {
-    return this.#parts.isSurplus ?? (this.#leaveStrangers !== undefined && this.#parts.isFull!())
+    return this.#dependencies.isSurplus ?? (this.#untrack !== undefined && this.#dependencies.isFull!())
   }
 
   /**
@@ -293,7 +303,7 @@ export class SaslLogin implements SessionLogin {
    * because in the security mode `migrate` every client may still be anonymous.
    */
   #lendAs ({ principal, mechanism }: Caller): void {
-    const { memory } = this.#parts
+    const { memory } = this.#dependencies
     this.#memory.pool = mechanism === 'none' ? memory.whole : memory.join(principal)
     if (mechanism !== 'none') this.#cleanups.push(() => memory.leave(principal))
   }
@@ -308,7 +318,7 @@ export class SaslLogin implements SessionLogin {
   /** Marks the connection as logged in. If it exceeds a connection limit, returns the reason for closing it. */
   #admit (caller: Caller, isSurplus: boolean): string | undefined {
     const { connection, listener, throttle } = this.#session
-    const { logins, gateway: { audit } } = this.#parts
+    const { logins, gateway: { audit } } = this.#dependencies
     this.#session.caller = caller
     this.#isLoggedIn = true
     this.#cleanups.push(logins.watch(caller, reason => connection.destroy(reason)))

@@ -16,7 +16,7 @@
  */
 import type { ListenerConfig } from '../../../config/listeners.ts'
 import type { ActorId } from '../../../base/ids.ts'
-import { type MetricRow, metrics } from '../../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics } from '../../../runtime/metrics/metrics.ts'
 import type { ClientSockets } from '../../client-socket.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import { handleOf, type RawHandle } from '../../socket-internals.ts'
@@ -57,26 +57,26 @@ export interface Parcel {
   readonly session: MovedSession
 }
 
-export interface MoveParts {
+export interface MoveDependencies {
   readonly gateway: Gateway
   readonly sockets: ClientSockets
-  readonly metrics: MetricRow
+  readonly metrics: ThreadCounters
   /** Starts the session of a connection that has arrived. */
   adopt(handle: RawHandle, parcel: Parcel): void
 }
 
 export class ConnectionMoves {
   readonly #options: MoveOptions
-  readonly #parts: MoveParts
+  readonly #dependencies: MoveDependencies
   /** The sessions that are moving away from this thread, each with a function that ends its move. */
   readonly #departures = new Map<Session, () => void>()
   readonly #reservations = new Set<MovePort>()
   #guests = 0
   #isStopped = false
 
-  constructor (options: MoveOptions, parts: MoveParts) {
+  constructor (options: MoveOptions, dependencies: MoveDependencies) {
     this.#options = options
-    this.#parts = parts
+    this.#dependencies = dependencies
   }
 
   /** The number of connections that were accepted by another thread and have moved to this one. */
@@ -86,7 +86,7 @@ export class ConnectionMoves {
 
   /** Tracks a session's requests to find its best thread. Pass `itinerary` if the session has just moved here. */
   watch (session: Session, itinerary: Itinerary = itineraryFrom(this.#options.thread)): void {
-    session.affinity = new Affinity(itinerary, this.#options.threadOf, this.#parts.gateway.now)
+    session.affinity = new Affinity(itinerary, this.#options.threadOf, this.#dependencies.gateway.now)
     if (itinerary.home !== this.#options.thread) this.#guests++
   }
 
@@ -107,12 +107,18 @@ export class ConnectionMoves {
   /** Moves the session to another thread if the load allows. `wanted` is the result of {@link Affinity.choose}. */
   consider (session: Session, wanted: number): void {
     if (this.#isStopped || this.#departures.size === departuresMax || this.#departures.has(session)) return
-    const to = destinationOf(this.#options.load, session.affinity!, wanted, this.#options, this.#parts.gateway.now)
+    const to = destinationOf(
+      this.#options.load,
+      session.affinity!,
+      wanted,
+      this.#options,
+      this.#dependencies.gateway.now
+    )
     if (to !== undefined) this.#depart(session, to)
   }
 
   #depart (session: Session, to: number): void {
-    const { gateway, sockets } = this.#parts
+    const { gateway, sockets } = this.#dependencies
     const name = this.#options.nameSocket(session.connection.descriptor)
     if (name === undefined) return
     const port = this.#options.openPort(to)
@@ -145,7 +151,7 @@ export class ConnectionMoves {
   }
 
   #send (session: Session, port: MovePort): void {
-    const moved = saveSession(session, this.#parts.gateway)
+    const moved = saveSession(session, this.#dependencies.gateway)
     if (moved === undefined) return
     session.connection.transfer(unread => port.postMessage({ unread, session: moved } satisfies Parcel))
   }
@@ -154,7 +160,7 @@ export class ConnectionMoves {
 
   /** Prepares to take over a client connection from another thread, or declines by closing the message port. */
   reserve (port: MovePort): void {
-    const { gateway } = this.#parts
+    const { gateway } = this.#dependencies
     if (this.#isStopped || !gateway.isReady || gateway.logins?.isReady === false) return port.close()
     this.#reservations.add(port)
     port.once('close', () => this.#reservations.delete(port))
@@ -173,8 +179,8 @@ export class ConnectionMoves {
     port.once('message', (parcel: Parcel) => {
       isAdopted = true
       this.#reservations.delete(port)
-      this.#parts.metrics.add(metrics.connectionMoves)
-      this.#parts.adopt(handle, parcel)
+      this.#dependencies.metrics.add(metrics.connectionMoves)
+      this.#dependencies.adopt(handle, parcel)
     })
     port.postMessage('reserved')
   }

@@ -5,15 +5,15 @@ interface InTopic {
 }
 
 /** Groups results by topic. Topics are in order of first occurrence, and partitions keep their order. */
-export function byTopic<Result extends InTopic, Row> (
+export function byTopic<Result extends InTopic, Entry> (
   results: readonly Result[],
-  row: (result: Result) => Row
-): Array<{ name: string, partitions: Row[] }> {
-  const topics = new Map<string, Row[]>()
+  entry: (result: Result) => Entry
+): Array<{ name: string, partitions: Entry[] }> {
+  const topics = new Map<string, Entry[]>()
   for (const result of results) {
-    const rows = topics.get(result.topic)
-    if (rows === undefined) topics.set(result.topic, [row(result)])
-    else rows.push(row(result))
+    const entries = topics.get(result.topic)
+    if (entries === undefined) topics.set(result.topic, [entry(result)])
+    else entries.push(entry(result))
   }
   return [...topics].map(([name, partitions]) => ({ name, partitions }))
 }
@@ -23,7 +23,7 @@ interface Failed {
   readonly errorMessage: string | null
 }
 
-export function errorRow (
+export function errorEntry (
   { partition, errorCode, errorMessage }: InTopic & Failed
 ): Failed & { readonly index: number } {
   return { index: partition, errorCode, errorMessage }

@@ -33,15 +33,15 @@ export const nameOrId = (subject: NamedTopic, context: RequestContext): string =
   topic.nameOf(subject, context) ?? subject.topicId!
 
 /** Returns a response's per-topic results with the topic names filled in, because some responses have only ids. */
-export const topicRows = (
+export const topicEntries = (
   { topics }: { readonly topics: ReadonlyArray<NamedTopic & Outcome> },
   context: RequestContext
-): Array<Outcome & { name: string }> => topics.map(row => ({ ...row, name: nameOrId(row, context) }))
+): Array<Outcome & { name: string }> => topics.map(entry => ({ ...entry, name: nameOrId(entry, context) }))
 
-/** Logs a request's changes for audit. Pass `rowsOf` if the response has a separate result for each change. */
+/** Logs a request's changes for audit. Pass `entriesOf` if the response has a separate result for each change. */
 export function audited<Name extends ApiName> (
   changesOf: (request: Request<Name>, context: RequestContext) => readonly Change[],
-  rowsOf?: (
+  entriesOf?: (
     response: Response<Name>,
     context: RequestContext,
     changes: readonly Change[]
@@ -55,10 +55,10 @@ export function audited<Name extends ApiName> (
       exchange.outlivesClient = true
       exchange.amend((response: Response<Name>) => {
         const errors = new Map<string | null | undefined, number>()
-        const rows = rowsOf?.(response, context, changes) ?? []
-        for (const row of rows) errors.set(row.name, errors.get(row.name) || errorOf(row))
+        const entries = entriesOf?.(response, context, changes) ?? []
+        for (const entry of entries) errors.set(entry.name, errors.get(entry.name) || errorOf(entry))
         // A topic without partitions changes nothing, and a request could fill the log with such topics.
-        const changed = new Set(rows.filter(({ partitions }) => partitions?.length !== 0).map(({ name }) => name))
+        const changed = new Set(entries.filter(({ partitions }) => partitions?.length !== 0).map(({ name }) => name))
         for (const { name, ...change } of changes) {
           const errorCode = (response as Pick<Outcome, 'errorCode'>).errorCode || errors.get(name)
           if (errorCode === ErrorCode.NONE && !changed.has(name)) continue

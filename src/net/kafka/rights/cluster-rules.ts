@@ -4,7 +4,7 @@ import { noCut } from '../../../protocol/domain/cut-steps.ts'
 import { withClusterOperations } from './authorized-operations.ts'
 import { audited, type Change, changeOf } from './changes.ts'
 import { cluster, depending, needs, topic } from './needs.ts'
-import { deniedTopics } from './partition-rows.ts'
+import { deniedTopics } from './partition-entries.ts'
 import { amended, chain, type Request, type Rules, whole } from './rule.ts'
 
 const { Alter, Describe, DescribeConfigs, AlterConfigs, ClusterAction } = Operation

@@ -6,7 +6,7 @@ import { isRate } from '../../../config/replication-rates.ts'
 import { rootLogger } from '../requests/admin/broker-loggers.ts'
 import { configOperations, configResource } from '../requests/admin/config-resources.ts'
 import { audited, type Change } from './changes.ts'
-import { mayClaim, withClaimOwner } from './claim-rules.ts'
+import { maySetSource, withRetryOwner } from './retry-source-rules.ts'
 import { both, cluster, depending, group, named, type Need, needs, shows, topic } from './needs.ts'
 import { amended, chain, each, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -44,13 +44,14 @@ const isTopic = ({ resourceType }: Configured): boolean => resourceType === conf
 
 const alters = both<Configured, Altered>(
   configures(AlterConfigs),
-  (exchange, one, context) => isTopic(one) ? mayClaim(exchange, { ...one, name: one.resourceName }, context) : undefined
+  (exchange, one, context) =>
+    isTopic(one) ? maySetSource(exchange, { ...one, name: one.resourceName }, context) : undefined
 )
 
-function ownsClaims<Name extends 'alterConfigs' | 'incrementalAlterConfigs'> (): Rule<Name> {
+function recordsRetryOwners<Name extends 'alterConfigs' | 'incrementalAlterConfigs'> (): Rule<Name> {
   return next => (exchange, request, context) => {
     const resources = (request as Request<'alterConfigs'>).resources.map(one =>
-      isTopic(one) ? { ...one, configs: withClaimOwner(exchange, one.resourceName, one.configs, context) } : one
+      isTopic(one) ? { ...one, configs: withRetryOwner(exchange, one.resourceName, one.configs, context) } : one
     )
     return next(exchange, { ...request, resources }, context)
   }
@@ -64,14 +65,14 @@ function hideUnsuitedTopic<Answer extends Response<'alterConfigs'>> (
   exchange: Exchange,
   context: RequestContext
 ): Answer {
-  const resources = response.resources.map(row => {
+  const resources = response.resources.map(entry => {
     const [, name, more = 0] =
-      /^the defaults do not suit topic ([^ :]+)(?: and (\d+) more)?:/.exec(row.errorMessage ?? '') ?? []
-    if (name === undefined || showsTopic(exchange, { name }, context)) return row
+      /^the defaults do not suit topic ([^ :]+)(?: and (\d+) more)?:/.exec(entry.errorMessage ?? '') ?? []
+    if (name === undefined || showsTopic(exchange, { name }, context)) return entry
     const errorMessage = `the defaults do not suit ${
       Number(more) + 1
     } of the topics; a user who may describe all topics is told which`
-    return { ...row, errorMessage }
+    return { ...entry, errorMessage }
   })
   return { ...response, resources }
 }
@@ -110,7 +111,8 @@ const changesOf = (resources: readonly Altered[], detailOf: (configs: readonly S
 
 const outcomesOf = (
   { resources }: { readonly resources: ReadonlyArray<Configured & { errorCode: number }> }
-): Array<{ name: string, errorCode: number }> => resources.map(row => ({ name: textOf(row), errorCode: row.errorCode }))
+): Array<{ name: string, errorCode: number }> =>
+  resources.map(entry => ({ name: textOf(entry), errorCode: entry.errorCode }))
 
 type ConfigApi = 'describeConfigs' | 'alterConfigs' | 'incrementalAlterConfigs' | 'listConfigResources'
 
@@ -125,13 +127,13 @@ export const configRules: Rules<ConfigApi> = {
     each('resources', 'resources', alters, (resource, denial) => ({ ...resource, ...denial })),
     audited(({ resources }) => changesOf(resources, replacementText), outcomesOf),
     amended<'alterConfigs'>(hideUnsuitedTopic),
-    ownsClaims()
+    recordsRetryOwners()
   ),
   incrementalAlterConfigs: chain(
     each('resources', 'resources', alters, (resource, denial) => ({ ...resource, ...denial })),
     audited(({ resources }) => changesOf(resources, operationsText), outcomesOf),
     amended<'incrementalAlterConfigs'>(hideUnsuitedTopic),
-    ownsClaims()
+    recordsRetryOwners()
   ),
   listConfigResources: whole(needs(DescribeConfigs, cluster), denial => ({ ...denial, configResources: [] }))
 }

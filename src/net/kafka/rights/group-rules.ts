@@ -5,7 +5,7 @@ import { distinctGroups } from '../requests/groups/groups.ts'
 import { checkSubscription } from '../requests/groups/members.ts'
 import type { Exchange } from '../session.ts'
 import { allowedOperations } from './authorized-operations.ts'
-import { audited, changeOf, nameOrId, routine, topicRows } from './changes.ts'
+import { audited, changeOf, nameOrId, routine, topicEntries } from './changes.ts'
 import {
   both,
   cluster,
@@ -19,7 +19,7 @@ import {
   topic,
   transaction
 } from './needs.ts'
-import { deniedTopic, deniedTopics, eachTopic, type RequestedTopic } from './partition-rows.ts'
+import { deniedTopic, deniedTopics, eachTopic, type RequestedTopic } from './partition-entries.ts'
 import {
   amended,
   branch,
@@ -63,7 +63,7 @@ type FetchedTopic = NonNullable<Response<'offsetFetch'>['topics']>[number]
 /** The topics whose offsets the client may fetch. `complete` adds errors for the others, or filters them out. */
 interface CheckedTopics<Topic> {
   readonly topics: Topic[] | null
-  complete(rows: readonly FetchedTopic[]): readonly FetchedTopic[]
+  complete(entries: readonly FetchedTopic[]): readonly FetchedTopic[]
 }
 
 /** @param topics  null for all topics in which the group has offsets */
@@ -72,9 +72,11 @@ function checkTopics<Topic extends RequestedTopic> (
   topics: Topic[] | null,
   context: RequestContext
 ): CheckedTopics<Topic> {
-  if (topics === null) return { topics, complete: rows => rows.filter(row => showsTopic(exchange, row, context)) }
+  if (topics === null) {
+    return { topics, complete: entries => entries.filter(entry => showsTopic(exchange, entry, context)) }
+  }
   const sifted = sift<Topic>(exchange, topics, describesTopic, context)
-  return { topics: sifted?.allowed ?? topics, complete: rows => sifted?.merge(rows, deniedOffsets) ?? rows }
+  return { topics: sifted?.allowed ?? topics, complete: entries => sifted?.merge(entries, deniedOffsets) ?? entries }
 }
 
 /** The rule for OffsetFetch up to version 7. Version 1 has no group-level error, so each partition gets the denial. */
@@ -101,7 +103,10 @@ const fetchesGroups: Rule<'offsetFetch'> = chain(
       ])
     )
     exchange.amend(({ groups }: Response<'offsetFetch'>) => ({
-      groups: groups!.map(row => ({ ...row, topics: checked.get(row.groupId)!.complete(row.topics as FetchedTopic[]) }))
+      groups: groups!.map(entry => ({
+        ...entry,
+        topics: checked.get(entry.groupId)!.complete(entry.topics as FetchedTopic[])
+      }))
     }))
     const groups = Array.from(checked, ([groupId, { topics }]) => ({
       groupId,
@@ -124,7 +129,7 @@ const auditedReset: Rule<'offsetCommit'> = branch(
         const offsets = entry.partitions.map(({ index, committedOffset }) => `${index} to ${committedOffset}`)
         return routine({ ...changeOf(group, groupId, `set offsets in ${name}: ${offsets.join(', ')}`), name })
       }),
-    topicRows
+    topicEntries
   )
 )
 
@@ -148,7 +153,7 @@ const joinsGroup = both(
 )
 
 type Assignment = { readonly topicPartitions: ReadonlyArray<{ readonly topicName: string }> }
-interface GroupRow {
+interface GroupEntry {
   readonly groupId: string
   readonly members?:
     ReadonlyArray<{ readonly assignment: Assignment, readonly targetAssignment?: Assignment }> |
@@ -160,19 +165,22 @@ const describesNamedGroup = needs(Describe, named(group, itself))
 const deniedGroup = (groupId: string, denial: Denial): Denial & { groupId: string } => ({ groupId, ...denial })
 
 /** As in Kafka, a group is not described at all if it is assigned a topic that the client may not see. */
-function shownGroups<Row extends GroupRow> (
-  { groups }: { readonly groups: readonly Row[] },
+function shownGroups<Entry extends GroupEntry> (
+  { groups }: { readonly groups: readonly Entry[] },
   exchange: Exchange,
   context: RequestContext
-): { groups: Array<Row | ReturnType<typeof deniedGroup>> } {
+): { groups: Array<Entry | ReturnType<typeof deniedGroup>> } {
   const isShown = (assignment?: Assignment): boolean =>
     assignment?.topicPartitions.every(({ topicName: name }) => showsTopic(exchange, { name }, context)) ?? true
   return {
-    groups: groups.map(row =>
-      row.members?.every(({ assignment, targetAssignment }) => isShown(assignment) && isShown(targetAssignment)) ===
+    groups: groups.map(entry =>
+      entry.members?.every(({ assignment, targetAssignment }) => isShown(assignment) && isShown(targetAssignment)) ===
         false
-        ? deniedGroup(row.groupId, denialOf(Describe, topic))
-        : { ...row, authorizedOperations: allowedOperations(row.authorizedOperations, group, row, exchange, context) }
+        ? deniedGroup(entry.groupId, denialOf(Describe, topic))
+        : {
+          ...entry,
+          authorizedOperations: allowedOperations(entry.authorizedOperations, group, entry, exchange, context)
+        }
     )
   }
 }
@@ -241,15 +249,15 @@ export const groupRules: Rules<GroupApi> = {
       members: []
     })),
     amended(({ groups }, exchange, context) => ({
-      groups: groups.map(row => ({
-        ...row,
-        authorizedOperations: allowedOperations(row.authorizedOperations, group, row, exchange, context)
+      groups: groups.map(entry => ({
+        ...entry,
+        authorizedOperations: allowedOperations(entry.authorizedOperations, group, entry, exchange, context)
       }))
     }))
   ),
   listGroups: listing(
     'groups',
-    (exchange, row, context) => showsAllGroups(exchange, row, context) || showsGroup(exchange, row, context)
+    (exchange, entry, context) => showsAllGroups(exchange, entry, context) || showsGroup(exchange, entry, context)
   ),
   deleteGroups: chain(
     each('groupNames', 'results', needs(Delete, named(group, itself)), deniedGroup),

@@ -3,7 +3,7 @@ import { Operation } from '../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { ReleaseStep } from '../../../protocol/apis/ordered-release.ts'
 import type { RequestContext } from '../request-context.ts'
-import { audited, type Change, changeOf, nameOrId, routine, topicRows } from './changes.ts'
+import { audited, type Change, changeOf, nameOrId, routine, topicEntries } from './changes.ts'
 import {
   both,
   cluster,
@@ -17,7 +17,7 @@ import {
   transaction,
   unless
 } from './needs.ts'
-import { deniedTopic, deniedTopics, eachTopic } from './partition-rows.ts'
+import { deniedTopic, deniedTopics, eachTopic } from './partition-entries.ts'
 import { branch, chain, each, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'
 
 const { Read, Write, Delete, Alter, Describe, ClusterAction } = Operation
@@ -121,14 +121,14 @@ export const recordRules: Rules<RecordApi> = {
 
   delayedProduce: eachTopic(writes, {}),
   delayedQuery: chain(eachTopic(unless(holds(Write, topic), reads), {}), guardsContent),
-  delayedCancel: chain(eachTopic(writes, {}), audited(pendingChanges, topicRows)),
-  delayedReschedule: chain(eachTopic(writes, {}), audited(pendingChanges, topicRows)),
-  delayedRelease: chain(eachTopic(writes, {}), audited(pendingChanges, topicRows)),
+  delayedCancel: chain(eachTopic(writes, {}), audited(pendingChanges, topicEntries)),
+  delayedReschedule: chain(eachTopic(writes, {}), audited(pendingChanges, topicEntries)),
+  delayedRelease: chain(eachTopic(writes, {}), audited(pendingChanges, topicEntries)),
   delayedList: branch(isTotalsOnly, eachTopic(describes, {}), eachTopic(reads, {})),
 
   halfPrepare: eachTopic(writes, {}),
-  halfCommit: chain(eachTopic(writes, {}), audited(pendingChanges, topicRows)),
-  halfRollback: chain(eachTopic(writes, {}), audited(pendingChanges, topicRows)),
+  halfCommit: chain(eachTopic(writes, {}), audited(pendingChanges, topicEntries)),
+  halfRollback: chain(eachTopic(writes, {}), audited(pendingChanges, topicEntries)),
   halfCheck: chain(
     whole(needs(Write, producerGroup), (denial, request) => deniedTopics(denial, request)),
     eachTopic(writes, {})

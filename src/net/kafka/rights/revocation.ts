@@ -6,7 +6,7 @@ import { Operation, ResourceType } from '../../../protocol/domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange, Session } from '../session.ts'
 import { type Denial, group, type NamedTopic, type Need, needs, rightsOf, topic, transaction } from './needs.ts'
-import { deniedTopic, type RequestedTopic } from './partition-rows.ts'
+import { deniedTopic, type RequestedTopic } from './partition-entries.ts'
 import { notFetched } from './record-rules.ts'
 
 const reads = needs(Operation.Read, topic)
@@ -58,9 +58,9 @@ function review (exchange: Exchange, context: RequestContext): void {
   if (fields !== undefined) {
     exchange.amend((response: { readonly topics: readonly RequestedTopic[] }) => ({
       ...response,
-      topics: response.topics.map(row => {
-        const denial = denialOf(row)
-        return denial === undefined ? row : deniedTopic(row, denial, fields)
+      topics: response.topics.map(entry => {
+        const denial = denialOf(entry)
+        return denial === undefined ? entry : deniedTopic(entry, denial, fields)
       })
     }))
   }

@@ -53,18 +53,21 @@ export function each<Name extends ApiName, From extends keyof Request<Name>, To 
   from: From,
   to: To,
   need: Need<Element<Request<Name>, From>>,
-  rowOf: (entry: Element<Request<Name>, From>, denial: Denial) => Element<Response<Name>, To>
+  resultOf: (entry: Element<Request<Name>, From>, denial: Denial) => Element<Response<Name>, To>
 ): Rule<Name> {
-  type Rows = ReadonlyArray<Element<Response<Name>, To>>
+  type Results = ReadonlyArray<Element<Response<Name>, To>>
   return next => (exchange, request, context) => {
     const sifted = sift(exchange, request[from] as Array<Element<Request<Name>, From>>, need, context)
     if (sifted === undefined) return next(exchange, request, context)
     if (sifted.allowed.length === 0) {
-      exchange.deny({ errorCode: ErrorCode.NONE, [to]: sifted.merge([], rowOf) })
+      exchange.deny({ errorCode: ErrorCode.NONE, [to]: sifted.merge([], resultOf) })
       return true
     }
     exchange.isDenied = true
-    exchange.amend((response: Response<Name>) => ({ ...response, [to]: sifted.merge(response[to] as Rows, rowOf) }))
+    exchange.amend((response: Response<Name>) => ({
+      ...response,
+      [to]: sifted.merge(response[to] as Results, resultOf)
+    }))
     return next(exchange, { ...request, [from]: sifted.allowed }, context)
   }
 }
@@ -88,8 +91,8 @@ export function listing<Name extends ApiName, Key extends keyof Response<Name>> 
 ): Rule<Name> {
   return amended<Name>((response, exchange, context) => ({
     ...response,
-    [key]: (response[key] as Array<Element<Response<Name>, Key>> | undefined)?.filter(row =>
-      isShown(exchange, row, context)
+    [key]: (response[key] as Array<Element<Response<Name>, Key>> | undefined)?.filter(result =>
+      isShown(exchange, result, context)
     )
   }))
 }
@@ -109,8 +112,8 @@ export function branch<Name extends ApiName> (
 /** The result of checking the items that a request lists, such as topics, when at least one is denied. */
 export interface Sifted<Entry> {
   readonly allowed: Entry[]
-  /** Combines the handler's results (`rows`) with an error result for each denied item, in request order. */
-  merge<Row>(rows: readonly Row[], rowOf: (entry: Entry, denial: Denial) => Row): Row[]
+  /** Combines the handler's `results` with an error result for each denied item, in request order. */
+  merge<Result>(results: readonly Result[], resultOf: (entry: Entry, denial: Denial) => Result): Result[]
 }
 
 /** Splits a request's items, such as topics, into allowed and denied ones. Returns undefined if all are allowed. */
@@ -135,15 +138,15 @@ export function sift<Entry> (
 function siftedBy<Entry> (entries: readonly Entry[], denials: ReadonlyMap<number, Denial>): Sifted<Entry> {
   return {
     allowed: entries.filter((_, i) => !denials.has(i)),
-    merge: <Row>(rows: readonly Row[], rowOf: (entry: Entry, denial: Denial) => Row) => {
-      const merged: Row[] = []
+    merge: <Result>(results: readonly Result[], resultOf: (entry: Entry, denial: Denial) => Result) => {
+      const merged: Result[] = []
       let taken = 0
       for (const [i, denial] of denials) {
         // There may be fewer results than allowed items, because the handler may have merged duplicates.
-        while (merged.length < i && taken < rows.length) merged.push(rows[taken++]!)
-        merged.push(rowOf(entries[i]!, denial))
+        while (merged.length < i && taken < results.length) merged.push(results[taken++]!)
+        merged.push(resultOf(entries[i]!, denial))
       }
-      return merged.concat(rows.slice(taken))
+      return merged.concat(results.slice(taken))
     }
   }
 }

@@ -8,7 +8,7 @@ import { shareSessionOf } from '../share-session.ts'
 import { audited, changeOf } from './changes.ts'
 import { countDenial } from './denials.ts'
 import { both, type Denial, group, named, needs, shows, topic } from './needs.ts'
-import { deniedTopic } from './partition-rows.ts'
+import { deniedTopic } from './partition-entries.ts'
 import { chain, each, type Response, type Rule, type Rules, whole } from './rule.ts'
 
 const { Read, Describe } = Operation

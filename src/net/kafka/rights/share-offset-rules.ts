@@ -3,7 +3,7 @@ import { Operation } from '../../../protocol/domain/acl.ts'
 import { distinctBy } from '../requests/distinct.ts'
 import { audited, changeOf } from './changes.ts'
 import { group, needs, shows, topic } from './needs.ts'
-import { deniedTopic } from './partition-rows.ts'
+import { deniedTopic } from './partition-entries.ts'
 import { chain, each, type Element, type Request, type Response, type Rule, type Rules, sift, whole } from './rule.ts'
 
 const { Read, Delete, Describe } = Operation
@@ -23,11 +23,11 @@ const describesTopics: Rule<'describeShareGroupOffsets'> = next => (exchange, re
     return { groupId, topics: sifted?.allowed ?? topics, sifted }
   })
   exchange.amend(({ groups }: Described): Described => ({
-    groups: groups.map((row, i) => {
-      if (row.topics === undefined) return row
-      const shown = row.topics.filter(({ name }) => showsTopic(exchange, { name }, context))
+    groups: groups.map((entry, i) => {
+      if (entry.topics === undefined) return entry
+      const shown = entry.topics.filter(({ name }) => showsTopic(exchange, { name }, context))
       const merged = checked[i]!.sifted?.merge(shown, (one, denial) => deniedTopic(one, denial, { startOffset: -1 }))
-      return { ...row, topics: merged ?? shown }
+      return { ...entry, topics: merged ?? shown }
     })
   }))
   return next(exchange, { groups: checked }, context)

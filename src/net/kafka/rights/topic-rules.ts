@@ -7,8 +7,8 @@ import type { RequestContext } from '../request-context.ts'
 import { listedTopics, namesToCreate } from '../requests/admin/metadata.ts'
 import type { Exchange } from '../session.ts'
 import { allowedOperations, withClusterOperations } from './authorized-operations.ts'
-import { audited, changeOf, nameOrId, topicRows } from './changes.ts'
-import { mayClaim, withClaimOwner } from './claim-rules.ts'
+import { audited, changeOf, nameOrId, topicEntries } from './changes.ts'
+import { maySetSource, withRetryOwner } from './retry-source-rules.ts'
 import {
   both,
   cluster,
@@ -69,15 +69,15 @@ const visibleTopics: Rule<'describeTopicPartitions'> = next => (exchange, reques
 }
 
 function withTopicOperations<
-  Row extends { name?: string | null | undefined, topicAuthorizedOperations?: number | undefined }
+  Entry extends { name?: string | null | undefined, topicAuthorizedOperations?: number | undefined }
 > (
-  rows: readonly Row[],
+  entries: readonly Entry[],
   exchange: Exchange,
   context: RequestContext
-): Row[] {
-  return rows.map(row => ({
-    ...row,
-    topicAuthorizedOperations: allowedOperations(row.topicAuthorizedOperations, topic, row, exchange, context)
+): Entry[] {
+  return entries.map(entry => ({
+    ...entry,
+    topicAuthorizedOperations: allowedOperations(entry.topicAuthorizedOperations, topic, entry, exchange, context)
   }))
 }
 
@@ -125,19 +125,19 @@ export const topicRules: Rules<TopicApi> = {
     }))
   ),
   createTopics: chain(
-    each('topics', 'topics', both(creates, mayClaim), ({ name }, denial) => ({ name, ...denial, configs: [] })),
+    each('topics', 'topics', both(creates, maySetSource), ({ name }, denial) => ({ name, ...denial, configs: [] })),
     amended(({ topics }, exchange, context) => ({
-      topics: topics.map(row =>
-        row.errorCode !== ErrorCode.NONE || showsConfigs(exchange, row, context)
-          ? row
-          : { ...row, topicConfigErrorCode: topic.errorCode, numPartitions: -1, replicationFactor: -1, configs: [] }
+      topics: topics.map(entry =>
+        entry.errorCode !== ErrorCode.NONE || showsConfigs(exchange, entry, context)
+          ? entry
+          : { ...entry, topicConfigErrorCode: topic.errorCode, numPartitions: -1, replicationFactor: -1, configs: [] }
       )
     })),
     audited(({ topics }) => topics.map(({ name }) => changeOf(topic, name)), ({ topics }) => topics),
     next => (exchange, request, context) => {
       const topics = request.topics.map(one => ({
         ...one,
-        configs: withClaimOwner(exchange, one.name, one.configs, context)
+        configs: withRetryOwner(exchange, one.name, one.configs, context)
       }))
       return next(exchange, { ...request, topics }, context)
     }
@@ -157,14 +157,16 @@ export const topicRules: Rules<TopicApi> = {
     },
     // The error for a denied deletion by id has no topic name. Add the name if the client may describe the topic.
     amended(({ topics }, exchange, context) => ({
-      topics: topics.map(row =>
-        row.name === null && isShown(exchange, row, context) ? { ...row, name: topic.nameOf(row, context) } : row
+      topics: topics.map(entry =>
+        entry.name === null && isShown(exchange, entry, context)
+          ? { ...entry, name: topic.nameOf(entry, context) }
+          : entry
       )
     })),
     each('topics', 'topics', deletes, (entry, denial) => ({ ...entry, ...denial })),
     audited(
       ({ topics }, context) => topics.map(entry => changeOf(topic, nameOrId(entry, context))),
-      topicRows
+      topicEntries
     )
   )
 }

@@ -18,7 +18,7 @@ import {
   transaction,
   unless
 } from './needs.ts'
-import { deniedTopic, deniedTopics, eachTopic } from './partition-rows.ts'
+import { deniedTopic, deniedTopics, eachTopic } from './partition-entries.ts'
 import { amended, branch, chain, each, listing, type Rule, type Rules, sift, whole } from './rule.ts'
 
 const { Read, Write, Alter, Describe, ClusterAction, IdempotentWrite } = Operation
@@ -109,9 +109,9 @@ export const transactionRules: Rules<TransactionApi> = {
       (transactionalId, denial) => ({ transactionalId, ...denial })
     ),
     amended(({ transactions }, exchange, context) => ({
-      transactions: transactions.map(row => ({
-        ...row,
-        topics: row.topics?.filter(one => showsTopic(exchange, one, context))
+      transactions: transactions.map(entry => ({
+        ...entry,
+        topics: entry.topics?.filter(one => showsTopic(exchange, one, context))
       }))
     }))
   ),

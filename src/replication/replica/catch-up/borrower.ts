@@ -1,7 +1,7 @@
-/** The claim and the loans of one partition for one follower that is catching up. */
+/** The request and the loans of one partition for one follower that is catching up. */
 import type { Offset } from '../../../base/ids.ts'
 import type { Progress } from '../../raft/progress.ts'
-import type { Claim, LinkCredit, Loan } from './link-credit.ts'
+import type { LoanRequest, LinkCredit, Loan } from './link-credit.ts'
 
 /** The order in which partitions get credit. */
 export const Urgency = { internalCommit: 0, commit: 1, internal: 2, needed: 3, ordinary: 4, quota: 5 } as const
@@ -16,11 +16,11 @@ export class Borrower {
   readonly progress: Progress
   /** The ticks to wait after a lost message or a failed read, which might otherwise be repeated without a pause. */
   pauseTicks = 0
-  /** The urgency of the latest claim. */
+  /** The urgency of the latest request. */
   urgency = 0
   readonly #link: LinkCredit
   readonly #wake: () => void
-  #claim: Claim | undefined
+  #request: LoanRequest | undefined
   /** The loan for the next message. */
   #loan: Loan | undefined
   #isWaking = false
@@ -35,7 +35,7 @@ export class Borrower {
   }
 
   get waits (): boolean {
-    return this.#claim !== undefined || this.pauseTicks > 0
+    return this.#request !== undefined || this.pauseTicks > 0
   }
   get isIdle (): boolean {
     return !this.waits && this.#loan === undefined && this.#sent.length === 0
@@ -45,30 +45,30 @@ export class Borrower {
     return this.#loan?.allowedBytes ?? 0
   }
 
-  claim (urgency: number, need: Pick<Claim, 'bytesMax' | 'lags' | 'isHeld'>): void {
+  request (urgency: number, need: Pick<LoanRequest, 'bytesMax' | 'lags' | 'isHeld'>): void {
     this.#repayUnused()
     this.urgency = urgency
     // Partitions with waiting commits alternate, so that one which lacks little is done soon.
     const isInTurn = urgency > Urgency.commit && this.#link.now < this.#turnEnd
     let isLater = false
-    this.#claim = {
+    this.#request = {
       ...need,
       rank: 2 * urgency + (isInTurn ? 0 : 1),
       granted: loan => {
-        this.#claim = undefined
+        this.#request = undefined
         this.#loan = loan
         if (!isInTurn) this.#turnEnd = this.#link.now + turnMs
         this.#isWaking = isLater
         if (isLater) this.#wake()
       }
     }
-    this.#link.claim(this.#claim)
+    this.#link.request(this.#request)
     isLater = true
   }
 
   withdraw (): void {
-    if (this.#claim !== undefined) this.#link.withdraw(this.#claim)
-    this.#claim = undefined
+    if (this.#request !== undefined) this.#link.withdraw(this.#request)
+    this.#request = undefined
   }
 
   woke (): void {

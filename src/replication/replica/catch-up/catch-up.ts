@@ -27,7 +27,7 @@ export class CatchUp {
   #borrowers: Map<MemberId, Borrower> | undefined
   #post: Post | undefined
   #mustWake = false
-  /** What the urgency of the waiting claims was judged by. */
+  /** What the urgency of the waiting requests was judged by. */
   #judgedBy = 0
 
   /** @param copies  holds the value of `min.insync.replicas` */
@@ -41,7 +41,7 @@ export class CatchUp {
     return this.#borrowers?.get(to)?.waits
   }
 
-  /** Implements {@link RaftPort.admit}. */
+  /** Implements {@link RaftIo.admit}. */
   admit (raft: Raft, member: MemberId, memoryBytes: number | undefined, out: EffectSink): number {
     const { log, limits: { messageBytesMax } } = this.#options
     const progress = raft.leading!.progress.get(member)!
@@ -55,7 +55,7 @@ export class CatchUp {
     const borrower = this.#borrowerOf(raft, progress, out)
     if (borrower.allowedBytes > 0 && quota?.isSpent() !== true) return borrower.allowedBytes
     const bytes = memoryBytes ?? log.readStored(next, 0, log.durableEndOffset)?.bytes ?? 1
-    borrower.claim(this.#urgencyOf(raft, progress), {
+    borrower.request(this.#urgencyOf(raft, progress), {
       bytesMax: Math.max(1, Math.min(bytes, messageBytesMax)),
       lags: memoryBytes === undefined && lags(raft, member),
       // The quota is looked up again, because an operator may have changed it.
@@ -122,7 +122,7 @@ export class CatchUp {
     this.#judgedBy = situationOf(raft)
     for (const [member, borrower] of borrowers) {
       if (!borrower.waits || raft.leading?.progress.get(member) !== borrower.progress) continue
-      // A claim whose urgency is the same keeps its place in the queue.
+      // A request whose urgency is the same keeps its place in the queue.
       if (borrower.urgency === this.#urgencyOf(raft, borrower.progress)) continue
       borrower.withdraw()
       raft.leading.replicate()

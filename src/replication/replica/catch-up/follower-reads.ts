@@ -1,10 +1,10 @@
 /** Reads the batches that a follower lacks from the leader's files. */
 import type { Effect, Message } from '../../../base/effect.ts'
 import type { MemberId, Offset, Term } from '../../../base/ids.ts'
-import type { Edition } from '../../raft/messages.ts'
+import type { CompactionGeneration } from '../../raft/messages.ts'
 import type { Raft } from '../../raft/raft.ts'
 import type { ReplicaDamage } from '../damage.ts'
-import type { Editions } from '../editions.ts'
+import type { CompactionGenerations } from '../compaction-generations.ts'
 import { soundEnd, trimmedTo } from '../entries.ts'
 import type { ReplicaOptions } from '../options.ts'
 import { lags, quotaFor } from './throttle.ts'
@@ -14,19 +14,19 @@ export interface EntriesLoaded extends Message {
   readonly to: MemberId
   readonly offset: Offset
   /** The log's compaction version when the read was planned. If the version has changed, the batches are not sent. */
-  readonly edition: Edition | undefined
+  readonly generation: CompactionGeneration | undefined
   /** The batches read from disk for the follower. Undefined if no read was made, and empty if it found none. */
   readonly batches: Uint8Array | undefined
 }
 
 export class FollowerReads {
   readonly #options: ReplicaOptions
-  readonly #editions: Editions
+  readonly #generations: CompactionGenerations
   readonly #damage: ReplicaDamage
 
-  constructor (options: ReplicaOptions, editions: Editions, damage: ReplicaDamage) {
+  constructor (options: ReplicaOptions, generations: CompactionGenerations, damage: ReplicaDamage) {
     this.#options = options
-    this.#editions = editions
+    this.#generations = generations
     this.#damage = damage
   }
 
@@ -37,7 +37,7 @@ export class FollowerReads {
     // A message holds batches of one term, so reading on into the next one would be in vain.
     const after = log.readStored(endOffset, 0, log.durableEndOffset)
     const forReplica = { endPosition: after?.segmentBase === plan?.segmentBase ? after?.position : undefined }
-    const edition = this.#editions.at(offset, raft.term)
+    const generation = this.#generations.at(offset, raft.term)
     // Charge the replication quota before the read, and refund it afterwards. This stops all partitions from seeing the
     // same unused quota and starting their reads at once.
     const quota = quotaFor(raft, to, this.#options)
@@ -47,7 +47,7 @@ export class FollowerReads {
       run: post => {
         const done = (batches: Uint8Array | undefined): void => {
           quota?.charge(-reserved)
-          post({ kind: 'entries-loaded', to, offset, edition, batches } as EntriesLoaded)
+          post({ kind: 'entries-loaded', to, offset, generation, batches } as EntriesLoaded)
         }
         if (plan === undefined) done(undefined)
         else readEntries({ ...plan, memory: undefined, forReplica }, bytesMax, isThrottled, done)
@@ -55,8 +55,8 @@ export class FollowerReads {
     }
   }
 
-  loaded (raft: Raft, { to, offset, edition, batches: read }: EntriesLoaded): void {
-    if (read === undefined || !this.#editions.isCurrent(edition, offset, raft.term)) {
+  loaded (raft: Raft, { to, offset, generation, batches: read }: EntriesLoaded): void {
+    if (read === undefined || !this.#generations.isCurrent(generation, offset, raft.term)) {
       return raft.loaded(to, offset, offset, undefined)
     }
     const batches = trimmedTo(read, offset)

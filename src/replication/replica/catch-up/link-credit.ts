@@ -2,7 +2,7 @@
  * Lends a link's {@link LinkWindow} to the partitions of one thread whose follower is catching up.
  *
  * ```
- *   claim --> waits by rank --> loan --> read --> sent --> arrived --> on the follower's disk: repaid
+ *   request --> waits by rank --> loan --> read --> sent --> arrived --> on the follower's disk: repaid
  * ```
  * A partition also repays a loan whose message was lost or is no longer wanted. Every loan expires, so credit returns
  * whatever becomes of the partition or the follower, and a stalled disk cannot block the link. An expiry also shrinks
@@ -11,7 +11,7 @@
 import type { MemberId } from '../../../base/ids.ts'
 import { linkCount, LinkWindow, type LinkWindowOptions } from './link-window.ts'
 
-/** How often a thread with claims or loans looks for credit that other threads or a throttle have freed. */
+/** How often a thread with requests or loans looks for credit that other threads or a throttle have freed. */
 const checkMs = 10
 /** A loan expires this long after its last step. Reading and sending get extra time for their bytes. */
 const stepMsMax = 2000
@@ -26,13 +26,13 @@ export interface LinkCreditOptions extends LinkWindowOptions {
   readonly readRate?: number | undefined
 }
 
-export interface Claim {
-  /** A small integer. Lower ranks go first, and equal ones in the order of their claims. */
+export interface LoanRequest {
+  /** A small integer. Lower ranks go first, and equal ones in the order of their requests. */
   readonly rank: number
   readonly bytesMax: number
   /** Whether the read will wait for `replication_throttle`. */
   readonly lags: boolean
-  /** Whether a quota forbids sending for now. That holds up the later claims of the same rank too. */
+  /** Whether a quota forbids sending for now. That holds up the later requests of the same rank too. */
   isHeld(): boolean
   granted(loan: Loan): void
 }
@@ -55,8 +55,8 @@ export function linkCredits (options: LinkCreditOptions): (member: MemberId) => 
 export class LinkCredit {
   readonly window: LinkWindow
   readonly #options: LinkCreditOptions
-  /** By rank, the waiting claims and the times at which they were made. A follower of a partition has at most one. */
-  readonly #claims: Array<Map<Claim, number>> = []
+  /** By rank, the waiting requests and the times at which they were made. A follower of a partition has at most one. */
+  readonly #requests: Array<Map<LoanRequest, number>> = []
   readonly #loans = new Set<Loan>()
   #isLending = false
   #stopChecks: (() => void) | undefined
@@ -70,16 +70,16 @@ export class LinkCredit {
     return this.#options.clock.monotonicMs()
   }
 
-  /** Queues a claim, which may be granted before this returns. */
-  claim (claim: Claim): void {
-    while (this.#claims.length <= claim.rank) this.#claims.push(new Map())
-    this.#claims[claim.rank]!.set(claim, this.now)
+  /** Queues a request, which may be granted before this returns. */
+  request (request: LoanRequest): void {
+    while (this.#requests.length <= request.rank) this.#requests.push(new Map())
+    this.#requests[request.rank]!.set(request, this.now)
     this.#stopChecks ??= this.#options.every(checkMs, () => this.#check())
     this.#lend()
   }
 
-  withdraw (claim: Claim): void {
-    this.#claims[claim.rank]!.delete(claim)
+  withdraw (request: LoanRequest): void {
+    this.#requests[request.rank]!.delete(request)
   }
 
   sent (loan: Loan, bytes: number): void {
@@ -117,13 +117,13 @@ export class LinkCredit {
       this.repay(loan)
     }
     this.#lend()
-    if (this.#loans.size > 0 || this.#claims.some(claims => claims.size > 0)) return
+    if (this.#loans.size > 0 || this.#requests.some(requests => requests.size > 0)) return
     this.#stopChecks?.()
     this.#stopChecks = undefined
   }
 
   #lend (): void {
-    // A partition that is granted a loan may run at once, and make its next claim.
+    // A partition that is granted a loan may run at once, and make its next request.
     if (this.#isLending) return
     this.#isLending = true
     try {
@@ -136,25 +136,25 @@ export class LinkCredit {
   #lendToFirst (): boolean {
     const { window, now } = this
     window.renew(now)
-    const first = this.#claims.find(claims => claims.size > 0 && !claims.keys().next().value!.isHeld())
+    const first = this.#requests.find(requests => requests.size > 0 && !requests.keys().next().value!.isHeld())
     if (first === undefined || window.lentBytes >= threadBytesMax) {
       window.leaveQueue()
       return false
     }
-    const [claim, since] = first.entries().next().value!
+    const [request, since] = first.entries().next().value!
     // Few reads may wait in the throttle, because a commit may come to depend on one of them.
-    const readRate = claim.lags ? this.#options.readRate ?? Infinity : Infinity
+    const readRate = request.lags ? this.#options.readRate ?? Infinity : Infinity
     const windowBytes = Math.min(window.bytes, readRate / 2)
     // A partition may always have two messages in flight, so it can fill the window alone.
-    const allowedBytes = Math.min(claim.bytesMax, Math.ceil(windowBytes / 2))
-    const bytes = Math.min(claim.bytesMax, allowedBytes + window.excessBytes)
-    if (window.queue(claim.rank, since, bytes, now) >= windowBytes) return false
+    const allowedBytes = Math.min(request.bytesMax, Math.ceil(windowBytes / 2))
+    const bytes = Math.min(request.bytesMax, allowedBytes + window.excessBytes)
+    if (window.queue(request.rank, since, bytes, now) >= windowBytes) return false
     const expiresAt = now + stepMsMax + bytes / Math.min(bytesPerMsMin, readRate / 1000)
     const loan: Loan = { allowedBytes, bytes, expiresAt, sent: undefined }
-    first.delete(claim)
+    first.delete(request)
     this.#loans.add(loan)
     window.lentBytes += bytes
-    claim.granted(loan)
+    request.granted(loan)
     return true
   }
 }

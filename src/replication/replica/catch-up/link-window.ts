@@ -3,7 +3,7 @@
  * numbers are in shared memory. The window is what the link carries in its shortest round trip plus {@link queueMs}, or
  * plus a quarter of the round trip if that is more. That fills a fast link, and keeps the queue short on a slow one.
  *
- * There is no lock. A thread writes only its own row and the estimates, where a lost update costs one sample.
+ * There is no lock. A thread writes only its own usage and the estimates, where a lost update costs one sample.
  *
  * To time the link and not the follower's disk, the leader sends an empty append after the batches, to which a follower
  * responds at once.
@@ -20,16 +20,16 @@ const windowBytesMax = 32 * 1024 * 1024
 const roundTripMsMax = 250
 /** The estimates of a link that was unused for this long are forgotten. */
 const idleMs = 5000
-/** A thread that has not renewed its row for this long has stalled or died, and no longer holds up the others. */
+/** A thread that has not renewed its usage for this long has stalled or died, and no longer holds up the others. */
 const silentMsMax = 1000
 
 const Estimate = { windowBytes: 0, roundTripMs: 1, excessBytes: 2, usedAt: 3, beatMs: 4 } as const
-/** `rank`, `since` and `wantedBytes` describe the first claim that waits on the thread. */
-const Row = { lentBytes: 0, carriedBytes: 1, renewedAt: 2, rank: 3, since: 4, wantedBytes: 5 } as const
-const rowWords = 6
+/** `rank`, `since` and `wantedBytes` describe the first request that waits on the thread. */
+const Usage = { lentBytes: 0, carriedBytes: 1, renewedAt: 2, rank: 3, since: 4, wantedBytes: 5 } as const
+const usageWords = 6
 
 export const createLinkWindows = (threads: number): SharedArrayBuffer =>
-  new SharedArrayBuffer((1 + threads) * linkCount * rowWords * Float64Array.BYTES_PER_ELEMENT)
+  new SharedArrayBuffer((1 + threads) * linkCount * usageWords * Float64Array.BYTES_PER_ELEMENT)
 
 export interface LinkWindowOptions {
   readonly memory: SharedArrayBuffer
@@ -39,19 +39,19 @@ export interface LinkWindowOptions {
 
 export class LinkWindow {
   readonly #estimates: Float64Array
-  readonly #rows: Float64Array[] = []
+  readonly #usages: Float64Array[] = []
   readonly #own: Float64Array
   readonly #thread: number
 
   constructor ({ memory, thread }: LinkWindowOptions, link: number) {
     const words = new Float64Array(memory)
-    for (let at = link * rowWords; at < words.length; at += linkCount * rowWords) {
-      this.#rows.push(words.subarray(at, at + rowWords))
+    for (let at = link * usageWords; at < words.length; at += linkCount * usageWords) {
+      this.#usages.push(words.subarray(at, at + usageWords))
     }
-    this.#estimates = this.#rows.shift()!
+    this.#estimates = this.#usages.shift()!
     this.#thread = thread
-    this.#own = this.#rows[thread]!
-    this.#own[Row.lentBytes] = this.#own[Row.wantedBytes] = 0
+    this.#own = this.#usages[thread]!
+    this.#own[Usage.lentBytes] = this.#own[Usage.wantedBytes] = 0
   }
 
   get bytes (): number {
@@ -66,18 +66,18 @@ export class LinkWindow {
   }
   /** The credit that this thread holds. */
   get lentBytes (): number {
-    return this.#own[Row.lentBytes]!
+    return this.#own[Usage.lentBytes]!
   }
   set lentBytes (bytes: number) {
-    this.#own[Row.lentBytes] = bytes
+    this.#own[Usage.lentBytes] = bytes
   }
   /** A running total of the batches that the link has carried for all threads, current writes included. */
   get carriedBytes (): number {
-    return this.#sum(Row.carriedBytes)
+    return this.#sum(Usage.carriedBytes)
   }
 
   #sum (word: number): number {
-    return this.#rows.reduce((sum, row) => sum + row[word]!, 0)
+    return this.#usages.reduce((sum, usage) => sum + usage[word]!, 0)
   }
 
   get #roundTripMsMax (): number {
@@ -98,7 +98,7 @@ export class LinkWindow {
   }
 
   carried (bytes: number): void {
-    this.#own[Row.carriedBytes]! += bytes
+    this.#own[Usage.carriedBytes]! += bytes
   }
 
   renew (now: number): void {
@@ -108,23 +108,23 @@ export class LinkWindow {
       estimates[Estimate.roundTripMs] = this.#roundTripMsMax
       this.excessBytes = windowBytesMin
     }
-    estimates[Estimate.usedAt] = this.#own[Row.renewedAt] = now
+    estimates[Estimate.usedAt] = this.#own[Usage.renewedAt] = now
   }
 
-  /** Shows this thread's first claim to the others. Returns the bytes that are lent or wanted by claims before it. */
+  /** Shows this thread's first request to the others. Returns the bytes lent or wanted by requests before it. */
   queue (rank: number, since: number, wantedBytes: number, now: number): number {
-    this.#own[Row.rank] = rank
-    this.#own[Row.since] = since
-    this.#own[Row.wantedBytes] = wantedBytes
-    return this.#rows.reduce((sum, row, thread) => {
-      if (now - row[Row.renewedAt]! > silentMsMax) return sum
-      const order = row[Row.rank]! - rank || row[Row.since]! - since || thread - this.#thread
-      return sum + (order < 0 ? row[Row.wantedBytes]! : 0) + row[Row.lentBytes]!
+    this.#own[Usage.rank] = rank
+    this.#own[Usage.since] = since
+    this.#own[Usage.wantedBytes] = wantedBytes
+    return this.#usages.reduce((sum, usage, thread) => {
+      if (now - usage[Usage.renewedAt]! > silentMsMax) return sum
+      const order = usage[Usage.rank]! - rank || usage[Usage.since]! - since || thread - this.#thread
+      return sum + (order < 0 ? usage[Usage.wantedBytes]! : 0) + usage[Usage.lentBytes]!
     }, 0)
   }
 
   leaveQueue (): void {
-    this.#own[Row.wantedBytes] = 0
+    this.#own[Usage.wantedBytes] = 0
   }
 
   /**
@@ -141,7 +141,7 @@ export class LinkWindow {
     const goalMs = roundTripMs + Math.max(queueMs, roundTripMs / 4)
     // Credit that waits for the follower's disk is not on the link, and must not keep the window from growing.
     const isLinkFree = tookMs < this.#estimates[Estimate.beatMs]! + queueMs / 3
-    const usedBytes = Math.max(this.carriedBytes - carriedBefore, isLinkFree ? this.#sum(Row.lentBytes) : 0)
+    const usedBytes = Math.max(this.carriedBytes - carriedBefore, isLinkFree ? this.#sum(Usage.lentBytes) : 0)
     const change = usedBytes * goalMs / Math.max(1, tookMs) - this.bytes
     // A low rate without a delay shows only that there was little to send.
     if (change > 0 || tookMs > goalMs) this.resize(Math.max(-bytes, Math.min(bytes, change)))

@@ -4,7 +4,7 @@
  * much longer than one that had the link to itself.
  */
 import type { Clock } from '../../../base/clock.ts'
-import type { InflightLoad, LargeAppends } from '../../raft/ports.ts'
+import type { InflightLoad, LargeAppends } from '../../raft/io.ts'
 
 /** This leaves room in the link's send queue for all other messages. */
 const bytesMax = 12 * 1024 * 1024

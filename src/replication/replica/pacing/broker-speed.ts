@@ -4,7 +4,7 @@
  */
 
 /** Simulations lower these limits, so that light traffic and small faults reach them. */
-export const gatheringPace = {
+export const lingerTuning = {
   /** The longest delay for the batches of a follower that commits do not need. */
   waitMsMax: 200,
   /** Where a late copy does harm, only the batches of a fast stream are held, and only briefly. */
@@ -44,10 +44,10 @@ export class BrokerSpeed {
 
   /** When a batch is late. It may have to wait for the acknowledgement of the one before it. */
   get limitMs (): number {
-    return 2 * this.#usualMs + gatheringPace.lateMs
+    return 2 * this.#usualMs + lingerTuning.lateMs
   }
 
-  /** Whether the broker has just stored a batch in time. None has after a pause, when there is nothing to gather. */
+  /** Whether the broker has just stored a batch in time. None has after a pause, when there is nothing to hold. */
   isPrompt (now: number): boolean {
     return now < this.#promptUntil
   }
@@ -59,7 +59,7 @@ export class BrokerSpeed {
 
   stored (sentAt: number, now: number): void {
     const tookMs = now - sentAt
-    if (tookMs <= this.limitMs) this.#promptUntil = now + this.#usualMs + gatheringPace.waitMsMax
+    if (tookMs <= this.limitMs) this.#promptUntil = now + this.#usualMs + lingerTuning.waitMsMax
     // The batches of many partitions share a sync, which must count only once.
     if (sentAt < this.#averagedAt) return
     if (this.#averagedAt === -Infinity) this.#usualMs = tookMs

@@ -5,8 +5,8 @@
  */
 import type { Clock } from '../../../base/clock.ts'
 import type { MemberId } from '../../../base/ids.ts'
-import { healthLevel, twinsLevel } from '../../../protocol/domain/versions.ts'
-import type { RaftLinks } from '../../raft/ports.ts'
+import { healthLevel, duplicateBrokersLevel } from '../../../protocol/domain/versions.ts'
+import type { RaftLinks } from '../../raft/io.ts'
 import type { Outage } from '../link-messages.ts'
 import { AppendWindow } from './append-window.ts'
 
@@ -65,7 +65,7 @@ export class ThreadLinks implements ReplicaLinks {
   }
 
   get tellsIncarnation (): boolean {
-    return Math.max(this.loggedLevel, this.#featureLevel()) >= twinsLevel
+    return Math.max(this.loggedLevel, this.#featureLevel()) >= duplicateBrokersLevel
   }
 
   mayRetry (to: MemberId): boolean {

@@ -3,17 +3,17 @@
  * so a follower that only waits for its backstop gets ten ticks at a time, a leader gets those of one step, and in a
  * crowd all get several.
  *
- * A leader that gathers batches for healthy followers has nothing to do between two releases, so its clock runs at half
+ * A leader that lingers for healthy followers has nothing to do between two releases, so its clock runs at half
  * speed. It then also stays awake through short gaps in its stream.
  */
-import { backstopTicks } from '../../raft/heartbeat-pace.ts'
+import { backstopTicks } from '../../raft/heartbeat-timer.ts'
 import type { Message } from '../../../base/effect.ts'
 import { noMember } from '../../raft/configuration.ts'
 import type { Raft } from '../../raft/raft.ts'
 import type { Outbox, TimerId } from '../../../runtime/actor.ts'
-import type { Gathering } from '../gathering.ts'
+import type { Linger } from '../linger.ts'
 import type { ReplicaOptions } from '../options.ts'
-import { gatheringPace } from './broker-speed.ts'
+import { lingerTuning } from './broker-speed.ts'
 
 export interface RaftTick extends Message {
   readonly kind: 'raft-tick'
@@ -32,7 +32,7 @@ export class Ticker {
   #isAsleep = false
 
   /** Sets the timer that the member needs in its current state. */
-  schedule (raft: Raft, options: ReplicaOptions, gathering: Gathering, out: Outbox): void {
+  schedule (raft: Raft, options: ReplicaOptions, linger: Linger, out: Outbox): void {
     if (this.#isAsleep ? !raft.quiescent : this.count === backstopStep && (raft.quiescent || !raft.reliesOnLinks)) {
       this.#cancel(out)
     }
@@ -54,7 +54,7 @@ export class Ticker {
     this.#wasTransferring = isTransferring(raft)
     const isAligned = this.count === countMin || this.count === backstopStep
     let periodMs = this.count * tickMs
-    if (gathering.takeCalm(raft) && countMin > 1 && 2 * periodMs <= gatheringPace.waitMsMax) periodMs *= 2
+    if (linger.takeCalm(raft) && countMin > 1 && 2 * periodMs <= lingerTuning.waitMsMax) periodMs *= 2
     this.#timer = isAligned ? out.tick(periodMs, raftTick) : out.timer(periodMs, raftTick)
   }
 

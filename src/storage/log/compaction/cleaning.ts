@@ -12,7 +12,7 @@ import { baseOffsetOf, isControl, nextOffsetOf } from '../../../protocol/record/
 import { readAborted } from '../segments/aborted-files.ts'
 import { AbortedBatches, noneAborted } from '../aborted-range.ts'
 import { BatchFilter } from './batch-filter.ts'
-import { InputBatches, type Pace } from './input-batches.ts'
+import { InputBatches, type Throttle } from './input-batches.ts'
 import { KeyMap } from './key-map.ts'
 import {
   type CleanerTurn,
@@ -43,7 +43,7 @@ export interface CleaningLimits {
   readonly stop: StopFlag
 }
 
-export interface CleaningPorts {
+export interface CleaningIo {
   readonly disk: Disk
   readonly clock: Pick<Clock, 'monotonicMs'>
   /**
@@ -55,7 +55,7 @@ export interface CleaningPorts {
 
 export class Cleaning implements CleanerTurn {
   readonly #limits: CleaningLimits
-  readonly #ports: CleaningPorts
+  readonly #io: CleaningIo
   readonly #records = new KeyedRecords()
   #keys: KeyMap | undefined
   /** The results of {@link map}, which {@link copy} needs. */
@@ -63,15 +63,15 @@ export class Cleaning implements CleanerTurn {
   /** Compaction sleeps until this time, so that the bytes processed so far stay within its rate limit. */
   #paidUntilMs = -Infinity
 
-  constructor (limits: CleaningLimits, ports: CleaningPorts) {
+  constructor (limits: CleaningLimits, io: CleaningIo) {
     this.#limits = limits
-    this.#ports = ports
+    this.#io = io
   }
 
   async map (request: MapRequest): Promise<Mapped | Interrupted> {
     const { memoryBytes, seed } = this.#limits
     const keys = this.#keys = new KeyMap({ bytesMax: memoryBytes, keysMax: request.to - request.from, seed })
-    const batches = new InputBatches(this.#ports.disk, request.directory, this.#pace)
+    const batches = new InputBatches(this.#io.disk, request.directory, this.#throttle)
     let end: number = request.to
     try {
       for (const input of request.inputs) {
@@ -98,7 +98,7 @@ export class Cleaning implements CleanerTurn {
   async copy (inputs: readonly Input[]): Promise<Copied | Interrupted> {
     assert(this.#mapped !== undefined, 'the keys are mapped before the first copy')
     const { request, batches, filter } = this.#mapped
-    const copy = new SegmentCopy(this.#ports.disk, request, inputs, this.#pace)
+    const copy = new SegmentCopy(this.#io.disk, request, inputs, this.#throttle)
     let hasAborted = false
     try {
       for (const input of inputs) {
@@ -153,13 +153,13 @@ export class Cleaning implements CleanerTurn {
 
   async #abortedIn ({ directory }: MapRequest, { base, end, hasAborted }: Input): Promise<AbortedBatches> {
     if (!hasAborted) return new AbortedBatches(noneAborted)
-    const ranges = await readAborted(this.#ports.disk, directory, base)
+    const ranges = await readAborted(this.#io.disk, directory, base)
     return new AbortedBatches(ranges.touching(base, end, Infinity).ranges)
   }
 
-  readonly #pace: Pace = async bytes => {
+  readonly #throttle: Throttle = async bytes => {
     const { bytesPerSecond, stop } = this.#limits
-    const { clock, sleep } = this.#ports
+    const { clock, sleep } = this.#io
     const nowMs = clock.monotonicMs()
     this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs - savedMs) + bytes / bytesPerSecond * 1000
     let leftMs = this.#paidUntilMs - nowMs

@@ -22,7 +22,7 @@ const readBytes = 1 << 20
 const largeBatchBytes = readBytes / 16
 
 /** Throttles compaction after counting the bytes read or written. @throws Interruption to stop the round */
-export type Pace = (bytes: number) => Promise<void>
+export type Throttle = (bytes: number) => Promise<void>
 
 export interface Visitor {
   /** Returns false to end the walk. The batch's bytes are valid only during the call, and it may modify them. */
@@ -36,13 +36,13 @@ export interface Visitor {
 export class InputBatches {
   readonly #disk: Disk
   readonly #directory: string
-  readonly #pace: Pace
+  readonly #throttle: Throttle
   #buffer = new Uint8Array(0)
 
-  constructor (disk: Disk, directory: string, pace: Pace) {
+  constructor (disk: Disk, directory: string, throttle: Throttle) {
     this.#disk = disk
     this.#directory = directory
-    this.#pace = pace
+    this.#throttle = throttle
   }
 
   /** Passes the batches of a segment to the visitor. @throws Interruption if the segment is damaged */
@@ -55,7 +55,7 @@ export class InputBatches {
         const wanted = isLarge ? neededBytes + batchHeaderBytes : readBytes
         const count = Math.min(wanted, input.size - position)
         // Throttle before the read rather than after it, so that the bytes are still in the CPU cache when used.
-        await this.#pace(count)
+        await this.#throttle(count)
         const bytes = this.#read(file, position, count)
         if (bytes.length < neededBytes) throw damaged(input, position, offset)
         for (let at = 0; offset < input.end; at += neededBytes) {

@@ -17,7 +17,7 @@ import {
   maxTimestampOf,
   nextOffsetOf
 } from '../../../protocol/record/record-batch.ts'
-import type { Pace } from './input-batches.ts'
+import type { Throttle } from './input-batches.ts'
 import { segmentSpanMax } from '../segments/offset-index.ts'
 import { type Input, Interruption, type MapRequest } from './round.ts'
 import type { Output } from './segment-swap.ts'
@@ -32,7 +32,7 @@ export class SegmentCopy {
   readonly #disk: Disk
   readonly #request: MapRequest
   readonly #inputs: readonly Input[]
-  readonly #pace: Pace
+  readonly #throttle: Throttle
   #file: DiskFile | undefined
   /**
    * The number of leading bytes that the copy shares with the first input segment; undefined while nothing has changed.
@@ -51,11 +51,11 @@ export class SegmentCopy {
   #maxTimestamp = -1
   #maxTimestampOffset: Offset
 
-  constructor (disk: Disk, request: MapRequest, inputs: readonly Input[], pace: Pace) {
+  constructor (disk: Disk, request: MapRequest, inputs: readonly Input[], throttle: Throttle) {
     this.#disk = disk
     this.#request = request
     this.#inputs = inputs
-    this.#pace = pace
+    this.#throttle = throttle
     this.#maxTimestampOffset = inputs[0]!.base
     if (inputs.length > 1) this.change()
   }
@@ -178,7 +178,7 @@ export class SegmentCopy {
       this.#synced = this.#written
       await this.#checkSpace()
     }
-    await this.#pace(bytes.length)
+    await this.#throttle(bytes.length)
   }
 
   async #checkSpace (): Promise<void> {

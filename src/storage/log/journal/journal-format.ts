@@ -1,6 +1,6 @@
 /**
  * The file formats of a journal, which holds copies of many logs' writes ("groups") so that they share one sync. A
- * ticket is an empty file in a log's folder that tells recovery to replay the log's writes from that journal.
+ * dirty marker is an empty file in a log's folder that tells recovery to replay the log's writes from that journal.
  *
  * ```
  * meta/journal-<id>-<index>                         records, each at a multiple of 4 KiB
@@ -8,7 +8,7 @@
  *
  * id:      the process's run u32, thread u16, salt u32, in hex
  * record:  0 crc32c of 4..length u32 | 4 length u32 | 8 salt u32 | 12 file index u32 | 16 number f64 | 24 groups …
- * group:   0 ticket's n u32 | 4 length of the batches u32 | 8 position in the segment f64 | 16 batches
+ * group:   0 marker's n u32 | 4 length of the batches u32 | 8 position in the segment f64 | 16 batches
  * ```
  * A reused file gets a new index, so its old records no longer match. The salt keeps the bytes of a client's message
  * from being mistaken for a journal record.
@@ -35,7 +35,7 @@ export interface JournalOwner {
   readonly thread: number
 }
 
-export interface TicketName {
+export interface DirtyMarkerName {
   readonly segmentBase: Offset
   readonly journalId: string
   /** The tag on this log's writes in the shared journal, by which recovery tells them from those of other logs. */
@@ -66,20 +66,20 @@ export async function listJournals (disk: Disk, folder: string): Promise<Map<str
   return journals
 }
 
-export const ticketPath = (directory: string, { segmentBase, journalId, number }: TicketName): string =>
+export const dirtyMarkerPath = (directory: string, { segmentBase, journalId, number }: DirtyMarkerName): string =>
   join(directory, `${offsetName(segmentBase)}-${journalId}-${number}.ticket`)
 
 /** Finds the `.ticket` files among a log's file names. Each names a journal that recovery must replay. */
-export function ticketsOf (names: readonly string[]): TicketName[] {
+export function dirtyMarkersOf (names: readonly string[]): DirtyMarkerName[] {
   return names.flatMap(name => {
     const [, base, journalId, number] = /^(\d{20})-([0-9a-f]{20})-(\d+)\.ticket$/.exec(name) ?? []
     return journalId === undefined ? [] : [{ segmentBase: Number(base) as Offset, journalId, number: Number(number) }]
   })
 }
 
-/** Durably removes a ticket file, so that recovery no longer replays its writes. Its segment must be synced. */
-export async function removeTicket (disk: Disk, directory: string, ticket: TicketName): Promise<void> {
-  await disk.remove(ticketPath(directory, ticket))
+/** Durably removes a dirty marker, so that recovery no longer replays its writes. Its segment must be synced. */
+export async function removeDirtyMarker (disk: Disk, directory: string, marker: DirtyMarkerName): Promise<void> {
+  await disk.remove(dirtyMarkerPath(directory, marker))
   await disk.syncFolder(directory)
 }
 
@@ -107,14 +107,14 @@ export class RecordBuilder {
    * Copies one log's write into the record. Copying costs less than a checksum call and an I/O vector for each part.
    * @returns false if it does not fit
    */
-  add (ticketNumber: number, parts: readonly Uint8Array[], bytes: number, position: number): boolean {
+  add (markerNumber: number, parts: readonly Uint8Array[], bytes: number, position: number): boolean {
     let at = this.length
     const end = at + groupHeaderBytes + bytes
     if (end > this.#bytes.length) {
       if (end > this.#buffer.maxByteLength) return false
       this.#buffer.resize(paddedBytes(end))
     }
-    this.#view.setUint32(at, ticketNumber)
+    this.#view.setUint32(at, markerNumber)
     this.#view.setUint32(at + 4, bytes)
     this.#view.setFloat64(at + 8, position)
     at += groupHeaderBytes
@@ -154,7 +154,7 @@ export interface FoundRecord {
   readonly at: number
   readonly number: number
   /** The log writes in this record. Each lies at `at` in the journal file, and at `position` in its segment. */
-  readonly groups: ReadonlyArray<{ ticketNumber: number, at: number, bytes: number, position: number }>
+  readonly groups: ReadonlyArray<{ markerNumber: number, at: number, bytes: number, position: number }>
 }
 
 /** Yields the valid records of a journal's file, including those that follow invalid blocks. */
@@ -171,8 +171,8 @@ export function* recordsOf (file: Uint8Array, salt: number, fileIndex: number): 
     }
     const groups = []
     for (let at = start + recordHeaderBytes; at < end;) {
-      const [ticketNumber, bytes, position] = [view.getUint32(at), view.getUint32(at + 4), view.getFloat64(at + 8)]
-      groups.push({ ticketNumber, at: at + groupHeaderBytes, bytes, position })
+      const [markerNumber, bytes, position] = [view.getUint32(at), view.getUint32(at + 4), view.getFloat64(at + 8)]
+      groups.push({ markerNumber, at: at + groupHeaderBytes, bytes, position })
       at += groupHeaderBytes + bytes
     }
     yield { at: start, number: view.getFloat64(start + 16), groups }

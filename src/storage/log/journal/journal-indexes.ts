@@ -10,7 +10,7 @@ import {
   recordBytesCeiling,
   recordsOf,
   saltOf,
-  type TicketName
+  type DirtyMarkerName
 } from './journal-format.ts'
 
 interface Found<Groups> {
@@ -20,11 +20,11 @@ interface Found<Groups> {
 }
 
 /** Locates one log's writes in a journal. Each has three numbers: journal file position, length, segment position. */
-export type TicketGroups = Found<readonly number[]>
+export type MarkerGroups = Found<readonly number[]>
 /** All writes in a journal, by log segment. The key is the number that the segment got when it joined the journal. */
 type JournalIndex = Found<ReadonlyMap<number, readonly number[]>>
 
-export type FindGroups = (ticket: TicketName) => Promise<TicketGroups>
+export type FindGroups = (marker: DirtyMarkerName) => Promise<MarkerGroups>
 
 export class JournalIndexes {
   readonly #disk: Disk
@@ -80,9 +80,9 @@ async function scanJournal (disk: Disk, folder: string, id: string): Promise<Jou
     await readRecords(disk, path, saltOf(id), index, (record, start) => {
       isWhole &&= expected === undefined ? index === oldest && start + record.at === 0 : record.number === expected
       expected = record.number + 1
-      for (const { ticketNumber, at, bytes, position } of record.groups) {
-        if (!groups.has(ticketNumber)) groups.set(ticketNumber, [])
-        groups.get(ticketNumber)!.push(start + at, bytes, position)
+      for (const { markerNumber, at, bytes, position } of record.groups) {
+        if (!groups.has(markerNumber)) groups.set(markerNumber, [])
+        groups.get(markerNumber)!.push(start + at, bytes, position)
       }
     })
     files.push({ path, groups })

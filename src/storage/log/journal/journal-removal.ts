@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { type Disk, isMissing } from '../../disk/disk.ts'
-import { journalPath, listJournals, ticketsOf } from './journal-format.ts'
+import { journalPath, listJournals, dirtyMarkersOf } from './journal-format.ts'
 
 /** Deletes a journal's files. The `.ticket` files by which logs refer to it must already be durably removed. */
 export async function removeJournal (disk: Disk, folder: string, id: string): Promise<void> {
@@ -22,7 +22,7 @@ export async function unnamedJournals (disk: Disk, topicsFolder: string, ids: re
   // Keep only the folders of live logs. Names with an extension are marker files or discarded logs.
   const logs = (await disk.list(topicsFolder)).filter(name => /^[0-9a-f]+-\d+$/.test(name))
   for (const log of logs) {
-    for (const { journalId } of ticketsOf(await disk.list(join(topicsFolder, log)))) unnamed.delete(journalId)
+    for (const { journalId } of dirtyMarkersOf(await disk.list(join(topicsFolder, log)))) unnamed.delete(journalId)
     if (unnamed.size === 0) return []
   }
   // Logs release a journal by deleting their `.ticket` file. Sync the folders, so a power loss cannot undo that.

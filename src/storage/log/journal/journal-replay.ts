@@ -7,8 +7,14 @@ import { syncFile } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
 import type { LogDamage } from '../recovery/recovery.ts'
 import { segmentPath } from '../segments/segment.ts'
-import { listJournals, removeTicket, type TicketName, ticketPath, ticketsOf } from './journal-format.ts'
-import type { FindGroups, TicketGroups } from './journal-indexes.ts'
+import {
+  listJournals,
+  removeDirtyMarker,
+  type DirtyMarkerName,
+  dirtyMarkerPath,
+  dirtyMarkersOf
+} from './journal-format.ts'
+import type { FindGroups, MarkerGroups } from './journal-indexes.ts'
 
 export class JournalReplay {
   readonly #disk: Disk
@@ -30,20 +36,20 @@ export class JournalReplay {
   async replay (directory: string, listed?: readonly string[]): Promise<LogDamage | undefined> {
     const disk = this.#disk
     const names = listed ?? await disk.list(directory)
-    const tickets = ticketsOf(names)
-    for (const ticket of tickets) {
-      const found = await this.#find(ticket)
-      const problem = await this.#writeGroups(directory, ticket, found) ?? found.problem
+    const markers = dirtyMarkersOf(names)
+    for (const marker of markers) {
+      const found = await this.#find(marker)
+      const problem = await this.#writeGroups(directory, marker, found) ?? found.problem
       if (problem !== undefined) {
         const reason = `${problem}; put back any files that were moved or not copied, or, ` +
-          `to accept the loss of the newest records, delete ${ticketPath(directory, ticket)}`
-        return { segmentBase: ticket.segmentBase, position: 0, offset: ticket.segmentBase, reason }
+          `to accept the loss of the newest records, delete ${dirtyMarkerPath(directory, marker)}`
+        return { segmentBase: marker.segmentBase, position: 0, offset: marker.segmentBase, reason }
       }
-      await removeTicket(disk, directory, ticket)
+      await removeDirtyMarker(disk, directory, marker)
     }
     // A crash may have come between removing a `.ticket` file and syncing the folder. A power loss would then bring the
     // file back, and replay would overwrite newer batches. This can only be the case while a journal exists.
-    if (tickets.length === 0 && names.length > 0 && (await listJournals(disk, this.#folder)).size > 0) {
+    if (markers.length === 0 && names.length > 0 && (await listJournals(disk, this.#folder)).size > 0) {
       await disk.syncFolder(directory)
     }
     return undefined
@@ -54,8 +60,8 @@ export class JournalReplay {
    * now; see {@link SegmentSyncs}. The I/O is synchronous, because the scan has just cached the journal.
    * @returns a problem if the segment lacks bytes that were synced
    */
-  async #writeGroups (directory: string, ticket: TicketName, found: TicketGroups): Promise<string | undefined> {
-    const path = segmentPath(directory, ticket.segmentBase, 'log')
+  async #writeGroups (directory: string, marker: DirtyMarkerName, found: MarkerGroups): Promise<string | undefined> {
+    const path = segmentPath(directory, marker.segmentBase, 'log')
     let size = (await this.#disk.stat(path))?.size
     if (size === undefined) return 'the segment of a journal ticket is missing'
     let problem: string | undefined

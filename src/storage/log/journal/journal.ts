@@ -20,7 +20,7 @@
 import type { Offset } from '../../../base/ids.ts'
 import { syncFile, writeAt } from '../../disk/checked-file.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
-import { filesMax, journalPath, paddedBytes, RecordBuilder, saltOf, type TicketName } from './journal-format.ts'
+import { filesMax, journalPath, paddedBytes, RecordBuilder, saltOf, type DirtyMarkerName } from './journal-format.ts'
 
 const zerosBytesMax = 1 << 20
 /** A file with this many groups does not grow, because replay needs memory and two system calls for each. */
@@ -30,7 +30,7 @@ const burstSyncsMax = 4
 const openOptions = { isDirect: true, isUrgent: true }
 
 /** What the journal needs from a log that uses it. */
-export interface TicketHolder {
+export interface MarkerHolder {
   /** Returns how far the log has synced its own files. The journal's copy of earlier writes is no longer needed. */
   syncedEnd(): Offset
   sync(): Promise<void>
@@ -42,9 +42,9 @@ export interface TicketHolder {
 export type OnRecorded = (isDurable: boolean) => void
 
 /** Registers a segment with the shared journal. While its `.ticket` file exists, recovery replays its writes. */
-export class Ticket implements TicketName {
+export class DirtyMarker implements DirtyMarkerName {
   readonly journal: Journal
-  readonly holder: TicketHolder
+  readonly holder: MarkerHolder
   readonly segmentBase: Offset
   readonly journalId: string
   readonly number: number
@@ -55,7 +55,7 @@ export class Ticket implements TicketName {
   endSeen = 0
   onRecorded: OnRecorded | undefined
 
-  constructor (journal: Journal, holder: TicketHolder, segmentBase: Offset, number: number) {
+  constructor (journal: Journal, holder: MarkerHolder, segmentBase: Offset, number: number) {
     this.journal = journal
     this.holder = holder
     this.segmentBase = segmentBase
@@ -85,8 +85,8 @@ export class Journal {
   readonly id: string
   readonly #options: JournalOptions
   readonly #salt: number
-  readonly #tickets = new Set<Ticket>()
-  #ticketCount = 0
+  readonly #markers = new Set<DirtyMarker>()
+  #markerCount = 0
   #recordCount = 0
   #current: DiskFile | undefined
   #index = 0
@@ -98,12 +98,12 @@ export class Journal {
   readonly #sizes: number[]
   #spare: DiskFile | undefined
   #isSpareRequested = false
-  /** The next journal record, which is still collecting writes, and the tickets of the logs that wait for it. */
+  /** The next journal record, which is still collecting writes, and the markers of the logs that wait for it. */
   #next: RecordBuilder
-  #waiting: Ticket[] = []
+  #waiting: DirtyMarker[] = []
   /** The journal record being written, and the logs that wait for it. Each write swaps `#previous` and `#next`. */
   #previous: RecordBuilder
-  #writing: Ticket[] = []
+  #writing: DirtyMarker[] = []
   /** Whether a record is in flight or about to start. */
   #isBusy = false
   #whenIdle: PromiseWithResolvers<void> | undefined
@@ -134,8 +134,8 @@ export class Journal {
     return this.#current !== undefined && !this.hasEnded
   }
 
-  get hasTickets (): boolean {
-    return this.#tickets.size > 0
+  get hasMarkers (): boolean {
+    return this.#markers.size > 0
   }
 
   #hasGrown (): boolean {
@@ -144,26 +144,26 @@ export class Journal {
   }
 
   /** Lets a log use the journal for one segment. It must record that in a durable `.ticket` file before writing. */
-  issue (holder: TicketHolder, segmentBase: Offset): Ticket {
-    const ticket = new Ticket(this, holder, segmentBase, ++this.#ticketCount)
-    this.#tickets.add(ticket)
-    return ticket
+  issue (holder: MarkerHolder, segmentBase: Offset): DirtyMarker {
+    const marker = new DirtyMarker(this, holder, segmentBase, ++this.#markerCount)
+    this.#markers.add(marker)
+    return marker
   }
 
-  /** Unregisters a log that has stopped using the journal and has durably removed its ticket file. */
-  returned (ticket: Ticket): void {
-    this.#tickets.delete(ticket)
+  /** Unregisters a log that has stopped using the journal and has durably removed its dirty marker. */
+  returned (marker: DirtyMarker): void {
+    this.#markers.delete(marker)
   }
 
   /**
    * Called if a closing log cannot remove the `.ticket` file that tells recovery to replay its writes from this
    * journal. It stops the journal, and resolves once the journal can safely be replayed.
    */
-  async orphan (ticket: Ticket, error: unknown): Promise<void> {
+  async orphan (marker: DirtyMarker, error: unknown): Promise<void> {
     this.hasOrphans = true
     this.fail(error)
     await this.settled()
-    this.#tickets.delete(ticket)
+    this.#markers.delete(marker)
   }
 
   /**
@@ -171,18 +171,18 @@ export class Journal {
    * @returns false if the journal cannot take the write, in which case `onRecorded` is not called
    */
   add (
-    ticket: Ticket,
+    marker: DirtyMarker,
     parts: readonly Uint8Array[],
     bytes: number,
     position: number,
     endOffset: Offset,
     onRecorded: OnRecorded
   ): boolean {
-    if (this.hasEnded || !this.#next.add(ticket.number, parts, bytes, position)) return false
+    if (this.hasEnded || !this.#next.add(marker.number, parts, bytes, position)) return false
     this.unusedTicks = 0
-    ticket.end = endOffset
-    ticket.onRecorded = onRecorded
-    this.#waiting.push(ticket)
+    marker.end = endOffset
+    marker.onRecorded = onRecorded
+    this.#waiting.push(marker)
     if (!this.#isBusy) this.#writeSoon()
     return true
   }
@@ -195,19 +195,19 @@ export class Journal {
 
   readonly #write = (): void => {
     const record = this.#next
-    const tickets = this.#waiting
+    const markers = this.#waiting
     this.#next = this.#previous
     this.#waiting = this.#writing
     this.#previous = record
-    this.#writing = tickets
+    this.#writing = markers
     if (this.hasEnded || !this.#makeRoom(paddedBytes(record.length))) return this.#complete(false)
     const slot = this.#index % filesMax
-    for (let i = 0; i < tickets.length; i++) tickets[i]!.ends[slot] = tickets[i]!.end
+    for (let i = 0; i < markers.length; i++) markers[i]!.ends[slot] = markers[i]!.end
     const bytes = record.finish(this.#salt, this.#index, this.#recordCount++)
     this.#current!.write([bytes], this.#position, true, this.#onWritten)
     this.#position += bytes.length
     this.#fileRecords++
-    this.#fileGroups += tickets.length
+    this.#fileGroups += markers.length
     this.#sizes[slot] = Math.max(this.#sizes[slot]!, this.#position)
   }
 
@@ -218,9 +218,9 @@ export class Journal {
   }
 
   #complete (isDurable: boolean): void {
-    const tickets = this.#writing
-    for (let i = 0; i < tickets.length; i++) tickets[i]!.onRecorded!(isDurable)
-    tickets.length = 0
+    const markers = this.#writing
+    for (let i = 0; i < markers.length; i++) markers[i]!.onRecorded!(isDurable)
+    markers.length = 0
     this.#previous.clear()
     if (this.#waiting.length > 0) return this.#writeSoon()
     this.#isBusy = false
@@ -282,7 +282,7 @@ export class Journal {
   async #reuseFile (index: number, isBurst: boolean): Promise<DiskFile | undefined> {
     const { disk, folder, id, fileBytes } = this.#options
     const slot = index % filesMax
-    await this.syncLogs(ticket => ticket.ends[slot]!, isBurst ? burstSyncsMax : 1)
+    await this.syncLogs(marker => marker.ends[slot]!, isBurst ? burstSyncsMax : 1)
     if (this.hasEnded) return undefined
     await disk.rename(journalPath(folder, id, index - filesMax), journalPath(folder, id, index))
     await disk.syncFolder(folder)
@@ -297,12 +297,12 @@ export class Journal {
   }
 
   /** Syncs each log that is not synced up to the offset that `endOf` returns for it, `syncsMax` at a time. */
-  async syncLogs (endOf: (ticket: Ticket) => number, syncsMax = 1): Promise<void> {
-    const tickets = this.#tickets.values()
+  async syncLogs (endOf: (marker: DirtyMarker) => number, syncsMax = 1): Promise<void> {
+    const markers = this.#markers.values()
     await Promise.all(Array.from({ length: syncsMax }, async () => {
-      for (const ticket of tickets) {
+      for (const marker of markers) {
         if (this.hasEnded) return
-        if (ticket.holder.syncedEnd() < endOf(ticket)) await ticket.holder.sync()
+        if (marker.holder.syncedEnd() < endOf(marker)) await marker.holder.sync()
       }
     }))
   }
@@ -318,7 +318,7 @@ export class Journal {
     this.#isSyncingIdle = true
     this.#inBackground(async () => {
       await this.syncLogs(({ end, endSeen }) => end === endSeen ? end : 0)
-      for (const ticket of this.#tickets) ticket.endSeen = ticket.end
+      for (const marker of this.#markers) marker.endSeen = marker.end
       await this.#checkSpace()
       this.#isSyncingIdle = false
     })
@@ -337,7 +337,7 @@ export class Journal {
   /** Stops accepting writes, and tells each log to fsync its own files and stop relying on this journal. */
   end (): void {
     this.hasEnded = true
-    for (const { holder } of [...this.#tickets]) holder.journalEnded()
+    for (const { holder } of [...this.#markers]) holder.journalEnded()
   }
 
   /** Resolves when the files of an ended journal no longer change. */

@@ -15,7 +15,7 @@ import { JournalReplay } from './journal-replay.ts'
 import { Journal } from './journal.ts'
 
 /** The journal's thresholds. A tick is a second. Simulations lower them to reach every case with little traffic. */
-export const journalPace = {
+export const journalTuning = {
   /** The sizes of a file, of a record and of a group. A burst may exceed them by the thread's `burstFactor`. */
   fileBytes: 8 << 20,
   recordBytes: 1 << 20,
@@ -29,7 +29,7 @@ export const journalPace = {
   /** The journal is used once this many logs sync at the same time. With fewer, separate syncs are faster. */
   logsMin: 3,
   /** Joining the journal costs two folder syncs, so a log joins only after this many writes that would have gained. */
-  groupsBeforeTicket: 8,
+  groupsBeforeMarker: 8,
   /**
    * A log's first write past the journal must sync all its earlier ones. So it stays through this many of its own
    * writes in a row that gain nothing, and a short lull on a thread with many logs costs no sync.
@@ -118,21 +118,21 @@ export class ThreadJournals {
    * @returns whether enough logs sync concurrently for the journal to be worthwhile
    */
   groupBegan (): boolean {
-    if (++this.#syncsInFlight >= journalPace.logsMin) this.#loneGroups = 0
+    if (++this.#syncsInFlight >= journalTuning.logsMin) this.#loneGroups = 0
     else if (this.#loneGroups < loneGroupsMax) this.#loneGroups++
-    if (this.#syncsInFlight >= journalPace.crowdLogsMin) this.#crowdedUntilTick = this.#ticks + crowdTicks
+    if (this.#syncsInFlight >= journalTuning.crowdLogsMin) this.#crowdedUntilTick = this.#ticks + crowdTicks
     return this.#loneGroups < loneGroupsMax
   }
 
   /** The size of the largest group that is worth writing twice. */
   get groupBytesMax (): number {
     const factor = this.#ticks < this.#crowdedUntilTick ? Math.min(this.#growth, groupFactorMax) : 1
-    return factor * journalPace.groupBytes
+    return factor * journalTuning.groupBytes
   }
 
   /** The size of the largest group that may be deferred. None may where zeros do not reserve its space. */
   get deferredBytesMax (): number {
-    return this.#copiesOnWrite ? 0 : journalPace.deferredGroupBytes
+    return this.#copiesOnWrite ? 0 : journalTuning.deferredGroupBytes
   }
 
   groupEnded (): void {
@@ -151,14 +151,14 @@ export class ThreadJournals {
 
   /** Runs the periodic work. Call it once a second. */
   tick (): void {
-    if (++this.#ticks % journalPace.idleTicks === 0) {
+    if (++this.#ticks % journalTuning.idleTicks === 0) {
       if (this.#journal?.isOpen === true) this.#journal.maintain()
       this.#indexes.forgetUnused()
     }
-    if (this.#journal?.isOpen === true && ++this.#journal.unusedTicks > journalPace.unusedTicks) this.#journal.end()
+    if (this.#journal?.isOpen === true && ++this.#journal.unusedTicks > journalTuning.unusedTicks) this.#journal.end()
     if (this.#work !== undefined) return
     if (this.#journal === undefined) this.#share(fileFactorsMax, 0)
-    if (this.#journal?.hasEnded === true && !this.#journal.hasTickets) this.#start(this.#retire(this.#journal))
+    if (this.#journal?.hasEnded === true && !this.#journal.hasMarkers) this.#start(this.#retire(this.#journal))
     else if (this.#ticks >= this.#sweepAtTick) this.#start(this.#sweep())
   }
 
@@ -173,7 +173,7 @@ export class ThreadJournals {
   }
 
   #delayCreation (): void {
-    this.#createAtTick = Math.max(this.#createAtTick, this.#ticks + journalPace.retryTicks)
+    this.#createAtTick = Math.max(this.#createAtTick, this.#ticks + journalTuning.retryTicks)
   }
 
   #start (work: Promise<void>): void {
@@ -185,7 +185,7 @@ export class ThreadJournals {
   /** The journals of all threads together take at most half of the free space. */
   readonly #fileBytesMax = async (): Promise<number> => {
     const { disk, threads, burstFactor } = this.#options
-    const { fileBytes } = journalPace
+    const { fileBytes } = journalTuning
     const bySpace = await disk.freeBytes(this.#folder) / (2 * threads * filesMax * fileBytes)
     const factor = Math.floor(Math.min(burstFactor, Math.max(1, this.#share(fileFactorsMax, burstFactor)), bySpace))
     this.#growth = Math.max(1, factor)
@@ -194,7 +194,7 @@ export class ThreadJournals {
 
   async #create (): Promise<void> {
     const { disk, thread, run, random, onRecord, copiesOnWrite } = this.#options
-    const { fileBytes, recordBytes, burstRecordsMax } = journalPace
+    const { fileBytes, recordBytes, burstRecordsMax } = journalTuning
     const folder = this.#folder
     if (await this.#fileBytesMax() < fileBytes) return
     if (copiesOnWrite !== undefined) this.#copiesOnWrite = await copiesOnWrite(folder)
@@ -216,7 +216,7 @@ export class ThreadJournals {
     this.#journal = undefined
     this.#sweepAtTick = 0
     this.#sweepTicks = 1
-    if (!journal.hasOrphans && !journal.hasTickets) await removeJournal(this.#options.disk, this.#folder, journal.id)
+    if (!journal.hasOrphans && !journal.hasMarkers) await removeJournal(this.#options.disk, this.#folder, journal.id)
   }
 
   /** Deletes this thread's old journals that no log refers to. Thread 0 also handles those of earlier processes. */

@@ -3,12 +3,12 @@ import { assert } from '../../../base/assert.ts'
 import { CycleCache } from '../../../base/collections/cycle-cache.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { IoQuota } from '../../disk/io-quota.ts'
-import type { Paced } from './read-pace.ts'
+import type { ReadSpeed } from './inline-read-policy.ts'
 import { replacedError } from './stale-plans.ts'
 
 export const hintsPerFile = 8
 
-export interface OpenFile extends Paced {
+export interface OpenFile extends ReadSpeed {
   readonly directory: string
   /** The file's path. */
   readonly key: string

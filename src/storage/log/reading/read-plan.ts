@@ -45,9 +45,9 @@ export interface ReadPlan {
   readonly visibleOnly: boolean
   /**
    * The position of a batch near the read's end, to which the reader may jump without checking each batch header; see
-   * {@link OffsetIndex.landmark}. It is 0 unless `indexed`, and undefined if the jump could pass a hidden batch.
+   * {@link OffsetIndex.indexHint}. It is 0 unless `indexed`, and undefined if the jump could pass a hidden batch.
    */
-  readonly landmark: number | undefined
+  readonly indexHint: number | undefined
   /** The first offset from `offset` on that is hidden or unknown; undefined if there is none below `endOffset`. */
   readonly spanEnd?: Offset | undefined
   /**
@@ -63,7 +63,7 @@ export interface ReadPlan {
   readonly memory: Uint8Array | undefined
   /** Set if the file lacks batches. They must be flushed before the file is read, or the plan leaves its thread. */
   readonly deferred?: DeferredGroups
-  /** Whether the file is a thawed chunk of the archive. `segmentBase` is then its number in the folder of those. */
+  /** Whether the file is a downloaded chunk of the archive. `segmentBase` is then its number in the folder of those. */
   readonly isCold?: boolean
   /**
    * Set in a read for a follower. It completes the batch in which the size limit falls, so that no byte is read twice.
@@ -113,9 +113,9 @@ export function planRead (
     highWatermark,
     hot: position >= segment.coldEnd && segment === newest && position >= segment.size - hotBytes,
     visibleOnly,
-    landmark: exact || segment.index === undefined
+    indexHint: exact || segment.index === undefined
       ? 0
-      : landmarkIn(segment.index, position + maxBytes, endOffset, spanEnd),
+      : indexHintIn(segment.index, position + maxBytes, endOffset, spanEnd),
     spanEnd,
     aborted,
     continues: segment !== newest && segments[index + 1]!.base < endOffset,
@@ -124,15 +124,15 @@ export function planRead (
   }
 }
 
-/** Computes {@link ReadPlan.landmark}, for a read that may reach `positionEnd`. */
-export function landmarkIn (
+/** Computes {@link ReadPlan.indexHint}, for a read that may reach `positionEnd`. */
+export function indexHintIn (
   index: OffsetIndex,
   positionEnd: number,
   endOffset: Offset,
   spanEnd: Offset | undefined
 ): number | undefined {
-  const landmark = index.landmark(positionEnd, endOffset)
-  return spanEnd === undefined || landmark <= index.floorPosition(spanEnd) ? landmark : undefined
+  const indexHint = index.indexHint(positionEnd, endOffset)
+  return spanEnd === undefined || indexHint <= index.floorPosition(spanEnd) ? indexHint : undefined
 }
 
 /** The most offsets that one batch can span. */
@@ -157,7 +157,7 @@ export function planFiller (offset: Offset, end: Offset, log: { termAt(offset: O
     highWatermark: end,
     hot: true,
     visibleOnly: true,
-    landmark: undefined,
+    indexHint: undefined,
     aborted: noneAborted,
     continues: false,
     fillerTerm: log.termAt(endOffset - 1 as Offset) ?? 0 as Term,

@@ -4,7 +4,7 @@
  * the headers at both ends are read. If a batch must be omitted, or in any doubt, the caller copies instead.
  *
  * ```
- *  position   start                                 landmark
+ *  position   start                                 index hint
  *     [ below | first | ....... not read ......... | batch | batch | too much ]
  * ```
  * A damaged header that is not read reaches the client, as damaged records always do, and fails the client's checks.
@@ -61,7 +61,7 @@ interface LastBatch {
   crc: number
 }
 
-export interface RangeParts {
+export interface RangeDependencies {
   readonly cache: CachedFiles
   readonly buffers: ReadBuffers
   /** The most files kept open for `sendfile`, so that clients that stop reading cannot use up the file descriptors. */
@@ -71,12 +71,12 @@ export interface RangeParts {
 }
 
 export class SegmentRanges {
-  readonly parts: RangeParts
+  readonly dependencies: RangeDependencies
   /** The number of unreleased ranges of each file. */
   readonly #lent = new Map<OpenFile, number>()
 
-  constructor (parts: RangeParts) {
-    this.parts = parts
+  constructor (dependencies: RangeDependencies) {
+    this.dependencies = dependencies
   }
 
   /**
@@ -97,11 +97,11 @@ export class SegmentRanges {
     // Send only committed batches, which never change: the kernel may still read the file after `sendfile` returns.
     if (plan.endOffset > plan.highWatermark) return undefined
     const lent = this.#lent.get(open) ?? 0
-    if (lent === 0 && this.#lent.size >= this.parts.filesMax) return undefined
+    if (lent === 0 && this.#lent.size >= this.dependencies.filesMax) return undefined
 
     const aborted = plan.aborted!.length === 0 ? undefined : new AbortedBatches(plan.aborted!)
     const last: LastBatch = { position, nextOffset: -1, term: 0, crc: 0 }
-    const landmark = aborted === undefined ? plan.landmark ?? 0 : 0
+    const indexHint = aborted === undefined ? plan.indexHint ?? 0 : 0
     let start = position
     let at = position
     let countMax = Infinity
@@ -109,10 +109,10 @@ export class SegmentRanges {
     /** The base offset that the next header must have, or -1 if that is unknown. */
     let expected = baseAtStart(plan, position)
     for (let count = 0; count < countMax && end - at >= batchHeaderBytes; count++) {
-      // Only the next header can confirm the offsets of the batch at the landmark.
-      if (last.nextOffset >= plan.endOffset && (countMax === Infinity || last.position > landmark)) break
+      // Only the next header can confirm the offsets of the batch at the index hint.
+      if (last.nextOffset >= plan.endOffset && (countMax === Infinity || last.position > indexHint)) break
       if (count > smallBatchesMax + (at - position) / averageBatchBytesMin) return undefined
-      const header = this.parts.cache.peek(fd, at, batchHeaderBytes)
+      const header = this.dependencies.cache.peek(fd, at, batchHeaderBytes)
       if (header === undefined || magicOf(header, 0) !== batchMagic) return undefined
       peekedAt = at
       const size = batchBytesOf(header, 0)
@@ -134,18 +134,18 @@ export class SegmentRanges {
       last.crc = crcOf(header, 0)
       at += size
       // The next header must confirm the offsets of a batch that begins before the wanted one.
-      if (base >= plan.offset && at < landmark && landmark - start < maxBytes) {
+      if (base >= plan.offset && at < indexHint && indexHint - start < maxBytes) {
         expected = -1
-        at = landmark
+        at = indexHint
         countMax = count + 1 + endBatchesMax
       }
     }
-    // The loop skipped the headers up to position `landmark`, and then accepted no further batch. Give up, because the
+    // The loop skipped the headers up to position `indexHint`, and then accepted no further batch. Give up, because the
     // last batch of the range was never checked.
-    if (countMax < Infinity && last.position < landmark) return undefined
+    if (countMax < Infinity && last.position < indexHint) return undefined
     if (at - start < rangeBytesMin) return undefined
     // Check that the file holds the whole range by reading its last byte, unless the header after it was just read.
-    if (peekedAt < at && this.parts.cache.peek(fd, at - 1, 1) === undefined) return undefined
+    if (peekedAt < at && this.dependencies.cache.peek(fd, at - 1, 1) === undefined) return undefined
     this.#lent.set(open, lent + 1)
     const range = new SegmentRange(this, open, start, at - start, last)
     range.hasJumped = countMax < Infinity
@@ -156,7 +156,7 @@ export class SegmentRanges {
     const lent = this.#lent.get(open)! - 1
     if (lent === 0) this.#lent.delete(open)
     else this.#lent.set(open, lent)
-    this.parts.unuse(open)
+    this.dependencies.unuse(open)
   }
 }
 
@@ -192,19 +192,19 @@ export class SegmentRange {
   }
 
   sendAhead (socket: number, bytes: Uint8Array): number {
-    return this.#ranges.parts.cache.sendAhead(socket, bytes)
+    return this.#ranges.dependencies.cache.sendAhead(socket, bytes)
   }
 
   /** Sends up to `bytes` from `at` on, without blocking on the socket or the disk. Returns the number sent. */
   sendTo (socket: number, at: number, bytes: number): number {
     this.#wasReady = this.#isReady(at, bytes)
     if (!this.#wasReady) return 0
-    return this.#ranges.parts.cache.send(this.#open.file.fd!, socket, this.position + at, bytes)
+    return this.#ranges.dependencies.cache.send(this.#open.file.fd!, socket, this.position + at, bytes)
   }
 
   /** The fallback for `sendTo`: copies a chunk, starting at position `at`. It may call `done` synchronously. */
   read (at: number, done: (piece: ReadLease | Error) => void): void {
-    const { buffers } = this.#ranges.parts
+    const { buffers } = this.#ranges.dependencies
     const { file } = this.#open
     const wanted = Math.min(this.length - at, this.#wasReady ? waitingPieceBytes : pieceBytesMax)
     const buffer = buffers.take(wanted, false)
@@ -243,7 +243,7 @@ export class SegmentRange {
    */
   #isReady (at: number, bytes: number): boolean {
     assert(!this.#isReleased, 'a released range is not read')
-    const { cache } = this.#ranges.parts
+    const { cache } = this.#ranges.dependencies
     const fd = this.#open.file.fd!
     const start = this.position + at
     const end = start + bytes

@@ -20,12 +20,12 @@ import { batchHeaderBytes } from '../../../protocol/record/record-batch.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { IndexCache, type Lookups } from './index-cache.ts'
 import { type FileLimits, fixedFileLimits, hintsPerFile, type OpenFile, OpenFiles } from './open-files.ts'
-import { landmarkIn, type ReadPlan } from './read-plan.ts'
+import { indexHintIn, type ReadPlan } from './read-plan.ts'
 import { abortedRangesMax } from '../aborted-range.ts'
 import type { AbortedRanges } from '../aborted-ranges.ts'
 import type { OffsetIndex } from '../segments/offset-index.ts'
 import { ReadBuffers, type ReadLease, unpooledLease } from './read-buffers.ts'
-import { ReadPace } from './read-pace.ts'
+import { InlineReadPolicy } from './inline-read-policy.ts'
 import { type LendDone, notingSpans } from './seen-spans.ts'
 import { type CachedFiles, type SegmentRange, SegmentRanges } from './segment-ranges.ts'
 import { type ReadDone, Reading, slackBytes } from './segment-reading.ts'
@@ -42,7 +42,7 @@ const piecesInFlight = 4
 const sliceMs = 3
 /**
  * If synchronous reads block the event loop for longer than this, the thread leaves all reads to libuv's pool for a
- * while; see {@link ReadPace}.
+ * while; see {@link InlineReadPolicy}.
  */
 const stallMs = 100
 const sliceReadsMin = 32
@@ -76,11 +76,11 @@ export interface SegmentReaderOptions {
 type RangeDone = (error: undefined, range: SegmentRange) => void
 
 export class SegmentReader {
-  /** Cold plans have their own files and pace, so that they evict no hot file and slow down no other read. */
+  /** Cold plans have their own files and policy, so that they evict no hot file and slow down no other read. */
   cold: SegmentReader | undefined
   readonly #options: SegmentReaderOptions
   readonly #buffers: ReadBuffers
-  readonly #pace: ReadPace
+  readonly #policy: InlineReadPolicy
   readonly #stale: StalePlans
   readonly #ranges: SegmentRanges | undefined
   readonly #files: OpenFiles
@@ -92,7 +92,7 @@ export class SegmentReader {
     this.#files = new OpenFiles(options.disk, limits)
     this.#indexes = new IndexCache(options.disk, options.indexBytesMax ?? 32 << 20)
     this.#buffers = buffers
-    this.#pace = new ReadPace(options.clock ?? systemClock)
+    this.#policy = new InlineReadPolicy(options.clock ?? systemClock)
     this.#stale = new StalePlans(options.clock ?? systemClock)
     this.#ranges = options.pageCache && new SegmentRanges({
       cache: options.pageCache,
@@ -127,7 +127,7 @@ export class SegmentReader {
    * @param minOneBatch  whether to return the first batch even if it exceeds the limit; otherwise the read returns
    *   nothing
    * @param done         called exactly once. The call is synchronous if the file is open and the read runs on this
-   *   thread (see {@link ReadPace}).
+   *   thread (see {@link InlineReadPolicy}).
    */
   read (directory: string, plan: ReadPlan, maxBytes: number, minOneBatch: boolean, done: ReadDone): void {
     this.#read(directory, plan, maxBytes, minOneBatch, done, undefined)
@@ -221,15 +221,15 @@ export class SegmentReader {
     }
     const readOn = (): void => {
       const first = next
-      const startMs = this.#pace.nowMs
-      isCached &&= this.#pace.isHere(open, true, startMs)
+      const startMs = this.#policy.nowMs
+      isCached &&= this.#policy.isHere(open, true, startMs)
       if (isCached) {
-        while (next < pieces.length && this.#pace.nowMs - startMs < sliceMs) {
+        while (next < pieces.length && this.#policy.nowMs - startMs < sliceMs) {
           readNow(open.file, pieces[next]!.position, take())
         }
       }
       isCached &&= next - first >= sliceReadsMin
-      if (this.#pace.nowMs - startMs > stallMs) this.#pace.note(open, startMs, true)
+      if (this.#policy.nowMs - startMs > stallMs) this.#policy.note(open, startMs, true)
       while (next < pieces.length && inFlight < (isCached ? 1 : piecesInFlight)) {
         inFlight++
         open.file.read(take(), pieces[next - 1]!.position, () => {
@@ -312,7 +312,7 @@ export class SegmentReader {
       this.#files.wasRead(open)
       return lend!(undefined, range)
     }
-    new Reading(this, this.#buffers, this.#pace, open, plan, position, end, maxBytes, minOneBatch, done).start(wanted)
+    new Reading(this, this.#buffers, this.#policy, open, plan, position, end, maxBytes, minOneBatch, done).start(wanted)
   }
 
   /**
@@ -336,9 +336,9 @@ function located (plan: ReadPlan, index: OffsetIndex, hint: number | undefined, 
     position,
     baseAtPosition: index.floorOffset(plan.offset),
     bytes: plan.bytes - position,
-    landmark: plan.landmark === undefined
+    indexHint: plan.indexHint === undefined
       ? undefined
-      : landmarkIn(index, (hint ?? position) + maxBytes, plan.endOffset, plan.spanEnd)
+      : indexHintIn(index, (hint ?? position) + maxBytes, plan.endOffset, plan.spanEnd)
   }
   if (plan.forReplica?.endPosition === undefined) return found
   return { ...found, forReplica: { endPosition: index.floorPosition(plan.endOffset) } }

@@ -16,7 +16,7 @@ import { endIfDamaged, hasDamagedEnd } from './damaged-offsets.ts'
 import type { OpenFile } from './open-files.ts'
 import { PassedBatches } from './passed-batches.ts'
 import { type ReadBuffer, type ReadBuffers, type ReadLease, unpooledLease } from './read-buffers.ts'
-import type { ReadPace } from './read-pace.ts'
+import type { InlineReadPolicy } from './inline-read-policy.ts'
 import type { ReadPlan } from './read-plan.ts'
 import { replacedError } from './stale-plans.ts'
 
@@ -61,7 +61,7 @@ interface Reader {
 export class Reading {
   readonly #reader: Reader
   readonly #buffers: ReadBuffers
-  readonly #pace: ReadPace
+  readonly #policy: InlineReadPolicy
   readonly #open: OpenFile
   readonly #plan: ReadPlan
   readonly #aborted: AbortedBatches | undefined
@@ -85,7 +85,7 @@ export class Reading {
   constructor (
     reader: Reader,
     buffers: ReadBuffers,
-    pace: ReadPace,
+    policy: InlineReadPolicy,
     open: OpenFile,
     plan: ReadPlan,
     position: number,
@@ -96,7 +96,7 @@ export class Reading {
   ) {
     this.#reader = reader
     this.#buffers = buffers
-    this.#pace = pace
+    this.#policy = policy
     this.#open = open
     this.#plan = plan
     const aborted = plan.aborted!
@@ -122,9 +122,10 @@ export class Reading {
   #fetch (keptBytes: number): void {
     this.#keptBytes = keptBytes
     const into = this.#buffer!.bytes.subarray(keptBytes, this.#wanted)
-    this.#startMs = this.#pace.nowMs
+    this.#startMs = this.#policy.nowMs
     if (
-      this.#searchedBytes + this.#wanted > hereBytesMax || !this.#pace.isHere(this.#open, this.#plan.hot, this.#startMs)
+      this.#searchedBytes + this.#wanted > hereBytesMax ||
+      !this.#policy.isHere(this.#open, this.#plan.hot, this.#startMs)
     ) {
       this.#open.file.read(into, this.#position + keptBytes, this.#onRead)
       return
@@ -135,13 +136,13 @@ export class Reading {
     } catch (error) {
       return this.#finish(error as Error)
     }
-    this.#pace.note(this.#open, this.#startMs, true)
+    this.#policy.note(this.#open, this.#startMs, true)
     this.#handle(this.#keptBytes + count)
   }
 
   readonly #onRead = (error: Error | undefined, count: number): void => {
     if (error !== undefined) return this.#finish(error)
-    this.#pace.note(this.#open, this.#startMs, false)
+    this.#policy.note(this.#open, this.#startMs, false)
     this.#handle(this.#keptBytes + count)
   }
 

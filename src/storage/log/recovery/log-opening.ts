@@ -1,6 +1,6 @@
 /** Opens a log's folder: recovers the files, syncs any unsynced data, and replays the log to its owner. */
 import { dirname } from 'node:path'
-import { ticketsOf } from '../journal/journal-format.ts'
+import { dirtyMarkersOf } from '../journal/journal-format.ts'
 import type { SpareFiles } from '../../disk/spare-files.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { BlockPool } from '../writing/block-pool.ts'
@@ -123,7 +123,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     await syncs.mark()
     return { damage }
   }
-  if (wasSuspect || ticketsOf(names).length > 0 || names.includes(restartName)) {
+  if (wasSuspect || dirtyMarkersOf(names).length > 0 || names.includes(restartName)) {
     await finishRestart(borrowingDisk, directory, boot, options.visibleStartIn)
     names = await disk.list(directory)
   }
@@ -142,7 +142,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   if ('damage' in recovered) return recovered
   const { checkpoint, segments, logEndOffset, isNew = false } = recovered
   const snapshots = await StateSnapshots.open(disk, directory, logEndOffset, 'snapshot', names)
-  const rows = await StateSnapshots.open(disk, directory, logEndOffset, 'rows', names)
+  const storeSnapshots = await StateSnapshots.open(disk, directory, logEndOffset, 'rows', names)
   const first = isNew ? replay?.first?.() : undefined
   if (first !== undefined) replay!.snapshot(first, logEndOffset)
   else if (replay !== undefined) {
@@ -167,7 +167,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     checkpoints,
     syncs,
     snapshots,
-    rows,
+    storeSnapshots,
     visibility,
     options.keptFrom
   )

@@ -25,11 +25,11 @@ export interface ProducerStates {
 }
 
 /** A snapshot of pending messages, or a part of a large one. The last part's offset counts. */
-export interface RowsPart extends ProducerStates {
+export interface StorePart extends ProducerStates {
   /** Makes the next part, or returns undefined to give the snapshot up. The last part has none. */
-  readonly following?: () => RowsPart | undefined
+  readonly following?: () => StorePart | undefined
 }
-export type SavedRows = ProducerStates & ReadPart
+export type SavedStore = ProducerStates & ReadPart
 
 export class StateSnapshots {
   readonly #disk: Disk
@@ -73,7 +73,7 @@ export class StateSnapshots {
   }
 
   /** Like {@link newest}, but reads and checks only the first part. */
-  async newestInParts (): Promise<SavedRows | undefined> {
+  async newestInParts (): Promise<SavedStore | undefined> {
     for (const offset of this.#offsets.toReversed()) {
       const part = await readPart(this.#disk, this.#path(offset)).catch((error: unknown) => {
         if (!isMissing(error)) throw error
@@ -106,11 +106,11 @@ export class StateSnapshots {
   }
 
   /** Like {@link save}, but asks for each part only when the previous one is written. */
-  async saveInParts (first: RowsPart): Promise<void> {
+  async saveInParts (first: StorePart): Promise<void> {
     if (first.following === undefined) return await this.save(first.offset, first.bytes)
     const [disk, fresh] = [this.#disk, `${this.#path(first.offset)}.new`]
     try {
-      for (let part: RowsPart | undefined = first, position = 0; part !== undefined; part = part.following?.()) {
+      for (let part: StorePart | undefined = first, position = 0; part !== undefined; part = part.following?.()) {
         position = await writePart(disk, fresh, position, part.bytes, part.following === undefined)
         if (part.following !== undefined) continue
         await disk.rename(fresh, this.#path(part.offset))

@@ -73,7 +73,7 @@ export class OffsetIndex {
    * Returns the position of an indexed batch near the end of a read, so that the reader can jump there. The batch ends
    * at or before `positionEnd` and lies below `endOffset`. Returns 0 if the index has no such batch.
    */
-  landmark (positionEnd: number, endOffset: Offset): number {
+  indexHint (positionEnd: number, endOffset: Offset): number {
     const low = partitionPoint(this.floor(endOffset) + 1, index => this.positionAt(index) <= positionEnd)
     // Indexed batch `low - 1` is the last to start within both limits. It may end beyond them, so use the one before.
     return low < 2 ? 0 : this.positionAt(low - 2)

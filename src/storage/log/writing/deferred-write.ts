@@ -72,11 +72,14 @@ export class DeferredWrite {
 
   checkInvariants (): void {
     if (this.#start === this.#end) return
-    const { ticket, writing, synced } = this.#files
+    const { dirtyMarker, writing, synced } = this.#files
     const parts = this.#appender.between(writing.base, this.#start, this.#end)
     const bytes = parts.reduce((sum, { length }) => sum + length, 0)
     assert(bytes === this.#end - this.#start, 'the blocks hold every deferred byte')
-    assert(ticket !== undefined && this.#end <= writing.preallocatedEnd, 'deferred bytes are journaled and have space')
+    assert(
+      dirtyMarker !== undefined && this.#end <= writing.preallocatedEnd,
+      'deferred bytes are journaled and have space'
+    )
     assert(synced.segmentBase < writing.base || synced.segmentSize <= this.#start, 'no deferred byte counts as synced')
   }
 }

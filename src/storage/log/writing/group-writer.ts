@@ -15,13 +15,13 @@ import type { Post } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { Appender } from './appender.ts'
 import type { LogPoint } from '../recovery/checkpoint.ts'
-import type { Journal, Ticket } from '../journal/journal.ts'
-import { journalPace, type ThreadJournals } from '../journal/thread-journals.ts'
+import type { Journal, DirtyMarker } from '../journal/journal.ts'
+import { journalTuning, type ThreadJournals } from '../journal/thread-journals.ts'
 import type { LogConfig } from '../log-config.ts'
 import type { LogFiles } from '../log-files.ts'
 import type { LogWritten } from '../log-message.ts'
 import { DeferredWrite } from './deferred-write.ts'
-import { Padding, paddingPace } from './padding.ts'
+import { Padding, paddingTuning } from './padding.ts'
 import type { Segment } from '../segments/segment.ts'
 
 /** A synced write up to this size that grows the file also preallocates space by appending zeros. */
@@ -79,7 +79,7 @@ export class GroupWriter {
   /** Whether the current write began in flush mode `always`, and so must be made durable. */
   #isAlways = false
   /** Set if the current write must also be copied to the shared journal. */
-  #ticket: Ticket | undefined
+  #dirtyMarker: DirtyMarker | undefined
   /** The batches of the last write that went through the pool. */
   #parts: readonly Uint8Array[] = []
   /** How many writes could have shared an fsync with other logs. Once there are enough, the log joins the journal. */
@@ -99,7 +99,7 @@ export class GroupWriter {
 
   /** Returns the shared journal if the log should start to use it before its next write; usually undefined. */
   journalToJoin (): Journal | undefined {
-    if (this.#sharableGroups < journalPace.groupsBeforeTicket || !this.#files.canTakeTicket) return undefined
+    if (this.#sharableGroups < journalTuning.groupsBeforeMarker || !this.#files.canMarkDirty) return undefined
     this.#sharableGroups = 0
     return this.#journals?.request()
   }
@@ -109,7 +109,7 @@ export class GroupWriter {
    * in the segment or the journal, unless {@link needsSync} is set.
    */
   write (sync: boolean, config: LogConfig, logEndOffset: Offset, post: Post): void {
-    const { writing: segment, ticket, canWriteSynced } = this.#files
+    const { writing: segment, dirtyMarker, canWriteSynced } = this.#files
     const position = this.#appender.unwrittenPosition
     const startMs = this.#startMs = this.#clock.monotonicMs()
     const isSlow = startMs < this.#slowUntilMs
@@ -126,12 +126,12 @@ export class GroupWriter {
     this.#post = post
     this.#inFlight = true
     this.#isAlways = sync
-    const isSharable = sync && this.#beginSync(ticket !== undefined)
-    if (isSharable && ticket === undefined) this.#sharableGroups++
-    this.#ticket = isSharable ? ticket : undefined
-    this.needsSync = sync && ticket !== undefined && (isSharable || !canWriteSynced)
+    const isSharable = sync && this.#beginSync(dirtyMarker !== undefined)
+    if (isSharable && dirtyMarker === undefined) this.#sharableGroups++
+    this.#dirtyMarker = isSharable ? dirtyMarker : undefined
+    this.needsSync = sync && dirtyMarker !== undefined && (isSharable || !canWriteSynced)
     this.synced = sync && !this.needsSync
-    const mayDefer = this.#ticket !== undefined && !isSlow && this.bytes <= this.#journals!.deferredBytesMax
+    const mayDefer = this.#dirtyMarker !== undefined && !isSlow && this.bytes <= this.#journals!.deferredBytesMax
     if (mayDefer && groupEndPosition <= segment.preallocatedEnd) {
       this.#deferred.add(position, groupEndPosition)
       if (!this.#addToJournal(parts, undefined)) this.#complete()
@@ -147,7 +147,7 @@ export class GroupWriter {
         this.#addZeros(segment, parts, config)
       }
     } else if (!sync || mayDefer) {
-      const unitMsMax = mayDefer ? paddingPace.journaledUnitMsMax : paddingPace.unitMsMax
+      const unitMsMax = mayDefer ? paddingTuning.journaledUnitMsMax : paddingTuning.unitMsMax
       const padBytes = this.#padding.bytesAfter(position, groupEndPosition, startMs, unitMsMax)
       if (padBytes > 0 && groupEndPosition + padBytes <= config.segmentBytesMax) {
         padded = [...parts, zerosOf(padBytes)]
@@ -175,18 +175,18 @@ export class GroupWriter {
   }
 
   /** Counts the current write among the thread's syncs, and returns whether the journal is the better way for it. */
-  #beginSync (hasTicket: boolean): boolean {
+  #beginSync (hasMarker: boolean): boolean {
     const journals = this.#journals
     if (journals === undefined) return false
-    if (journals.groupBegan()) this.#loneGroupsLeft = journalPace.groupsBeforeLeaving
-    else if (hasTicket && this.#loneGroupsLeft > 0) this.#loneGroupsLeft--
+    if (journals.groupBegan()) this.#loneGroupsLeft = journalTuning.groupsBeforeLeaving
+    else if (hasMarker && this.#loneGroupsLeft > 0) this.#loneGroupsLeft--
     else return false
     return this.bytes <= journals.groupBytesMax
   }
 
   /** Whether the log makes plain writes on this thread, and they have been quick. */
   writesOnThread (nowMs: number): boolean {
-    return (this.#files.flush !== 'always' || this.#files.ticket !== undefined) &&
+    return (this.#files.flush !== 'always' || this.#files.dirtyMarker !== undefined) &&
       nowMs >= Math.max(this.#slowUntilMs, this.#slowCheckpointsUntilMs)
   }
 
@@ -225,10 +225,10 @@ export class GroupWriter {
   /** Copies a successful write to the journal, if the log uses one. Returns true if `#onRecorded` will be called. */
   #addToJournal (parts: readonly Uint8Array[], error: unknown): boolean {
     this.#message.error = error
-    const ticket = this.#ticket
-    if (ticket === undefined || error !== undefined) return false
+    const dirtyMarker = this.#dirtyMarker
+    if (dirtyMarker === undefined || error !== undefined) return false
     const { bytes, end } = this
-    return ticket.journal.add(ticket, parts, bytes, end.segmentSize - bytes, end.offset, this.#onRecorded)
+    return dirtyMarker.journal.add(dirtyMarker, parts, bytes, end.segmentSize - bytes, end.offset, this.#onRecorded)
   }
 
   readonly #onRecorded = (isDurable: boolean): void => {

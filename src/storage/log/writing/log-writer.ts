@@ -178,17 +178,18 @@ export class LogWriter implements Effect {
     const sync = files.flush === 'always'
     if (this.#appender.unwrittenSegmentBase !== files.writing.base) this.#runJob('roll', post, () => files.roll())
     // The flush mode was changed to `always`, so the data written under the old mode is synced first.
-    else if (sync && !files.isSynced && files.ticket === undefined) this.#runJob('sync-first', post, () => files.sync())
-    else {
+    else if (sync && !files.isSynced && files.dirtyMarker === undefined) {
+      this.#runJob('sync-first', post, () => files.sync())
+    } else {
       const journal = this.group.journalToJoin()
-      if (journal !== undefined) this.#takeTicket(journal, post)
+      if (journal !== undefined) this.#markDirty(journal, post)
       else this.group.write(sync, this.config, this.#logEndOffset, post)
     }
     this.#appender.copyLent()
   }
 
-  #takeTicket (journal: Journal, post: Post): void {
-    this.#runJob('take-ticket', post, () => this.#files.takeTicket(journal, () => post(journalEnded)))
+  #markDirty (journal: Journal, post: Post): void {
+    this.#runJob('take-ticket', post, () => this.#files.markDirty(journal, () => post(journalEnded)))
   }
 
   handleWritten (out: EffectSink): LogEvent {
@@ -290,7 +291,7 @@ export class LogWriter implements Effect {
 
   /** Starts the next operation now that the file is free: a reset of the log, a truncation or a write. */
   #next (out: EffectSink): void {
-    if (this.maybeReturnTicket(out)) return
+    if (this.maybeClearDirty(out)) return
     const truncation = this.#truncateWanted
     const restart = this.#restartWanted
     if (restart !== undefined) {
@@ -318,9 +319,9 @@ export class LogWriter implements Effect {
     }
   }
 
-  maybeReturnTicket (out: EffectSink): boolean {
-    if (this.#busy !== 'no' || !this.#files.mustReturnTicket) return false
-    this.#startJob('return-ticket', out, () => this.#files.returnTicket())
+  maybeClearDirty (out: EffectSink): boolean {
+    if (this.#busy !== 'no' || !this.#files.mustClearDirty) return false
+    this.#startJob('return-ticket', out, () => this.#files.clearDirty())
     return true
   }
 
@@ -334,10 +335,10 @@ export class LogWriter implements Effect {
       return 'none'
     }
     this.#cutWanted = this.#truncateWanted = this.#restartWanted = undefined
-    const { isSuspect, isSynced, synced, ticket, writing, written } = files
+    const { isSuspect, isSynced, synced, dirtyMarker, writing, written } = files
     // A failed sync may also affect batches that were already acknowledged. In that case mark the log as broken,
     // because only a full recovery can restore them from the page cache or the journal.
-    const needsRecovery = !isSynced || ticket !== undefined || synced.segmentBase !== writing.base
+    const needsRecovery = !isSynced || dirtyMarker !== undefined || synced.segmentBase !== writing.base
     if (isSuspect && (needsRecovery || writing.size > copyBytesMax)) return this.break()
     this.#appender.clear()
     files.cutTo(written)
@@ -394,7 +395,7 @@ export class LogWriter implements Effect {
     } else if (this.#rejection === 'sync-failed' && this.#busy === 'no' && this.#pause.isOver(nowMs)) {
       this.#startJob('resume', out, async () => {})
     }
-    const defersSyncs = files.flush !== 'always' || files.ticket !== undefined
+    const defersSyncs = files.flush !== 'always' || files.dirtyMarker !== undefined
     const isWanted = mustSync ? defersSyncs : isTime && this.#rejection !== 'full'
     if (!isWanted || !this.canSave || files.isSynced || this.#jobs.has('sync')) return
     this.#syncSchedule.began(nowMs)

@@ -8,7 +8,7 @@ import { readAt, syncFile } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
 
 /** The settings for padding writes with zeros. Simulations change them, because their logs are short and slow. */
-export const paddingPace = {
+export const paddingTuning = {
   unitBytes: 64 * 1024,
   /**
    * A log is padded only if it grows by `unitBytes` within this time. A slower log would gain little, and the kernel
@@ -21,15 +21,15 @@ export const paddingPace = {
 /** Writes of more than this many `unitBytes` need no padding, because the kernel caches them in large chunks anyway. */
 const writeUnitsMax = 4
 
-const roundedUp = (size: number): number => Math.ceil(size / paddingPace.unitBytes) * paddingPace.unitBytes
+const roundedUp = (size: number): number => Math.ceil(size / paddingTuning.unitBytes) * paddingTuning.unitBytes
 
 export class Padding {
   #unitBeganMs = -Infinity
 
   /** Returns the number of zeros to add to a write of the file's bytes from `start` to `end`. */
-  bytesAfter (start: number, end: number, nowMs: number, unitMsMax = paddingPace.unitMsMax): number {
+  bytesAfter (start: number, end: number, nowMs: number, unitMsMax = paddingTuning.unitMsMax): number {
     if (end <= roundedUp(start)) return 0
-    const { unitBytes } = paddingPace
+    const { unitBytes } = paddingTuning
     const isBusy = start > unitBytes && nowMs - this.#unitBeganMs <= unitMsMax
     this.#unitBeganMs = nowMs
     return isBusy && end - start <= writeUnitsMax * unitBytes ? roundedUp(end) - end : 0
@@ -41,7 +41,7 @@ export class Padding {
  * @throws if syncing the file fails, because the zeros may then be where the kernel failed to write batches
  */
 export async function isPadding (disk: Disk, path: string, size: number, tailBytes: number): Promise<boolean> {
-  if (tailBytes === 0 || size <= paddingPace.unitBytes || size + tailBytes !== roundedUp(size)) return false
+  if (tailBytes === 0 || size <= paddingTuning.unitBytes || size + tailBytes !== roundedUp(size)) return false
   const file = await disk.open(path, 'write')
   try {
     const tail = new Uint8Array(tailBytes)

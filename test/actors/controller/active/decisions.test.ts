@@ -7,7 +7,7 @@ import { nodesOf } from '../../../../src/actors/controller/image.ts'
 import type { BrokerRegistered } from '../../../../src/actors/controller/metadata/record.ts'
 import { MetadataState, targetOf, type BrokerState } from '../../../../src/actors/controller/metadata/state.ts'
 import { metadataGroup } from '../../../../src/actors/controller/active/metadata-voters.ts'
-import { Pace } from '../../../../src/actors/controller/active/pace.ts'
+import { MoveLimiter } from '../../../../src/actors/controller/active/move-limiter.ts'
 import type { Leadership } from '../../../../src/actors/controller/leaders-table.ts'
 import type { MemberId } from '../../../../src/base/ids.ts'
 import { brokersNeeded, neededMoves, replicasLeft } from '../../../../src/actors/controller/active/mover.ts'
@@ -455,8 +455,13 @@ t.test('the choice of the metadata voters', async t => {
 function needed (state: MetadataState, away: number[] = []) {
   const troubleOf = (id: MemberId) =>
     state.isRetired(id) ? 'lost' : away.includes(state.nodeOf(id)!) ? 'down' : undefined
-  const pace = new Pace({ state, leaders: { get: () => ({}) as Leadership }, troubleOf, isUnfit: () => false })
-  return neededMoves({ state, candidates: candidatesOf(state, away), pace })
+  const limiter = new MoveLimiter({
+    state,
+    leaders: { get: () => ({}) as Leadership },
+    troubleOf,
+    isUnfit: () => false
+  })
+  return neededMoves({ state, candidates: candidatesOf(state, away), limiter })
 }
 
 t.test('moves that are needed: over racks, back to the same node where it has come back', async t => {

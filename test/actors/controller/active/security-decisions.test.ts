@@ -11,7 +11,7 @@ import { securityLimits } from '../../../../src/security/tables.ts'
 import { aclOf, verifier } from '../../../security/acls.ts'
 import {
   FullBrokers,
-  type FullBrokersParts,
+  type FullBrokersDependencies,
   spareSecurityBytes
 } from '../../../../src/actors/controller/degraded/full-brokers.ts'
 import type { MemberId } from '../../../../src/base/ids.ts'
@@ -35,8 +35,8 @@ const setQuota = (name: unknown): SecurityEdit => ({
 function open (level = securityLevel) {
   const metadata = new Metadata([])
   metadata.apply({ kind: 'feature-finalized', level })
-  const parts = { options: { member: 1 }, state: metadata.state, changed: () => {} }
-  const fullBrokers = new FullBrokers(parts as unknown as FullBrokersParts)
+  const dependencies = { options: { member: 1 }, state: metadata.state, changed: () => {} }
+  const fullBrokers = new FullBrokers(dependencies as unknown as FullBrokersDependencies)
   const alter = (...edits: SecurityEdit[]) => {
     const decided = decideSecurity({ author: 'User:admin', edits }, metadata.state, fullBrokers)
     for (const record of decided.records) metadata.apply(record)

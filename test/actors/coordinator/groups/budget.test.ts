@@ -16,8 +16,8 @@ const groupBytes = objectBytes + 1 + topicBytes + offsetBytes + 3
 const join = (kit: LogKit, groupId = 'g'): number => kit.sendJoin({ groupId, memberIdRequired: false })
 
 function commit (kit: LogKit, { groupId = 'g', partitions = [0], metadata = 'abc', isStaged = false } = {}): number {
-  const rows = partitions.map(partition => ({ partition, offset: 5, leaderEpoch: 1, metadata }))
-  const topics = [{ id: 't' as TopicId, partitions: rows }]
+  const entries = partitions.map(partition => ({ partition, offset: 5, leaderEpoch: 1, metadata }))
+  const topics = [{ id: 't' as TopicId, partitions: entries }]
   const fields = { groupId, generation: -1, memberId: '', instanceId: null, topics }
   if (!isStaged) return kit.send({ kind: 'offset-commit', ...fields })
   const producer = { transactionalId: 'x', producerId: 7, epoch: 0, connection: 1, adds: true }

@@ -234,10 +234,10 @@ class World {
     const model = new OffsetsModel()
     for (const entry of kit.log.entries) model.apply(entry)
     const committed = kit.committed()
-    if (JSON.stringify(committed.map(row => `g ${row}`).toSorted()) !== JSON.stringify(model.committed)) {
+    if (JSON.stringify(committed.map(line => `g ${line}`).toSorted()) !== JSON.stringify(model.committed)) {
       throw new Error(`${committed.join()} and not ${model.committed.join()}`)
     }
-    for (const [partition, offset] of committed.map(row => row.slice(2).split('=').map(Number))) {
+    for (const [partition, offset] of committed.map(line => line.slice(2).split('=').map(Number))) {
       this.#check(offset!, this.#sent.filter(sent => sent.partition === partition))
     }
     for (const { offset, before } of this.#told) this.#check(offset, before)
@@ -250,7 +250,7 @@ class World {
     const places = new Map(
       this.kit.log.entries.flatMap((entry, index) =>
         entry.kind === 'offsets' || entry.kind === 'offsets-pending'
-          ? entry.topics.flatMap(([, rows]) => rows.map(row => [row[1], index] as const))
+          ? entry.topics.flatMap(([, entries]) => entries.map(line => [line[1], index] as const))
           : []
       )
     )

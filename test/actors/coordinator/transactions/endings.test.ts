@@ -129,7 +129,7 @@ t.test('nobody waits for an entry that says that a transaction has ended everywh
   t.equal(count(), 0)
   kit.advance(1000)
   t.equal(count(), 1)
-  t.equal(kit.log.table.rows.get('t')!.phase, 'ended')
+  t.equal(kit.log.table.byId.get('t')!.phase, 'ended')
   kit.advance(10_000)
   t.equal(count(), 1)
   t.end()

@@ -87,7 +87,7 @@ t.test('a full coordinator lets go of the id that has been idle longest, unless 
     COORDINATOR_NOT_AVAILABLE
   ])
   t.match(kit.respond('producer-ready', late), { errorCode: COORDINATOR_NOT_AVAILABLE }, 'it is gone when it comes')
-  t.same([...kit.log.table.rows.keys()], ['a', 'd', 'e'])
+  t.same([...kit.log.table.byId.keys()], ['a', 'd', 'e'])
   t.end()
 })
 
@@ -102,7 +102,7 @@ t.test('an id that nobody uses is forgotten, and its producer gets a new one', t
     kit.advance(dayMs)
   }
   kit.advance(2 * 60_000)
-  t.same([...kit.log.table.rows.keys()], ['used'])
+  t.same([...kit.log.table.byId.keys()], ['used'])
   t.equal(kit.join(unused, { transactionalId: 'unused' }), INVALID_PRODUCER_ID_MAPPING)
   const renewed = kit.init({ ...unused, transactionalId: 'unused' })
   t.match(renewed, { errorCode: NONE, epoch: 0 })
@@ -119,7 +119,7 @@ t.test('many ids expire in pieces, and at once when the date is moved by hand', 
   // The date is the clock's here.
   kit.now += 8 * dayMs
   for (let left = 100; left > 0 && kit.coordinator.followDate(kit.outbox, kit.now); left--) kit.commitAll()
-  t.equal(kit.log.table.rows.size, 0)
+  t.equal(kit.log.table.byId.size, 0)
   t.end()
 })
 

@@ -5,7 +5,7 @@ import { atAndBelow } from '../limits.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 
 const { NONE, COORDINATOR_NOT_AVAILABLE } = ErrorCode
-const idsOf = (kit: TransactionKit): string[] => [...kit.log.table.rows.keys()]
+const idsOf = (kit: TransactionKit): string[] => [...kit.log.table.byId.keys()]
 
 t.test('an end is logged after a second, and at most ten times in a second', async t => {
   const kit = new TransactionKit()
@@ -91,7 +91,7 @@ t.test('evictions share one pass over the table, and spare an id that was used s
   kit.advance(15 * 60_000 + 1)
   kit.begin('e')
   kit.begin('b')
-  const last = kit.log.table.rows.get('d')!
+  const last = kit.log.table.byId.get('d')!
   const { at } = last
   let reads = 0
   Object.defineProperty(last, 'at', {

@@ -170,5 +170,5 @@ t.test('a downtime counts toward timeouts and evictions, although the expiry of 
   kit.advance(1)
   t.equal(kit.state(), 'CompleteAbort')
   kit.init({ transactionalId: 'new' })
-  t.ok(kit.log.table.rows.has('new'), 'the full table accepts a new id')
+  t.ok(kit.log.table.byId.has('new'), 'the full table accepts a new id')
 })

@@ -140,7 +140,7 @@ t.test('a coordinator is cut off, and its successor ends what it has decided', a
     new Set(cluster.live.map(({ state }) => Buffer.from(encode(state.machine.snapshot())).toString('hex'))).size,
     1
   )
-  t.equal(cluster.live[0]!.state.machine.rows.get('t')!.phase, 'ended')
+  t.equal(cluster.live[0]!.state.machine.byId.get('t')!.phase, 'ended')
   t.same(cluster.crashes, [])
   await cluster.close()
 })
@@ -165,7 +165,7 @@ t.test('requests that were delayed past a change of coordinator do not touch the
   const newer = { ...end, ...slow, transactionalId: 'newer', producerId: other.producerId, isCommit: false }
   t.match(await shard.call({ ...newer, raisesEpoch: true }), { errorCode: 0 }, 'its epoch fences the newer protocol')
   t.match(await shard.call({ ...end, ...beforeElection }), { errorCode: 0 }, 'nothing was decided since it connected')
-  t.match(cluster.leader!.state.machine.rows.get('t'), { number: 2, isCommit: true })
+  t.match(cluster.leader!.state.machine.byId.get('t'), { number: 2, isCommit: true })
   await cluster.close()
 })
 

@@ -59,7 +59,7 @@ function tableOf (entries: readonly TransactionEntry[]): TransactionTable {
 }
 
 const phases = (entries: readonly TransactionEntry[]): string[] => entries.map((_, index) => {
-  const { phase, number, participants } = tableOf(entries.slice(0, index + 1)).rows.get('t')!
+  const { phase, number, participants } = tableOf(entries.slice(0, index + 1)).byId.get('t')!
   return `${phase} ${number} ${participants.count}`
 })
 
@@ -75,9 +75,9 @@ t.test('a transaction goes from phase to phase', t => {
     'none 2 0',
     'ended 3 0'
   ])
-  const row = tableOf(history.slice(0, 8)).rows.get('t')!
+  const metadata = tableOf(history.slice(0, 8)).byId.get('t')!
   t.match(
-    row,
+    metadata,
     { identity: three, previous: { ...two, by: 'timeout', isCommit: false }, timeoutMs: 5000, writer: two },
     'why an identity is the previous one stays known'
   )
@@ -113,11 +113,11 @@ t.test('an id goes only if it has shown no sign of life since', t => {
   const table = tableOf(history.slice(0, 2))
   const bytes = new TransactionTable().bytes
   table.apply({ kind: 'gone', id: 't', at: 1 })
-  t.ok(table.rows.has('t'))
+  t.ok(table.byId.has('t'))
   table.apply({ kind: 'gone', id: 't', at: 2 })
-  t.notOk(table.rows.has('t'))
+  t.notOk(table.byId.has('t'))
   t.equal(table.bytes, bytes)
   for (const entry of history.slice(1, 7)) table.apply(entry)
-  t.equal(table.rows.size, 0, 'what follows it does not bring it back')
+  t.equal(table.byId.size, 0, 'what follows it does not bring it back')
   t.end()
 })

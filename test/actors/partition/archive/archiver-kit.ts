@@ -6,12 +6,12 @@ import { Archiver } from '../../../../src/actors/partition/archive/archiver.ts'
 import { ColdFiles } from '../../../../src/actors/partition/archive/cold-files.ts'
 import { ColdReads } from '../../../../src/actors/partition/archive/cold-reads.ts'
 import { archiveSpaceLimits } from '../../../../src/actors/partition/archive/free-space.ts'
-import { retentionPace } from '../../../../src/actors/partition/maintenance.ts'
+import { retentionTiming } from '../../../../src/actors/partition/maintenance.ts'
 import { offsetQuery, type PartitionConfig } from '../../../../src/actors/partition/messages.ts'
-import { look } from '../../../../src/storage/tiering/comparison.ts'
+import { checkExistence } from '../../../../src/storage/tiering/comparison.ts'
 import { readIndex } from '../../../../src/storage/tiering/indexes.ts'
-import { archiveLimits, failureOf } from '../../../../src/storage/tiering/job-ports.ts'
-import { note } from '../../../../src/storage/tiering/notes.ts'
+import { archiveLimits, failureOf } from '../../../../src/storage/tiering/archive-io.ts'
+import { noteGeneration } from '../../../../src/storage/tiering/manifests.ts'
 import { remove } from '../../../../src/storage/tiering/removal.ts'
 import { UploadWindow } from '../../../../src/storage/tiering/upload-window.ts'
 import { check } from '../../../../src/storage/tiering/repair.ts'
@@ -28,7 +28,14 @@ import { PartitionCluster, type PartitionClusterOptions, type Replying } from '.
 
 export const tiered = { generation: 1, isEnabled: true, isPaused: false, local: { retentionMs: -1, retentionBytes: 0 } }
 export const folder = partitionFolder('000102030405060708090a0b0c0d0e0f', 1, 0)
-const jobs: Record<string, Function> = { upload, index: readIndex, look, check, note, remove }
+const jobs: Record<string, Function> = {
+  upload,
+  index: readIndex,
+  existence: checkExistence,
+  check,
+  note: noteGeneration,
+  remove
+}
 
 /** Returns the names of the partition's chunks and indexes. */
 export const objectsIn = (store: MemoryStore): string[] =>
@@ -44,7 +51,7 @@ export function fill (node: Replying, hasRoom: () => boolean): void {
 export async function openSite (t: Test, options: PartitionClusterOptions = {}) {
   override(t, archiveLimits, { chunkBytes: 1000 })
   override(t, archiveSpaceLimits, { floorBytes: 1 << 20 })
-  override(t, retentionPace, { checkMs: 2000 })
+  override(t, retentionTiming, { checkMs: 2000 })
   const store = new MemoryStore()
   const random = seededRandom(1)
   const topic: Partial<PartitionConfig> = {}
@@ -60,8 +67,8 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
     config: { segmentBytesMax: 2000, retentionMs: -1, archive: tiered, ...options.config },
     topic,
     partition: {
-      loadArchive: async parts => {
-        const { disk, member } = cluster.at(parts.replica.self)
+      loadArchive: async dependencies => {
+        const { disk, member } = cluster.at(dependencies.replica.self)
         const { clock } = cluster.scheduler
         const window = new UploadWindow(clock)
         const run = async (job: string, request: unknown): Promise<any> => {
@@ -87,7 +94,7 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
           walkBatches: (...walk) => walkBatches(disk, ...walk),
           onSize: () => {}
         })
-        return { archiver: new Archiver(parts, run), cold: new ColdReads(parts, run, files) }
+        return { archiver: new Archiver(dependencies, run), cold: new ColdReads(dependencies, run, files) }
       }
     }
   })
@@ -103,12 +110,12 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
     assert.deepEqual(cluster.crashes, [])
     await cluster.close()
   })
-  const rowsOf = (node: Replying) => node.state.archive?.committed.rows ?? []
+  const extentsOf = (node: Replying) => node.state.archive?.committed.rows ?? []
   return {
     cluster,
     store,
     hooks,
-    rowsOf,
+    extentsOf,
     statusOf: (node: Replying) => cluster.partitions.get(node.member)!.archiveStatus!,
     configure: (settings: Partial<PartitionConfig>, nodes = cluster.live) => {
       Object.assign(topic, settings)
@@ -123,11 +130,11 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
       const request = { kind: 'list-offset', timestamp: offsetQuery.earliest, leaderEpoch: -1 }
       return (await cluster.call(cluster.leader ?? await cluster.elected(), request)).offset
     },
-    /** Returns the offsets of the messages in a replica's rows, and checks each chunk. */
+    /** Returns the offsets of the messages in a replica's extents, and checks each chunk. */
     archived: async (node: Replying): Promise<number[]> => {
       const offsets = []
-      for (const row of rowsOf(node)) {
-        for (const chunk of await readIndex({ store }, { folder, row })) {
+      for (const extent of extentsOf(node)) {
+        for (const chunk of await readIndex({ store }, { folder, row: extent })) {
           const bytes = await getObject(store, { ...chunk, name: folder + chunk.name })
           checkChunk(bytes, chunk)
           for (const batch of batchesOf(bytes)) if (!isHidden(batch, 0)) offsets.push(baseOffsetOf(batch, 0))

@@ -1,6 +1,6 @@
 /** The sequences of events that could make uploads, local retention or expiry lose a message, or never end. */
 import t from 'tap'
-import { rowLimits } from '../../../../src/actors/partition/archive/backlog.ts'
+import { extentLimits } from '../../../../src/actors/partition/archive/backlog.ts'
 import { archiveSpaceLimits } from '../../../../src/actors/partition/archive/free-space.ts'
 import { BackupError } from '../../../../src/storage/objects/backup-error.ts'
 import { endInName } from '../../../../src/protocol/domain/archive.ts'
@@ -70,12 +70,12 @@ t.test('a leader with a damaged segment archives none of the damage, and another
   t.same([await archived(damaged), damaged.log.firstOffset], [range(15), 15])
 })
 
-t.test('uploads extend the last row, so there are far fewer rows than uploads', async t => {
-  const { cluster, write, rowsOf, archived } = await openSite(t, alone)
-  override(t, rowLimits, { rows: 3 })
+t.test('uploads extend the last extent, so there are far fewer extents than uploads', async t => {
+  const { cluster, write, extentsOf, archived } = await openSite(t, alone)
+  override(t, extentLimits, { extents: 3 })
   for (let i = 0; i < 40; i++) await write(5)
   const offsets = await archived(cluster.leader!)
-  t.ok(rowsOf(cluster.leader!).length < 12)
+  t.ok(extentsOf(cluster.leader!).length < 12)
   t.ok(offsets.length >= 195)
   t.equal(new Set(offsets).size, offsets.length)
 })
@@ -94,14 +94,14 @@ t.test('a deletion of archived messages is exact, needs no store, and survives a
 })
 
 t.test('the first upload does not bring back what was deleted while it ran', async t => {
-  const { cluster, write, hooks, start, rowsOf } = await openSite(t, alone)
+  const { cluster, write, hooks, start, extentsOf } = await openSite(t, alone)
   const { promise, resolve } = Promise.withResolvers<void>()
   hooks.ended = () => promise
   await write(12)
   await cluster.call(cluster.leader!, { kind: 'delete-records', offset: 3 })
   resolve()
   await cluster.run(8000)
-  t.same([rowsOf(cluster.leader!)[0]!.start, await start()], [0, 3])
+  t.same([extentsOf(cluster.leader!)[0]!.start, await start()], [0, 3])
 })
 
 t.test('a follower that had expired more than the first upload covers goes on uploading as the leader', async t => {
@@ -111,7 +111,7 @@ t.test('a follower that had expired more than the first upload covers goes on up
   await write(22)
   configure({ retentionBytes: 2000 }, cluster.followers)
   await cluster.run(8000)
-  override(t, rowLimits, { uploadedSegments: 1 })
+  override(t, extentLimits, { uploadedSegments: 1 })
   hooks.ended = async () => {
     hooks.isDown = true
   }
@@ -133,7 +133,7 @@ t.test('a new leader lacks files beyond the first upload, which another replica 
   await write(22)
   configure({ retentionBytes: 2000 }, [short!])
   await cluster.run(8000)
-  override(t, rowLimits, { uploadedSegments: 1 })
+  override(t, extentLimits, { uploadedSegments: 1 })
   hooks.ended = async job => {
     hooks.isDown ||= job === 'upload'
   }
@@ -169,8 +169,8 @@ t.test('a leader with a backlog and little space rejects producers until the sto
   t.equal(await produce(), ErrorCode.NONE)
 })
 
-t.test('a follower that filled up during an outage of the store is reset, and has all rows', async t => {
-  const { cluster, write, hooks, rowsOf } = await openSite(t)
+t.test('a follower that filled up during an outage of the store is reset, and has all extents', async t => {
+  const { cluster, write, hooks, extentsOf } = await openSite(t)
   const [leader, full] = [cluster.leader!, cluster.followers[0]!]
   hooks.isDown = true
   await write(22)
@@ -179,16 +179,16 @@ t.test('a follower that filled up during an outage of the store is reset, and ha
   await cluster.until(() => full.log.rejection === 'full', 'the disk is full')
   hooks.isDown = false
   await cluster.run(60_000)
-  t.same([full.log.logEndOffset, rowsOf(full)], [leader.log.logEndOffset, rowsOf(leader)])
+  t.same([full.log.logEndOffset, extentsOf(full)], [leader.log.logEndOffset, extentsOf(leader)])
 })
 
 for (const remedy of ['a deletion', 'a lower retention']) {
   t.test(`${remedy} frees a single broker whose disk is filled by its own archive`, async t => {
-    const { cluster, write, store, start, configure, rowsOf } = await openSite(t, alone)
+    const { cluster, write, store, start, configure, extentsOf } = await openSite(t, alone)
     const node = cluster.leader!
     await write(11)
     await write(11)
-    const [count, { end }] = [objectsIn(store).length, rowsOf(node)[0]!]
+    const [count, { end }] = [objectsIn(store).length, extentsOf(node)[0]!]
     fill(node, () => objectsIn(store).length < count)
     cluster.produce(node, ['x'])
     await cluster.until(() => node.log.rejection === 'full', 'the disk is full')
@@ -213,15 +213,15 @@ t.test('a disk that stays full does not offer the offsets whose objects it has r
   node.disk.fault = undefined
 })
 
-t.test('a replica whose settings are older than its rows deletes nothing', async t => {
-  const { cluster, write, configure, rowsOf } = await openSite(t)
+t.test('a replica whose settings are older than its extents deletes nothing', async t => {
+  const { cluster, write, configure, extentsOf } = await openSite(t)
   const [stale, other] = cluster.followers
   configure({ archive: { ...tiered, generation: 3 } }, [cluster.leader!, other!])
   await write(12)
-  t.same([stale!.log.firstOffset, other!.log.firstOffset, rowsOf(stale!).length], [0, 10, 1])
+  t.same([stale!.log.firstOffset, other!.log.firstOffset, extentsOf(stale!).length], [0, 10, 1])
 })
 
-t.test('a new generation forgets the rows, and the start moves to the local one', async t => {
+t.test('a new generation forgets the extents, and the start moves to the local one', async t => {
   const { write, configure, start } = await openSite(t, alone)
   await write(12)
   configure({ archive: { ...tiered, generation: 2, isEnabled: false } })
@@ -229,7 +229,7 @@ t.test('a new generation forgets the rows, and the start moves to the local one'
   t.equal(await start(), 10)
 })
 
-t.test('a log whose snapshots are lost does not open without its rows', async t => {
+t.test('a log whose snapshots are lost does not open without its extents', async t => {
   const { cluster, write } = await openSite(t, alone)
   const node = cluster.leader!
   await write(12)

@@ -1,9 +1,9 @@
 /** The sequences of events in which the store loses an object, and a replica could delete the last copy or not notice. */
 import t from 'tap'
 import { checkLimits } from '../../../../src/actors/partition/archive/checks.ts'
-import { retryPace } from '../../../../src/actors/partition/archive/job-slot.ts'
-import { retentionPace } from '../../../../src/actors/partition/maintenance.ts'
-import { archiveLimits } from '../../../../src/storage/tiering/job-ports.ts'
+import { retryBackoff } from '../../../../src/actors/partition/archive/job-slot.ts'
+import { retentionTiming } from '../../../../src/actors/partition/maintenance.ts'
+import { archiveLimits } from '../../../../src/storage/tiering/archive-io.ts'
 import { BackupError } from '../../../../src/storage/objects/backup-error.ts'
 import { MemoryStore } from '../../../backup/memory-store.ts'
 import { override } from '../../../support/override.ts'
@@ -30,7 +30,7 @@ for (const ending of ['.log', '.json']) {
     await cluster.run(8000)
     t.equal(cluster.leader!.log.firstOffset, 0)
     store.put = MemoryStore.prototype.put
-    await cluster.run(retryPace.pauseMsMax)
+    await cluster.run(retryBackoff.pauseMsMax)
     t.equal(cluster.leader!.log.firstOffset, 10)
     t.same(await archived(cluster.leader!), firstTen)
   })
@@ -38,7 +38,7 @@ for (const ending of ['.log', '.json']) {
 
 t.test('files that are due go right after their upload, and not at the next check of retention', async t => {
   const { cluster, write } = await openSite(t, alone)
-  override(t, retentionPace, { checkMs: 3_600_000 })
+  override(t, retentionTiming, { checkMs: 3_600_000 })
   await cluster.run(8000)
   await write(12)
   t.equal(cluster.leader!.log.firstOffset, 10)
@@ -86,7 +86,7 @@ t.test('the store is too slow for one check to reach all losses, and the pauses 
     jobs.push(job)
   }
   await cluster.run(16_000)
-  t.ok(jobs.length <= cluster.at(1).state.archive!.known.rows.length, 'each row is checked at most once more')
+  t.ok(jobs.length <= cluster.at(1).state.archive!.known.rows.length, 'each extent is checked at most once more')
 })
 
 for (const ending of ['put back', 'deleted']) {

@@ -10,7 +10,7 @@ const MiB = 1 << 20
 const chunkOffsets = 10
 
 /** Each message has its offset as its timestamp. */
-function open ({ rowCount = 1, rowChunks = 1, chunkBytes = 40_000, hasTransactions = false, isDown = false }) {
+function open ({ extentCount = 1, extentChunks = 1, chunkBytes = 40_000, hasTransactions = false, isDown = false }) {
   const rangesOf = (first: number, length: number, chunks: number) =>
     Array.from({ length }, (_, at) => {
       const start = first + at * chunks * chunkOffsets
@@ -18,19 +18,19 @@ function open ({ rowCount = 1, rowChunks = 1, chunkBytes = 40_000, hasTransactio
       const times = { maxTimestamp: end - 1, newestMs: end - 1 }
       return { start, end, name, index: name, bytes: chunks * chunkBytes, aborting: [], ...times }
     })
-  const rows = rangesOf(0, rowCount, rowChunks)
-  const end = rows.at(-1)!.end as Offset
+  const extents = rangesOf(0, extentCount, extentChunks)
+  const end = extents.at(-1)!.end as Offset
   const log = { visibleStart: end, skipHidden: (offset: number) => offset, readableSegments: [{ maxTimestamp: -1 }] }
-  const state = { archive: { known: { generation: 1, rows } }, transactions: hasTransactions ? {} : undefined }
-  const counts = { index: 0, thaw: 0, rounds: 0 }
+  const state = { archive: { known: { generation: 1, rows: extents } }, transactions: hasTransactions ? {} : undefined }
+  const counts = { index: 0, download: 0, rounds: 0 }
   const held: Array<() => void> = []
   const scan = { index: [], maxTimestamp: -1, maxTimestampOffset: 0, endPosition: chunkBytes }
-  const thawed = { scan, fileId: 1, spans: [], aborted: [], freeBytes: Infinity }
-  const run = async (job: 'index' | 'thaw', { row }: { row: { start: number } }) => {
+  const downloaded = { scan, fileId: 1, spans: [], aborted: [], freeBytes: Infinity }
+  const run = async (job: 'index' | 'download', { row: extent }: { row: { start: number } }) => {
     counts[job]++
     await new Promise<void>(resolve => held.push(resolve))
     if (isDown) return { failure: { problem: 'unavailable', message: 'down' } }
-    return { result: job === 'index' ? rangesOf(row.start, rowChunks, 1) : thawed }
+    return { result: job === 'index' ? rangesOf(extent.start, extentChunks, 1) : downloaded }
   }
   let nowMs = 0
   const ticks = new Set<() => void>()
@@ -42,8 +42,8 @@ function open ({ rowCount = 1, rowChunks = 1, chunkBytes = 40_000, hasTransactio
     nowMs += ms
     for (const tick of ticks) tick()
   }
-  const ports = { clock: { monotonicMs: () => nowMs }, every, remove: async () => {}, onSize: () => {} }
-  const files = new ColdFiles({ ...ports, directory: '/cold', bytesMax: 512 * MiB, thread: 0, threads: 1 } as never)
+  const io = { clock: { monotonicMs: () => nowMs }, every, remove: async () => {}, onSize: () => {} }
+  const files = new ColdFiles({ ...io, directory: '/cold', bytesMax: 512 * MiB, thread: 0, threads: 1 } as never)
   const cold = new ColdReads({ topicId: 't', partition: 0, state, replica: { log } } as never, run as never, files)
   const round = async (): Promise<void> => {
     await nextTurn()
@@ -61,55 +61,55 @@ function open ({ rowCount = 1, rowChunks = 1, chunkBytes = 40_000, hasTransactio
   return { counts, log, end, pass, round, read, timeOf }
 }
 
-t.test('many small rows are read in few round trips, and no object twice', async t => {
-  const rowCount = 80
-  const { counts, end, read } = open({ rowCount })
+t.test('many small extents are read in few round trips, and no object twice', async t => {
+  const extentCount = 80
+  const { counts, end, read } = open({ extentCount })
   for (let offset = 0; offset < end; offset += chunkOffsets) await read(offset)
-  t.has(counts, { index: rowCount, thaw: rowCount })
-  const roundsOfTwoRows = 4
-  t.ok(counts.rounds <= roundsOfTwoRows + Math.ceil(rowCount / coldLimits.aheadChunks), `${counts.rounds} rounds`)
+  t.has(counts, { index: extentCount, download: extentCount })
+  const roundsOfTwoExtents = 4
+  t.ok(counts.rounds <= roundsOfTwoExtents + Math.ceil(extentCount / coldLimits.aheadChunks), `${counts.rounds} rounds`)
 })
 
-t.test('reading ahead stops at a number of bytes, and continues into the next large row', async t => {
-  const [rowChunks, chunkBytes] = [32, 8 * MiB]
-  const { counts, round, read } = open({ rowCount: 5, rowChunks, chunkBytes })
-  const nearEnd = (rowChunks - 2) * chunkOffsets
+t.test('reading ahead stops at a number of bytes, and continues into the next large extent', async t => {
+  const [extentChunks, chunkBytes] = [32, 8 * MiB]
+  const { counts, round, read } = open({ extentCount: 5, extentChunks, chunkBytes })
+  const nearEnd = (extentChunks - 2) * chunkOffsets
   await read(nearEnd)
   await round()
   await read(nearEnd)
-  t.has(counts, { index: 2, thaw: 1 + coldLimits.aheadBytes / chunkBytes })
+  t.has(counts, { index: 2, download: 1 + coldLimits.aheadBytes / chunkBytes })
 })
 
 t.test('a slow reader keeps what was read ahead', async t => {
-  const rowChunks = 3
-  const { counts, pass, round, read } = open({ rowChunks })
+  const extentChunks = 3
+  const { counts, pass, round, read } = open({ extentChunks })
   for (let offset = 0; offset < 4; offset++) {
     await read(offset)
     await round()
     pass(coldLimits.idleMs / 2)
   }
-  t.equal(counts.thaw, rowChunks)
+  t.equal(counts.download, extentChunks)
 })
 
 t.test('what the local log has is not read ahead', async t => {
-  const { counts, log, read } = open({ rowCount: 5, rowChunks: 3 })
+  const { counts, log, read } = open({ extentCount: 5, extentChunks: 3 })
   log.visibleStart = 2 * chunkOffsets as Offset
   await read(0)
-  t.has(counts, { index: 1, thaw: 2 })
+  t.has(counts, { index: 1, download: 2 })
 })
 
-t.test("a message's time comes from the index, or from the row while the store is down", async t => {
-  const rowChunks = 3
-  const { counts, timeOf } = open({ rowChunks })
+t.test("a message's time comes from the index, or from the extent while the store is down", async t => {
+  const extentChunks = 3
+  const { counts, timeOf } = open({ extentChunks })
   t.equal(await timeOf(chunkOffsets), 2 * chunkOffsets - 1)
-  t.equal(counts.thaw, 0)
-  t.equal(await open({ rowChunks, isDown: true }).timeOf(chunkOffsets), rowChunks * chunkOffsets - 1)
+  t.equal(counts.download, 0)
+  t.equal(await open({ extentChunks, isDown: true }).timeOf(chunkOffsets), extentChunks * chunkOffsets - 1)
 })
 
 t.test('no time is given where only the markers of transactions may follow', async t => {
-  const { end, log, timeOf } = open({ rowCount: 2, hasTransactions: true })
+  const { end, log, timeOf } = open({ extentCount: 2, hasTransactions: true })
   t.equal(await timeOf(end - 1), -1)
-  t.equal(await timeOf(1), chunkOffsets - 1, 'a later row has a message')
+  t.equal(await timeOf(1), chunkOffsets - 1, 'a later extent has a message')
   log.readableSegments.push({ maxTimestamp: end })
   t.equal(await timeOf(end - 1), end - 1, 'the local log has a message')
 })

@@ -1,7 +1,7 @@
 /** Conditions that last, under which an archive must neither grow without a bound nor blame a healthy disk. */
 import t from 'tap'
-import { rowLimits } from '../../../../src/actors/partition/archive/backlog.ts'
-import { archiveLimits } from '../../../../src/storage/tiering/job-ports.ts'
+import { extentLimits } from '../../../../src/actors/partition/archive/backlog.ts'
+import { archiveLimits } from '../../../../src/storage/tiering/archive-io.ts'
 import { BackupError } from '../../../../src/storage/objects/backup-error.ts'
 import { MemoryStore } from '../../../backup/memory-store.ts'
 import { buildBatch } from '../../../../src/protocol/record/records.ts'
@@ -11,10 +11,10 @@ import { folder, openSite } from './archiver-kit.ts'
 const alone = { initial: [1] }
 
 t.test('an old index that the store refuses to return does not stop the uploads', async t => {
-  const { cluster, write, store, rowsOf, statusOf } = await openSite(t, alone)
-  override(t, rowLimits, { rows: 0 })
+  const { cluster, write, store, extentsOf, statusOf } = await openSite(t, alone)
+  override(t, extentLimits, { extents: 0 })
   await write(6)
-  const refused = folder + rowsOf(cluster.leader!)[0]!.index
+  const refused = folder + extentsOf(cluster.leader!)[0]!.index
   store.get = async name => {
     if (name === refused) throw new BackupError('denied', 'its key is disabled')
     return await MemoryStore.prototype.get.call(store, name)
@@ -27,7 +27,7 @@ t.test('an old index that the store refuses to return does not stop the uploads'
 
 t.test('a trickle after a large history does not store ever longer indexes', async t => {
   const { write, store } = await openSite(t, alone)
-  override(t, rowLimits, { rows: 0 })
+  override(t, extentLimits, { extents: 0 })
   override(t, archiveLimits, { extendedChunks: 6 })
   const [put, sizes] = [store.put.bind(store), [] as number[]]
   store.put = (name, parts) => {

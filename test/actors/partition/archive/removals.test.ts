@@ -1,12 +1,12 @@
 /** The sequences of events that could make a partition remove objects too early, or never. */
 import t, { type Test } from 'tap'
-import { removalPace } from '../../../../src/actors/partition/archive/removals.ts'
-import { notingPace } from '../../../../src/actors/common/grace-timer.ts'
-import { ArchiveError } from '../../../../src/storage/tiering/job-ports.ts'
+import { removalTiming } from '../../../../src/actors/partition/archive/removals.ts'
+import { graceBackoff } from '../../../../src/actors/common/grace-timer.ts'
+import { ArchiveError } from '../../../../src/storage/tiering/archive-io.ts'
 import { graceLevel } from '../../../../src/protocol/domain/versions.ts'
 import { noGrace } from '../../../../src/config/agreed-retention.ts'
 import { endInName, objectName } from '../../../../src/protocol/domain/archive.ts'
-import { readArchiveNotes } from '../../../../src/storage/objects/archive-notes.ts'
+import { readArchiveManifests } from '../../../../src/storage/objects/archive-manifests.ts'
 import { EndMarks } from '../../../../src/storage/objects/end-marks.ts'
 import { directory } from '../../../replication/replica/kit.ts'
 import { override } from '../../../support/override.ts'
@@ -20,7 +20,7 @@ const soonMs = 4000
 const archivedEnd = 10
 
 async function open (t: Test, grace = noGrace, options: PartitionClusterOptions = { initial: [1] }) {
-  override(t, notingPace, { pauseMsMin: 2000, pauseMsMax: 2000 })
+  override(t, graceBackoff, { pauseMsMin: 2000, pauseMsMax: 2000 })
   const site = await openSite(t, { ...options, config: { archive: { ...tiered, grace }, ...options.config } })
   const { cluster, store } = site
   await site.write(archivedEnd + 2)
@@ -29,7 +29,7 @@ async function open (t: Test, grace = noGrace, options: PartitionClusterOptions 
     ...site,
     uploaded,
     left: () => uploaded.filter(name => store.objects.has(name)),
-    noted: async () => (await readArchiveNotes(store, ''))[0]?.deletions.get(0),
+    noted: async () => (await readArchiveManifests(store, ''))[0]?.deletions.get(0),
     mistype: async (limit: object) => {
       site.configure(limit)
       await cluster.run(soonMs)
@@ -113,7 +113,7 @@ t.test('a new deletion arrives during each removal, so that no time passes betwe
   t.same(left(), [])
 })
 
-t.test('DeleteRecords removes the last row while an upload waits to look for it in the store', async t => {
+t.test('DeleteRecords removes the last extent while an upload waits to look for it in the store', async t => {
   const { cluster, hooks, write, erase, statusOf } = await open(t)
   const gate = Promise.withResolvers<void>()
   hooks.queued = async job => job === 'upload' ? await gate.promise : undefined
@@ -125,7 +125,7 @@ t.test('DeleteRecords removes the last row while an upload waits to look for it 
 })
 
 t.test('an operator puts removed objects back', async t => {
-  override(t, removalPace, { returnedMs: graceMs })
+  override(t, removalTiming, { returnedMs: graceMs })
   const { cluster, store, mistype, restart, left, uploaded } = await open(t)
   const versions = [...store.objects]
   await mistype({ retentionMs: 1 })
@@ -178,11 +178,11 @@ t.test('a leader that has lost its majority finds the uploads of its successor',
 })
 
 t.test('the checkpoint is removed after a segment has gone that ended with a hidden entry', async t => {
-  const { cluster, configure, write, restart, start, statusOf, rowsOf } = await open(t)
+  const { cluster, configure, write, restart, start, statusOf, extentsOf } = await open(t)
   const node = cluster.at(1)
   configure({ archive: { ...tiered, local: { retentionMs: 1, retentionBytes: 0 } } })
   await write(0)
-  t.ok(node.log.firstOffset > rowsOf(node).at(-1)!.end)
+  t.ok(node.log.firstOffset > extentsOf(node).at(-1)!.end)
   await restart(() => node.disk.remove(`${directory}/checkpoint`))
   t.equal(await start(), 0)
   t.equal(statusOf(node).failure, undefined)

@@ -4,7 +4,7 @@ import { Progress } from '../../../../src/actors/partition/jobs/flows/progress.t
 import { UnreadableResults } from '../../../../src/actors/partition/jobs/flows/unreadable-results.ts'
 import { QueueTime } from '../../../../src/actors/partition/pending/queue-time.ts'
 import { debouncedBurialsLevel, jobControlLevel, jobCrashesLevel } from '../../../../src/protocol/domain/versions.ts'
-import { BusyRows } from '../../../../src/actors/partition/pending/busy-rows.ts'
+import { BusySlots } from '../../../../src/actors/partition/pending/busy-slots.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { jobBounds } from '../../../../src/protocol/domain/job-bounds.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
@@ -14,8 +14,8 @@ const retryOf = (sequence: number, more = {}): object => ({ sender: 's', sequenc
 
 t.test('progress that exceeds its budget frees an eighth of it', async t => {
   const progress = new Progress(() => 8 * 250)
-  const kept = (): number[] => [0, 1, 2, 3, 4, 5, 6, 7, 8].filter(row => progress.of(row) !== undefined)
-  for (let row = 0; row < 8; row++) progress.set(row, new Uint8Array(50))
+  const kept = (): number[] => [0, 1, 2, 3, 4, 5, 6, 7, 8].filter(slot => progress.of(slot) !== undefined)
+  for (let slot = 0; slot < 8; slot++) progress.set(slot, new Uint8Array(50))
   t.equal(kept().length, 8)
   progress.set(8, new Uint8Array(50))
   t.same(kept(), [2, 3, 4, 5, 6, 7, 8])
@@ -162,21 +162,21 @@ t.test('a receipt and the mark of a debounced put last for a minute beyond the t
 t.test('the status of a job that is locked for a copy when its successor arrives is not stale', async t => {
   const jobs = await open(t)
   const id = await jobs.put('old', { debounceId: 'd' })
-  const frees = t.capture(BusyRows.prototype, 'free', function (this: BusyRows) {
+  const frees = t.capture(BusySlots.prototype, 'free', function (this: BusySlots) {
     frees.restore()
     return this
   } as never)
   const laterId = await jobs.put('other', { debounceId: 'e' })
   const { returned: busy, args: [, out] } = frees()[0] as any
-  const { rows } = jobs.cluster.partitions.get(jobs.leader.member)!.tables.store!
-  busy.add(rows.find(id))
+  const { slots } = jobs.cluster.partitions.get(jobs.leader.member)!.tables.store!
+  busy.add(slots.find(id))
   await jobs.put('new', { debounceId: 'd' })
   const status = jobs.send({ kind: 'find-statuses', ids: [id, laterId] })
   const lookup = jobs.send({ kind: 'find-job', id, tube: '', state: 'ready', limit: 1, withBody: false })
   await jobs.cluster.run(100)
-  busy.add(rows.find(laterId))
+  busy.add(slots.find(laterId))
   await jobs.put('later', { debounceId: 'e' })
-  busy.free(rows.find(id), out)
+  busy.free(slots.find(id), out)
   await jobs.cluster.run(100)
   t.match(status(), { jobs: [{ state: 'unknown' }, { state: 'ready' }] }, 'a later replacement is not awaited')
   t.same((lookup() as any).jobs, [])

@@ -3,7 +3,7 @@ import t from 'tap'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { Changed, EntryCursor, EntryWriter } from '../../../../src/storage/pending/entries.ts'
-import { Rows, RowState } from '../../../../src/storage/pending/rows.ts'
+import { PendingSlots, SlotState } from '../../../../src/storage/pending/slots.ts'
 import { Tubes } from '../../../../src/actors/partition/jobs/queue/tubes.ts'
 import { ControlType } from '../../../../src/protocol/record/control-types.ts'
 import { hiddenValueAt } from '../../../../src/protocol/record/hidden-batch.ts'
@@ -25,7 +25,7 @@ function holdReads (node: Replying): ReadonlyArray<() => void> {
   return reads
 }
 
-t.test('pauses one after the other have rows of their own', async t => {
+t.test('pauses one after the other have slots of their own', async t => {
   const jobs = await setUp()
   for (const tube of ['a', 'b', 'c']) await jobs.put(tube, { tube })
   await jobs.cluster.even()
@@ -347,7 +347,7 @@ t.test('a tube that is forgotten and comes back has its old claims', async t => 
   await jobs.done()
 })
 
-/** Jobs in a file that is nearly dead, whose rows are being carried; their bodies are not read yet. */
+/** Jobs in a file that is nearly dead, whose slots are being carried; their bodies are not read yet. */
 async function carrying (
   prepare: (jobs: Jobs) => Promise<void>
 ): Promise<{ readonly jobs: Jobs, readonly end: (code?: string) => void }> {
@@ -535,11 +535,11 @@ t.test('jobs that go round and round leave room to delete them', async t => {
 })
 
 t.test('jobs that become due together are made ready in several turns', async t => {
-  const rows = new Rows(true)
+  const slots = new PendingSlots(true)
   const count = 200_000
   const columns = {
     due: 1000,
-    state: RowState.job,
+    state: SlotState.job,
     priority: 0,
     attempts: 0,
     token: 0,
@@ -547,9 +547,9 @@ t.test('jobs that become due together are made ready in several turns', async t 
     ttrMs: 60_000,
     tube: 'default'
   }
-  for (let id = 1; id <= count; id++) rows.set(id, columns, { segment: 0, position: id, bytes: 20 })
-  const tubes = new Tubes(rows)
-  for (let row = 0; row < count; row++) tubes.put(row, 0)
+  for (let id = 1; id <= count; id++) slots.set(id, columns, { segment: 0, position: id, bytes: 20 })
+  const tubes = new Tubes(slots)
+  for (let slot = 0; slot < count; slot++) tubes.put(slot, 0)
   tubes.due(2000)
   t.ok(tubes.find('default')!.ready.count < count)
 })

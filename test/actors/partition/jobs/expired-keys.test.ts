@@ -19,7 +19,7 @@ async function skipDay ({ cluster }: Jobs): Promise<void> {
 }
 
 t.test('a put takes the keys of the jobs whose keepFailedMs has passed, and cancels no other job', async t => {
-  const jobs = await setUp({ initial: [1], doubtsJumps: true })
+  const jobs = await setUp({ initial: [1], guardsClock: true })
   const { ids } = await put(jobs, ['a', 'b', 'unasked'].map(keyed))
   await put(jobs, [keyed('lasting')], 2 * dayMs)
   for (const name of ['a', 'b', 'unasked', 'lasting']) await bury(jobs, name, 'offline')
@@ -35,7 +35,7 @@ t.test('a put takes the keys of the jobs whose keepFailedMs has passed, and canc
 })
 
 t.test("a put takes the key of a flow whose descendant's keepFailedMs has passed", async t => {
-  const jobs = await setUp({ initial: [1], doubtsJumps: true })
+  const jobs = await setUp({ initial: [1], guardsClock: true })
   const flow = { ...keyed('root'), keepMs: hourMs, children: [{ name: 'middle', children: leaves('a', 'b') }] }
   const root = (await put(jobs, [flow])).ids.at(-1)!
   await bury(jobs, 'a', 'offline')
@@ -48,7 +48,7 @@ t.test("a put takes the key of a flow whose descendant's keepFailedMs has passed
 
 for (const isRight of [true, false]) {
   t.test(`a put whose key is in doubt must be repeated until the jump proves ${isRight ? 'right' : 'wrong'}`, async t => {
-    const jobs = await setUp({ initial: [1], timing: { tickMs: 500 }, doubtsJumps: true })
+    const jobs = await setUp({ initial: [1], timing: { tickMs: 500 }, guardsClock: true })
     const [done, failed] = [{ ...keyed('done'), keepMs: hourMs }, keyed('failed')]
     const certain = [{ ...keyed('lasting'), keepMs: 2 * dayMs }, { ...keyed('fresh'), keepMs: 30_000 }]
     await put(jobs, [done, failed, ...certain])

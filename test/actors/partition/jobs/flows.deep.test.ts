@@ -1,13 +1,13 @@
 /**
  * Random flows against a plain model, with failovers and restarts between the steps, and with bursts of other jobs
- * that make the leader relocate and renumber the rows of flows.
+ * that make the leader relocate and renumber the slots of flows.
  */
 import t from 'tap'
 import { Flows } from '../../../../src/actors/partition/jobs/flows/flows.ts'
 import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
 import { type RandomSource, seededRandom } from '../../../../src/base/prng.ts'
 import { EntryWriter } from '../../../../src/storage/pending/entries.ts'
-import { Rows, shrinkLimits } from '../../../../src/storage/pending/rows.ts'
+import { PendingSlots, shrinkLimits } from '../../../../src/storage/pending/slots.ts'
 import { testSeeds } from '../../../support/seeds.ts'
 import { override } from '../../../support/override.ts'
 import { type Jobs, setUp } from './kit.ts'
@@ -112,7 +112,7 @@ class Run {
     for (let doomed = nextDoomed(); doomed !== undefined; doomed = nextDoomed()) doomed.state = 'cancelled'
   }
 
-  /** Puts a flow behind many other jobs, and deletes those. Its rows then have high numbers, in nearly dead files. */
+  /** Puts a flow behind many other jobs, and deletes those. Its slots then have high numbers, in nearly dead files. */
   async burst (): Promise<void> {
     const jobs = this.#jobs
     const filler = { tube: 'filler', priority: 0, delayMs: 0, ttrMs: 1, ownId: '', body: Buffer.alloc(100) }
@@ -141,7 +141,7 @@ for (
   const [prototype, name] of [
     [Flows.prototype, 'move'],
     [EntryWriter.prototype, 'relocated'],
-    [Rows.prototype, 'beginLoad']
+    [PendingSlots.prototype, 'beginLoad']
   ] as const
 ) {
   const methods = prototype as any
@@ -185,6 +185,6 @@ for (const seed of testSeeds(4)) {
   })
 }
 
-t.test('the runs have renumbered, relocated and loaded rows', async t => {
+t.test('the runs have renumbered, relocated and loaded slots', async t => {
   for (const [name, count] of Object.entries(seen)) t.ok(count > 10, `${name}: ${count}`)
 })

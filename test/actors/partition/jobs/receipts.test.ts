@@ -2,20 +2,20 @@
 import t from 'tap'
 import { jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
 import { Receipts, type ReceiptsOptions } from '../../../../src/actors/partition/jobs/queue/receipts.ts'
-import { Rows, RowState } from '../../../../src/storage/pending/rows.ts'
+import { PendingSlots, SlotState } from '../../../../src/storage/pending/slots.ts'
 
 t.test('receipts expire together at a whole second, and a turn removes at most 8,192', async t => {
-  const rows = new Rows(true)
+  const slots = new PendingSlots(true)
   const time = { now: 0, wallMs: 0 }
   const discarded: number[] = []
-  const entries = { discard: (row: number) => discarded.push(row) }
-  const parts = { tables: { rows }, busy: new Set(), jobLimits: jobLimitsOf(), time, entries }
+  const entries = { discard: (slot: number) => discarded.push(slot) }
+  const parts = { tables: { slots }, busy: new Set(), jobLimits: jobLimitsOf(), time, entries }
   const receipts = new Receipts(parts as unknown as ReceiptsOptions)
   for (let id = 0; id < 8200; id++) {
     const due = id === 0 ? 61_001 : 60_500
-    const columns = { due, ttrMs: due, state: RowState.receipt, idempotencyKey: '', tube: '' }
+    const columns = { due, ttrMs: due, state: SlotState.receipt, idempotencyKey: '', tube: '' }
     const place = { segment: 0, position: id, bytes: 1 }
-    receipts.place(rows.set(id, { ...columns, priority: 0, attempts: 0, token: 0 }, place))
+    receipts.place(slots.set(id, { ...columns, priority: 0, attempts: 0, token: 0 }, place))
   }
   const turnAt = (now: number): number[] => {
     time.now = time.wallMs = now

@@ -1,12 +1,12 @@
-/** After a burst, the store moves the remaining rows to its front, and every index of the leader must follow. */
+/** After a burst, the store moves the remaining slots to its front, and every index of the leader must follow. */
 import t from 'tap'
-import { shrinkLimits } from '../../../../src/storage/pending/rows.ts'
+import { shrinkLimits } from '../../../../src/storage/pending/slots.ts'
 import { jobOf, limitsRequest, open } from './kit.ts'
 import { bury, childrenOf, complete, flowRequest, hourMs, leaves, statuses, take } from './results-kit.ts'
 
-t.test('jobs in every state, flows, keys, limits and receipts follow their rows', async t => {
+t.test('jobs in every state, flows, keys, limits and receipts follow their slots', async t => {
   const jobs = await open(t)
-  // These jobs replace each other, so their rows are free right after the rows behind them were given out.
+  // These jobs replace each other, so their slots are free right after the slots behind them were given out.
   jobs.send({ kind: 'put-jobs', jobs: Array(shrinkLimits.keptSizeMax).fill(jobOf('', { debounceId: 'd' })) })
   const flow = flowRequest([{ name: 'root', children: [{ name: 'middle', children: leaves('a', 'b', 'c') }] }])
   const singles = [
@@ -39,7 +39,7 @@ t.test('jobs in every state, flows, keys, limits and receipts follow their rows'
   t.match((await jobs.call(search)).jobs, keyed.toReversed())
   const before = await statuses(jobs, ...ids)
   await jobs.cluster.run(61_000)
-  t.match((await jobs.call(search)).jobs, keyed, 'a search passes the rows in their new order')
+  t.match((await jobs.call(search)).jobs, keyed, 'a search passes the slots in their new order')
   t.same(await statuses(jobs, ...ids), before)
   t.same(await childrenOf(jobs, ids[3]), ['completed a!', 'buried (oops)', 'ready'])
   t.same((await jobs.call(put)).ids, ids)

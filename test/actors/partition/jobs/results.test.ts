@@ -69,7 +69,7 @@ t.test('a result, its key, its token and last errors outlive the leader; progres
   )
 })
 
-t.test('a result frees its key when it expires, and its row soon after', async t => {
+t.test('a result frees its key when it expires, and its slot soon after', async t => {
   const jobs = await open(t)
   const { a } = await putTree(jobs, { name: 'a', keepMs: 30, ownId: 'once' })
   const b = await kept(jobs, 'b', 30)
@@ -87,7 +87,7 @@ t.test('a result frees its key when it expires, and its row soon after', async t
 })
 
 t.test('a clock that is briefly ahead removes no result, and prolongs none', async t => {
-  const jobs = await setUp({ initial: [1], doubtsJumps: true })
+  const jobs = await setUp({ initial: [1], guardsClock: true })
   const { cluster } = jobs
   const ids = [await kept(jobs, 'before'), await kept(jobs, 'during', 5000)]
   await complete(jobs, 'before')

@@ -1,24 +1,24 @@
-/** Registering rows with the timing wheel: each row fires once it is due, whatever happens to rows and the clock. */
+/** Registering slots with the timing wheel: each slot fires once it is due, whatever happens to slots and the clock. */
 import t from 'tap'
 import { Alarms, portionMin } from '../../../../src/actors/partition/pending/alarms.ts'
 import { TimingWheelActor } from '../../../../src/actors/timing-wheel/timing-wheel.ts'
 import type { ActorId } from '../../../../src/base/ids.ts'
-import { Rows, RowState } from '../../../../src/storage/pending/rows.ts'
+import { PendingSlots, SlotState } from '../../../../src/storage/pending/slots.ts'
 import type { Outbox } from '../../../../src/runtime/actor.ts'
 import fc from '../../../support/properties.ts'
 
 const hourMs = 3_600_000
 const place = { segment: 0, position: 0, bytes: 10 }
 
-/** One partition's alarms and the thread's wheel. A reported row is ended if it is due, as a delivery would do. */
+/** One partition's alarms and the thread's wheel. A reported slot is ended if it is due, as a delivery would do. */
 class Leader {
   nowMs = 100 * hourMs
-  readonly rows = new Rows()
+  readonly slots = new PendingSlots()
   readonly wheel = new TimingWheelActor(() => this.nowMs, 0)
   isCrowded = false
   /** How many due messages wait for their delivery. */
   queued = 0
-  readonly alarms = new Alarms(2 as ActorId, () => this.rows, () => this.isCrowded)
+  readonly alarms = new Alarms(2 as ActorId, () => this.slots, () => this.isCrowded)
   readonly rang: number[] = []
   checks = 0
   reports = 0
@@ -40,8 +40,8 @@ class Leader {
     this.alarms.begin(this.#out)
   }
 
-  put (dueMs: number, state: RowState = RowState.waiting, priority = 0): void {
-    const row = this.rows.set(this.#id++, {
+  put (dueMs: number, state: SlotState = SlotState.waiting, priority = 0): void {
+    const slot = this.slots.set(this.#id++, {
       due: dueMs,
       state,
       idempotencyKey: '',
@@ -49,23 +49,23 @@ class Leader {
       attempts: 0,
       token: 0
     }, place)
-    this.alarms.set(row)
+    this.alarms.set(slot)
   }
 
-  reschedule (row: number, dueMs: number): void {
-    if (row >= this.rows.end || this.rows.state(row) === 0) return
-    this.rows.setDue(row, dueMs)
-    this.alarms.set(row)
+  reschedule (slot: number, dueMs: number): void {
+    if (slot >= this.slots.end || this.slots.state(slot) === 0) return
+    this.slots.setDue(slot, dueMs)
+    this.alarms.set(slot)
     this.alarms.outdated()
   }
 
-  end (row: number): void {
-    if (row >= this.rows.end || this.rows.state(row) === 0) return
-    this.rows.remove(row)
+  end (slot: number): void {
+    if (slot >= this.slots.end || this.slots.state(slot) === 0) return
+    this.slots.remove(slot)
     this.alarms.outdated()
   }
 
-  /** Runs until no message is left. @param queued  the length of the queue once a row has been reported */
+  /** Runs until no message is left. @param queued  the length of the queue once a slot has been reported */
   settle (queued = this.queued): void {
     for (let isQuiet = false; !isQuiet;) {
       if (this.rang.length > 0) this.queued = queued
@@ -79,17 +79,17 @@ class Leader {
   #told ({ items, nowMs }: { items: number[], nowMs: number }): void {
     if (items.includes(2 ** 32 - 1)) this.checks++
     this.alarms.rang(items, nowMs, this.#out, this.queued)
-    for (const row of items) {
-      if (row >= this.rows.end || this.rows.state(row) === 0 || this.rows.due(row) > nowMs) continue
-      this.rang.push(this.rows.id(row))
-      this.rows.remove(row)
+    for (const slot of items) {
+      if (slot >= this.slots.end || this.slots.state(slot) === 0 || this.slots.due(slot) > nowMs) continue
+      this.rang.push(this.slots.id(slot))
+      this.slots.remove(slot)
     }
   }
 
   get late (): number {
     let late = 0
-    for (let row = 0; row < this.rows.end; row++) {
-      if (this.rows.state(row) !== 0 && this.rows.due(row) <= this.nowMs) late++
+    for (let slot = 0; slot < this.slots.end; slot++) {
+      if (this.slots.state(slot) !== 0 && this.slots.due(slot) <= this.nowMs) late++
     }
     return late
   }
@@ -102,20 +102,20 @@ t.test('both passes of a long scan, and the wheel that gets its timers, report t
   t.equal(leader.reports, 3)
 })
 
-t.test('no row that is due is left, whatever its time and however the clock moves', async () => {
+t.test('no slot that is due is left, whatever its time and however the clock moves', async () => {
   const time = fc.oneof(fc.integer({ min: -hourMs, max: 3 * hourMs }), fc.integer({ min: -10, max: 10 }))
   const step = fc.oneof(
-    fc.record({ do: fc.constant('put'), row: fc.constant(0), ms: time }),
-    fc.record({ do: fc.constantFrom('reschedule', 'end'), row: fc.nat(20), ms: time }),
-    fc.record({ do: fc.constant('pass'), row: fc.constant(0), ms: time })
+    fc.record({ do: fc.constant('put'), slot: fc.constant(0), ms: time }),
+    fc.record({ do: fc.constantFrom('reschedule', 'end'), slot: fc.nat(20), ms: time }),
+    fc.record({ do: fc.constant('pass'), slot: fc.constant(0), ms: time })
   )
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), steps => {
       const leader = new Leader()
-      for (const { do: what, row, ms } of steps) {
+      for (const { do: what, slot, ms } of steps) {
         if (what === 'put') leader.put(leader.nowMs + ms)
-        else if (what === 'reschedule') leader.reschedule(row, leader.nowMs + ms)
-        else if (what === 'end') leader.end(row)
+        else if (what === 'reschedule') leader.reschedule(slot, leader.nowMs + ms)
+        else if (what === 'end') leader.end(slot)
         else leader.nowMs += ms
         leader.settle()
         if (leader.late > 0) return false
@@ -173,7 +173,7 @@ t.test('none of those that are overdue by many days is forgotten', async t => {
   }
 })
 
-t.test('a row enters the wheel once, ten minutes ahead at most, whether it is new or found by a scan', async t => {
+t.test('a slot enters the wheel once, ten minutes ahead at most, whether it is new or found by a scan', async t => {
   for (const hasScanned of [false, true]) {
     const leader = new Leader()
     if (hasScanned) leader.settle()
@@ -187,11 +187,11 @@ t.test('a row enters the wheel once, ten minutes ahead at most, whether it is ne
   }
 })
 
-t.test('a row that no time can make due gets no timer, and causes no scan', async t => {
+t.test('a slot that no time can make due gets no timer, and causes no scan', async t => {
   for (const hasScanned of [false, true]) {
     const leader = new Leader()
     if (hasScanned) leader.settle()
-    for (const state of [RowState.inDoubt, RowState.open, RowState.signal, RowState.schedule]) {
+    for (const state of [SlotState.inDoubt, SlotState.open, SlotState.signal, SlotState.schedule]) {
       for (const ms of [1000, hourMs]) leader.put(leader.nowMs + ms, state)
     }
     leader.settle()
@@ -206,12 +206,12 @@ t.test('a backlog that crowds the memory falls due in portions, in order but for
     leader.settle()
     for (let id = 0; id < count; id++) leader.put(leader.nowMs + 1000 + id % dueTimes)
     const urgent = count - 1
-    leader.rows.setRare(urgent, { priority: 1 })
+    leader.slots.setRare(urgent, { priority: 1 })
     for (let turn = 0; turn < 3; turn++) leader.settle()
     t.ok(leader.wheel.entries < 3 * portionMin)
     const byDue = (a: number, b: number): number => a % dueTimes - b % dueTimes || a - b
     const portions: number[][] = []
-    while (leader.rows.count > 0 && portions.length < count) {
+    while (leader.slots.count > 0 && portions.length < count) {
       leader.nowMs += 2000
       leader.queued = 0
       leader.settle(count)
@@ -247,10 +247,10 @@ t.test('a backlog of any priority falls due in portions, and more urgent message
     const [leader, count] = [new Leader(), 10 * portionMin]
     leader.isCrowded = true
     leader.queued = count
-    for (let id = 0; id < count; id++) leader.put(leader.nowMs - 1000, RowState.waiting, priority)
+    for (let id = 0; id < count; id++) leader.put(leader.nowMs - 1000, SlotState.waiting, priority)
     leader.settle()
     t.ok(leader.rang.length < 2 * portionMin, `portions at ${priority}`)
-    leader.put(leader.nowMs, RowState.waiting, priority - 1)
+    leader.put(leader.nowMs, SlotState.waiting, priority - 1)
     leader.settle()
     t.equal(leader.rang.at(-1), count, `overtaken at ${priority}`)
   }
@@ -261,7 +261,7 @@ t.test('an urgent held message does not expire ahead of the backlog, which may r
   leader.isCrowded = true
   leader.queued = count
   for (let id = 0; id < count; id++) leader.put(leader.nowMs - 1000)
-  leader.put(leader.nowMs, RowState.held, 1)
+  leader.put(leader.nowMs, SlotState.held, 1)
   leader.settle()
   t.notOk(leader.rang.includes(count))
 })

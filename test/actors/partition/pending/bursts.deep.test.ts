@@ -7,7 +7,7 @@ import { windowLimits } from '../../../../src/actors/partition/pending/write-win
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
 import { SegmentReader } from '../../../../src/storage/log/reading/segment-reader.ts'
-import type { Rows } from '../../../../src/storage/pending/rows.ts'
+import type { PendingSlots } from '../../../../src/storage/pending/slots.ts'
 import { half } from '../../../broker/halves.ts'
 import { setUp as setUpJobs } from '../jobs/kit.ts'
 import type { PartitionCluster, Replying } from '../replicated-kit.ts'
@@ -29,8 +29,8 @@ async function totals (cluster: PartitionCluster, leader: Replying): Promise<{ p
   return await cluster.call(leader, { kind: 'pending-list', fromMs: 0, untilMs: -1, afterOffset: -1, limit: 0 })
 }
 
-/** Returns the tables of rows of all replicas that run from now on. */
-function watchRows (test: Pick<typeof t, 'teardown'>): () => Rows[] {
+/** Returns the tables of slots of all replicas that run from now on. */
+function watchSlots (test: Pick<typeof t, 'teardown'>): () => PendingSlots[] {
   const all = new Set<Pending>()
   const { advance } = Pending.prototype
   Pending.prototype.advance = function (out, now) {
@@ -40,7 +40,7 @@ function watchRows (test: Pick<typeof t, 'teardown'>): () => Rows[] {
   test.teardown(() => {
     Pending.prototype.advance = advance
   })
-  return () => Array.from(all, ({ store }) => store!.rows)
+  return () => Array.from(all, ({ store }) => store!.slots)
 }
 
 for (const [order, stepMs] of [['oldest', 1], ['newest', -1]] as const) {
@@ -86,8 +86,8 @@ t.test('deliveries hold a limited number of bytes while the disk is slow', async
   await done(cluster)
 })
 
-t.test('after a burst the rows take little memory, and the messages that outlive it come in time', async t => {
-  const tables = watchRows(t)
+t.test('after a burst the slots take little memory, and the messages that outlive it come in time', async t => {
+  const tables = watchSlots(t)
   const { cluster, leader } = await setUp({ initial: [1, 2], timing, limits: { messageBytesMax: mib } })
   const burst = Array.from({ length: 6000 }, (_, i) => stays(i) ? later(`${i}`, 60_000, `${i}`) : later('', 0))
   await put(cluster, leader, ...burst)
@@ -100,8 +100,8 @@ t.test('after a burst the rows take little memory, and the messages that outlive
   await done(cluster)
 })
 
-t.test('after a burst of jobs the rows take little memory, and the remaining jobs keep their order', async t => {
-  const tables = watchRows(t)
+t.test('after a burst of jobs the slots take little memory, and the remaining jobs keep their order', async t => {
+  const tables = watchSlots(t)
   const jobs = await setUpJobs({ initial: [1], timing })
   const job = (i: number): object => ({
     tube: stays(i) ? 'stays' : 'a',
@@ -123,14 +123,14 @@ t.test('after a burst of jobs the rows take little memory, and the remaining job
   await jobs.done()
 })
 
-t.test('commits are delivered even if they alone make more rows busy than deliveries may', async t => {
+t.test('commits are delivered even if they alone make more slots busy than deliveries may', async t => {
   const { cluster, leader } = await setUp({ initial: [1], timing })
   const offsets: number[] = []
   for (let i = 0; i < 30; i++) {
     const { baseOffset } = await cluster.call(leader, { ...append(half(`shop/${i}`, 'half')), prepares: true })
     offsets.push(baseOffset)
   }
-  override(t, deliveryLimits, { busyRowsMax: 20 })
+  override(t, deliveryLimits, { busySlotsMax: 20 })
   const messages = offsets.map(offset => ({ offset, ownId: null }))
   const committed = await cluster.call(leader, { kind: 'pending-command', action: 'commit', messages })
   t.match(committed, { messages: offsets.map(() => ({ state: PendingStatus.delivered })) })

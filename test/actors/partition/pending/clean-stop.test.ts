@@ -8,7 +8,7 @@ import { override } from '../../../support/override.ts'
 import { Site } from './model/site.ts'
 
 t.test('the large stores of a thread are saved in separate turns, also if one fails', async t => {
-  override(t, replayLimits, { unsavedBytesMax: 0, smallRowsMax: 0 })
+  override(t, replayLimits, { unsavedBytesMax: 0, smallSlotsMax: 0 })
   const events: string[] = []
   const replays = [1, 2, 3].map(number => {
     const site = new Site(PendingMessages, 1)
@@ -17,7 +17,7 @@ t.test('the large stores of a thread are saved in separate turns, also if one fa
     site.put('a', false)
     while (site.bag.length > 0) site.receive(0)
     site.commit(2)
-    site.log.saveLastRows = async () => {
+    site.log.saveLastStore = async () => {
       events.push(`encoded ${number}`)
       await nextTurn()
       events.push('turn')

@@ -7,7 +7,7 @@ const timing = { tickMs: 500 }
 for (const stepMs of [600_000, 30_000, -600_000]) {
   for (const afterMs of [0, 20_000, 75_000]) {
     t.test(`${afterMs} ms after a step of ${stepMs} ms`, async t => {
-      const { cluster, leader } = await setUp({ initial: [1], timing, doubtsJumps: true })
+      const { cluster, leader } = await setUp({ initial: [1], timing, guardsClock: true })
       await put(cluster, leader, later('next month', 30 * 86_400_000))
       await cluster.run(1100)
       cluster.aheadMs = stepMs

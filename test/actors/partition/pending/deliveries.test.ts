@@ -1,22 +1,22 @@
 /** The bounds on deliveries and copies in flight, the reads of their bodies, and the search for overdue messages. */
 import t from 'tap'
 import { deliveryLimits } from '../../../../src/actors/partition/pending/deliveries.ts'
-import { OverdueWatch } from '../../../../src/actors/partition/pending/overdue.ts'
-import type { PendingReplica } from '../../../../src/actors/partition/pending/ports.ts'
+import { OverdueWatchdog } from '../../../../src/actors/partition/pending/overdue.ts'
+import type { PendingReplica } from '../../../../src/actors/partition/pending/io.ts'
 import type { PendingReads } from '../../../../src/actors/partition/pending/reads.ts'
 import type { PendingRelocationRead } from '../../../../src/actors/partition/pending/relocation.ts'
-import { readBodies, reportUnread } from '../../../../src/actors/partition/pending/row-bodies.ts'
+import { readBodies, reportUnread } from '../../../../src/actors/partition/pending/slot-bodies.ts'
 import { windowLimits } from '../../../../src/actors/partition/pending/write-window.ts'
 import type { Term } from '../../../../src/base/ids.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { Rows, RowState, shrinkLimits } from '../../../../src/storage/pending/rows.ts'
+import { PendingSlots, SlotState, shrinkLimits } from '../../../../src/storage/pending/slots.ts'
 import { PendingStore } from '../../../../src/storage/pending/store.ts'
 import { buildBatch } from '../../../../src/protocol/record/records.ts'
 import type { Outbox } from '../../../../src/runtime/actor.ts'
 import { override } from '../../../support/override.ts'
 import { later } from './kit.ts'
 import type { Site } from './model/site.ts'
-import { addRow, arrive, commitAll, leaderWith, makeDue } from './site-kit.ts'
+import { addSlot, arrive, commitAll, leaderWith, makeDue } from './site-kit.ts'
 
 const bodiesRead = 'pending-bodies-read'
 const readsOf = ({ bag }: Site): number[] => [...bag.keys()].filter(index => bag[index]!.kind === bodiesRead)
@@ -38,34 +38,34 @@ t.test('two deliveries are in flight, and the second waits for the first', async
   site.receive(readsOf(site)[0]!)
   t.equal(site.log.logEndOffset, end + 4)
   commitAll(site)
-  t.same([site.rows, site.pending.isDelivering, site.pending.isIdle], ['', false, true])
+  t.same([site.slots, site.pending.isDelivering, site.pending.isIdle], ['', false, true])
 })
 
-t.test('deliveries wait while too many rows are locked, or too many bytes are in flight', async t => {
-  override(t, deliveryLimits, { busyRowsMax: 1 })
+t.test('deliveries wait while too many slots are locked, or too many bytes are in flight', async t => {
+  override(t, deliveryLimits, { busySlotsMax: 1 })
   const site = reading('ab')
   t.equal(readsOf(site).length, 1)
   arrive(site)
-  t.same([readsOf(site).length, site.rows], [0, '1 due 5: a; 2 due 5: b'])
+  t.same([readsOf(site).length, site.slots], [0, '1 due 5: a; 2 due 5: b'])
   commitAll(site)
-  t.equal(site.rows, '2 due 5: b')
-  override(t, deliveryLimits, { busyRowsMax: 9 })
+  t.equal(site.slots, '2 due 5: b')
+  override(t, deliveryLimits, { busySlotsMax: 9 })
   override(t, windowLimits, { threadBytesMax: 2 })
   const other = reading('ab')
   t.same([readsOf(other).length, other.bag.length], [1, 2], 'one timer resumes them')
   commitAll(other)
-  t.equal(other.rows, '')
+  t.equal(other.slots, '')
 })
 
-t.test("a producer's commit is delivered although it reaches the limit on locked rows", async t => {
-  override(t, deliveryLimits, { busyRowsMax: 1 })
+t.test("a producer's commit is delivered although it reaches the limit on locked slots", async t => {
+  override(t, deliveryLimits, { busySlotsMax: 1 })
   const site = leaderWith('')
   site.prepare('a')
   commitAll(site)
   site.ask('commit', 1, false)
   site.confirm()
   commitAll(site)
-  t.same([site.rows, site.told.at(-1)], ['', 'delivered 1 3'])
+  t.same([site.slots, site.told.at(-1)], ['', 'delivered 1 3'])
 })
 
 t.test('a message whose read has failed is delivered later, unless its leader was deposed', async t => {
@@ -81,10 +81,10 @@ t.test('a message whose read has failed is delivered later, unless its leader wa
   site.lead(3 as Term)
   commitAll(site)
   commitAll(site)
-  t.equal(site.rows, '')
+  t.equal(site.slots, '')
 })
 
-t.test('the rows that outlive a burst are renumbered, and still delivered', async t => {
+t.test('the slots that outlive a burst are renumbered, and still delivered', async t => {
   override(t, shrinkLimits, { keptSizeMax: 0, stepMoves: 1 })
   const site = leaderWith('ab')
   makeDue(site)
@@ -93,12 +93,12 @@ t.test('the rows that outlive a burst are renumbered, and still delivered', asyn
   commitAll(site)
   site.deleteRecords()
   site.pending.shrink(site.out)
-  t.same([site.pending.store!.rows.end, site.pending.needsMaintenance], [3, true])
+  t.same([site.pending.store!.slots.end, site.pending.needsMaintenance], [3, true])
   for (let left = 2; left > 0; left--) site.pending.releaseFiles(site.out)
-  t.same([site.pending.store!.rows.end, site.pending.needsMaintenance], [2, false])
+  t.same([site.pending.store!.slots.end, site.pending.needsMaintenance], [2, false])
   makeDue(site)
   for (let left = 2; left > 0; left--) commitAll(site)
-  t.equal(site.rows, '')
+  t.equal(site.slots, '')
 })
 
 t.test('the messages of old files are copied once, and stay locked until the copy is committed', async t => {
@@ -107,7 +107,7 @@ t.test('the messages of old files are copied once, and stay locked until the cop
   site.confirm()
   commitAll(site)
   const end = site.log.logEndOffset
-  const { rows } = site.pending.store!
+  const { slots } = site.pending.store!
   for (let left = 2; left > 0; left--) site.deleteRecords()
   t.same(site.pending.isDelivering, true)
   arrive(site)
@@ -115,18 +115,18 @@ t.test('the messages of old files are copied once, and stay locked until the cop
   arrive(site)
   t.same([site.log.logEndOffset, site.pending.isDelivering], [end + 1, true])
   commitAll(site)
-  t.same([rows.oldestSegment, site.rows, site.pending.isDelivering], [end, '1 due 5: a; 2 due 5: b', false])
+  t.same([slots.oldestSegment, site.slots, site.pending.isDelivering], [end, '1 due 5: a; 2 due 5: b', false])
 })
 
 /** Returns the reads for bodies at `[segment, position, bytes]`, and the memory for the gaps between them. */
 function readsFor (...places: Array<[number, number, number]>): [string[], number] {
   const store = new PendingStore(0)
-  const rows = places.map(([segment, position, bytes]) => addRow(store.rows, segment, bytes, position))
+  const slots = places.map(([segment, position, bytes]) => addSlot(store.slots, segment, bytes, position))
   const replica = { log: { readStored: (segmentBase: number) => ({ segmentBase }) } } as unknown as PendingReplica
   const reads: string[] = []
   const pieces: PendingReads['pieces'] = ({ segmentBase }, pieces) =>
     reads.push(...pieces.map(({ position, bytes }) => `${segmentBase}:${position}+${bytes}`))
-  const read = readBodies({ rows, bodies: [] }, store, replica, { pieces } as PendingReads, { kind: 'read' })
+  const read = readBodies({ slots, bodies: [] }, store, replica, { pieces } as PendingReads, { kind: 'read' })
   read.run(() => {})
   return [reads, read.gapsBytes]
 }
@@ -146,13 +146,13 @@ t.test('bodies that lie close together share a read, up to 1 MiB for a read and 
 })
 
 t.test('damage is reported at the offset of a delayed message, and otherwise at its segment', async t => {
-  const rows = new Rows()
-  const unread = [0, 1].map(() => addRow(rows, 70, 1))
-  rows.setState(1, RowState.prepared)
+  const slots = new PendingSlots()
+  const unread = [0, 1].map(() => addSlot(slots, 70, 1))
+  slots.setState(1, SlotState.prepared)
   const offsets: number[] = []
   reportUnread(
     unread,
-    rows,
+    slots,
     { cannotRead: (offset: number) => offsets.push(offset) } as unknown as PendingReplica,
     {} as Outbox
   )
@@ -160,26 +160,26 @@ t.test('damage is reported at the offset of a delayed message, and otherwise at 
 })
 
 t.test('a message is overdue from when a search finds it due, until it leaves or changes', async t => {
-  const rows = new Rows()
-  for (const due of [5000, 1000, 5000]) addRow(rows, 0, 1, 0, due)
-  const watch = new OverdueWatch()
-  t.same([999, 1000, 1500, 1200].map(dateMs => watch.measure(rows, dateMs)), [0, 0, 500, 200])
-  const columns = rows.columns(1)
-  rows.remove(1)
-  rows.set(9, columns, rows.place(0))
-  t.same([2000, 2100].map(dateMs => watch.measure(rows, dateMs)), [0, 100], 'another message has its row')
-  rows.setState(1, RowState.held)
-  t.same([2200, 2300].map(dateMs => watch.measure(rows, dateMs)), [0, 0])
+  const slots = new PendingSlots()
+  for (const due of [5000, 1000, 5000]) addSlot(slots, 0, 1, 0, due)
+  const watchdog = new OverdueWatchdog()
+  t.same([999, 1000, 1500, 1200].map(dateMs => watchdog.measure(slots, dateMs)), [0, 0, 500, 200])
+  const columns = slots.columns(1)
+  slots.remove(1)
+  slots.set(9, columns, slots.place(0))
+  t.same([2000, 2100].map(dateMs => watchdog.measure(slots, dateMs)), [0, 100], 'another message has its slot')
+  slots.setState(1, SlotState.held)
+  t.same([2200, 2300].map(dateMs => watchdog.measure(slots, dateMs)), [0, 0])
 })
 
-t.test('a search for overdue messages looks at 64 rows in a call, or at a thirtieth of them', async t => {
+t.test('a search for overdue messages looks at 64 slots in a call, or at a thirtieth of them', async t => {
   for (
-    const [count, row, calls] of [[200, 64, 1], [200, 65, 2], [200, 0, 4], [3000, 200, 2], [3000, 201, 3]] as const
+    const [count, slot, calls] of [[200, 64, 1], [200, 65, 2], [200, 0, 4], [3000, 200, 2], [3000, 201, 3]] as const
   ) {
-    const rows = new Rows()
-    while (rows.end < count) addRow(rows, 0, 1, 0, rows.end === row ? 0 : Infinity)
-    const watch = new OverdueWatch()
-    t.equal([1, 2, 3, 4, 5].findIndex(dateMs => watch.measure(rows, dateMs) > 0), calls)
+    const slots = new PendingSlots()
+    while (slots.end < count) addSlot(slots, 0, 1, 0, slots.end === slot ? 0 : Infinity)
+    const watchdog = new OverdueWatchdog()
+    t.equal([1, 2, 3, 4, 5].findIndex(dateMs => watchdog.measure(slots, dateMs) > 0), calls)
   }
 })
 
@@ -209,17 +209,17 @@ const copiesOf = ({ bag }: Site) =>
 t.test('a message whose body cannot be read is not copied, and a later pass tries it again', async t => {
   const site = copying(2)
   const end = site.log.logEndOffset
-  const { rows } = site.pending.store!
+  const { slots } = site.pending.store!
   copiesOf(site)[0]!.bodies[0] = undefined
   commitAll(site)
-  t.same([rows.segment(0), rows.segment(1), site.pending.isDelivering], [1, end, false])
+  t.same([slots.segment(0), slots.segment(1), site.pending.isDelivering], [1, end, false])
   site.deleteRecords()
   copiesOf(site)[0]!.bodies.length = 0
   commitAll(site)
   t.same([site.log.logEndOffset, site.pending.isDelivering], [end + 1, false])
   site.deleteRecords()
   commitAll(site)
-  t.equal(rows.segment(0), end + 1)
+  t.equal(slots.segment(0), end + 1)
 })
 
 t.test("the partition's state learns the offset of each batch for consumers, and the replay its size", async t => {
@@ -239,7 +239,7 @@ t.test('the messages in files that consumers no longer read do not count towards
   site.deleteRecords()
   site.put('c', false)
   commitAll(site)
-  t.equal(site.pending.hiddenBytes, site.pending.store!.rows.bytes / 3)
+  t.equal(site.pending.hiddenBytes, site.pending.store!.slots.bytes / 3)
 })
 
 t.test('files do not count towards retention until a restarted replica has replayed them', async t => {
@@ -263,5 +263,5 @@ t.test('one batch of copies is read at a time, from at most 32 files, even if a 
   site.receive(0)
   site.receive(0, 'again')
   site.receive(0)
-  t.same(copiesOf(site).map(({ rows }) => [rows[0], rows.length]), [[32, 32]])
+  t.same(copiesOf(site).map(({ slots }) => [slots[0], slots.length]), [[32, 32]])
 })

@@ -2,17 +2,17 @@
 import t from 'tap'
 import { DiskSpace, type DiskSpaceMessage, spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { KeptFiles } from '../../../../src/actors/partition/pending/kept-files.ts'
-import type { PendingLog, PendingReplica } from '../../../../src/actors/partition/pending/ports.ts'
+import type { PendingLog, PendingReplica } from '../../../../src/actors/partition/pending/io.ts'
 import type { PendingReads } from '../../../../src/actors/partition/pending/reads.ts'
 import { planRelocation, slackLimits } from '../../../../src/actors/partition/pending/relocation-plan.ts'
 import { TurnShare } from '../../../../src/actors/partition/pending/turn-share.ts'
 import { windowLimits, WriteWindow } from '../../../../src/actors/partition/pending/write-window.ts'
 import type { Effect } from '../../../../src/base/effect.ts'
-import { Rows, RowState } from '../../../../src/storage/pending/rows.ts'
+import { PendingSlots, SlotState } from '../../../../src/storage/pending/slots.ts'
 import { PendingStore } from '../../../../src/storage/pending/store.ts'
 import type { Outbox } from '../../../../src/runtime/actor.ts'
 import { override } from '../../../support/override.ts'
-import { addRow } from './site-kit.ts'
+import { addSlot } from './site-kit.ts'
 
 const segmentsOf = (...sizes: number[]) => sizes.map((size, index) => ({ base: 10 * index, size }))
 
@@ -37,7 +37,7 @@ class Disk {
     }
     const log = { segments: segmentsOf(largest, 9000, 100), freeBytes }
     this.space = new DiskSpace({ log } as unknown as PendingReplica, this.share)
-    for (const segment of [0, 20]) addRow(this.store.rows, segment, 10)
+    for (const segment of [0, 20]) addSlot(this.store.slots, segment, 10)
   }
 
   async settle (now: number): Promise<DiskSpace> {
@@ -71,7 +71,7 @@ t.test('new messages stop first, then deliveries, and claims last', async t => {
       stops.push([isShort, isShortForDeliveries, isShortForClaims].filter(Boolean).length)
     }
     t.same([stops, disk.space.floorBytes, disk.timers], [[0, 1, 1, 2, 2, 3], floor, [1000]])
-    for (const row of [0, 1]) disk.store.rows.remove(row)
+    for (const slot of [0, 1]) disk.store.slots.remove(slot)
     t.equal((await disk.measure(0, 0)).isShort, false, 'without messages there is no floor')
   }
 })
@@ -158,13 +158,13 @@ function plan (
   more: { isShort?: boolean, roundBytes?: number, logStartOffset?: number } = {}
 ) {
   const { isShort = false, roundBytes = Infinity, logStartOffset = 10 * files.length } = more
-  const rows = new Rows()
-  for (const [index, [, live]] of files.entries()) if (live > 0) addRow(rows, 10 * index, live - 10)
+  const slots = new PendingSlots()
+  for (const [index, [, live]] of files.entries()) if (live > 0) addSlot(slots, 10 * index, live - 10)
   const segments = segmentsOf(...files.map(([size]) => size), 0)
   const log = { segments, logStartOffset, config: { segmentBytesMax: 100 } } as unknown as PendingLog
   return {
-    rows,
-    ends: (isCompacted = false) => planRelocation(log, rows, { isShort, roundBytes, floorBytes: 800 }, 10, isCompacted)
+    slots,
+    ends: (isCompacted = false) => planRelocation(log, slots, { isShort, roundBytes, floorBytes: 800 }, 10, isCompacted)
   }
 }
 
@@ -189,9 +189,9 @@ t.test('on a full disk a small gain is enough, if the copies fit', async t => {
 })
 
 t.test('only a schedule is moved out of the way of compaction', async t => {
-  const { rows, ends } = plan([[900, 20]], { logStartOffset: 0 })
+  const { slots, ends } = plan([[900, 20]], { logStartOffset: 0 })
   t.same(ends(true), [])
-  rows.setState(0, RowState.schedule)
+  slots.setState(0, SlotState.schedule)
   t.same([ends(false), ends(true)], [[], [10]])
 })
 
@@ -202,14 +202,14 @@ t.test('a file is released once its last message has gone, and that is synced', 
   const reads = { closeFiles: () => closes++ } as unknown as PendingReads
   const files = new KeptFiles(log as unknown as PendingLog, reads, state)
   const store = new PendingStore(25)
-  const rows = [10, 20].map(segment => addRow(store.rows, segment, 1))
+  const slots = [10, 20].map(segment => addSlot(store.slots, segment, 1))
   const release = (isCompacted = false): unknown[] => {
     const wasOutdated = files.isOutdated(store)
     files.release(store, isCompacted)
     return [wasOutdated, state.bodiesFrom, files.needsSync]
   }
   t.same([release(), release()], [[true, 10, false], [false, 10, false]])
-  store.rows.remove(rows[0]!)
+  store.slots.remove(slots[0]!)
   store.passOver(32)
   t.same(release(), [true, 10, false], 'no sync is forced for a file that consumers still read')
   t.same(release(true), [false, 10, true])
@@ -217,7 +217,7 @@ t.test('a file is released once its last message has gone, and that is synced', 
   log.logStartOffset = 20
   t.same([release(), release()], [[true, 10, true], [true, 10, true]])
   log.syncedEndOffset = 32
-  store.rows.remove(rows[1]!)
+  store.slots.remove(slots[1]!)
   store.passOver(35)
   t.same([release(), closes], [[true, 20, false], 0])
   log.firstOffset = 20

@@ -14,9 +14,9 @@ const idempotent = (value: string): object => ({
 })
 
 function stopDeliveries (t: Test): () => void {
-  const { busyRowsMax } = deliveryLimits
-  override(t, deliveryLimits, { busyRowsMax: 0 })
-  return () => override(t, deliveryLimits, { busyRowsMax })
+  const { busySlotsMax } = deliveryLimits
+  override(t, deliveryLimits, { busySlotsMax: 0 })
+  return () => override(t, deliveryLimits, { busySlotsMax })
 }
 
 t.test('the message that follows the reply comes after the due one', async t => {

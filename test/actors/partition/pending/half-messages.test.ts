@@ -173,7 +173,8 @@ t.test('a message that the wheel names twice in a turn is put in doubt by one en
   await cluster.run(100)
   const nowMs = Math.floor(cluster.scheduler.clock.wallMs()) + 1000
   leader.tell({ kind: 'wheel-due', items: [0, 0], nowMs, isPartial: false })
-  // A second entry would free the row while the first commit delivers it, and the second commit would deliver it again.
+  // A second entry would free the slot while the first commit delivers it, and the second commit would deliver it
+  // again.
   const commits = [cluster.ask(leader, ask('commit', offset)), cluster.ask(leader, ask('commit', offset))]
   await cluster.run(100)
   const delivered = { messages: [{ errorCode: ErrorCode.NONE, state: PendingStatus.delivered }] }

@@ -100,7 +100,7 @@ t.test('a message that waits for long does not hold one small file for each week
   await done(cluster)
 })
 
-t.test('a job queue whose log is empty but for a file of rows serves after a restart', async t => {
+t.test('a job queue whose log is empty but for a store snapshot serves after a restart', async t => {
   const jobs = await setUpJobs({ initial: [1], timing, config: { ...jobsConfig, segmentBytesMax: 1 << 30 } })
   const { cluster, leader } = jobs
   const restart = async (): Promise<void> => {
@@ -109,13 +109,13 @@ t.test('a job queue whose log is empty but for a file of rows serves after a res
     await cluster.elected()
     await cluster.run(1000)
   }
-  const rowsFiles = async (): Promise<string[]> =>
+  const storeSnapshots = async (): Promise<string[]> =>
     (await cluster.within(leader.disk.list(directory))).filter(name => name.endsWith('.rows'))
   for (let i = 0; i < 2; i++) await jobs.finish(await jobs.put('x'.repeat(600_000)), 0, 'deleted')
   await restart()
   cluster.aheadMs = 8 * dayMs
   await cluster.until(() => leader.log.bytes === 0, 'the only segment goes', 100_000)
-  t.equal((await rowsFiles()).length, 1)
+  t.equal((await storeSnapshots()).length, 1)
   await restart()
   await jobs.put('after the week')
   t.match(await jobs.claim(), [{ text: 'after the week' }])
@@ -123,6 +123,6 @@ t.test('a job queue whose log is empty but for a file of rows serves after a res
   await jobs.finish(3, 1, 'deleted')
   await cluster.until(() => leader.log.bytes === 0, 'the next segment goes', 100_000)
   await cluster.run(1000)
-  t.same(await rowsFiles(), [], 'a file of rows that no start can use goes too')
+  t.same(await storeSnapshots(), [], 'a store snapshot that no start can use goes too')
   await jobs.done()
 })

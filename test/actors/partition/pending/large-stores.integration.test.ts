@@ -1,16 +1,16 @@
-/** The sequences of events of a rows file that is written in parts, or that moves to another thread. */
+/** The sequences of events of a store snapshot that is written in parts, or that moves to another thread. */
 import t, { type Test } from 'tap'
 import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
-import { rowsInPartsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { storeInPartsLevel } from '../../../../src/protocol/domain/versions.ts'
 import { readChecked } from '../../../../src/storage/disk/checked-file.ts'
-import { RowsReader, RowsWriter } from '../../../../src/storage/pending/rows-file.ts'
+import { SnapshotReader, SnapshotWriter } from '../../../../src/storage/pending/store-snapshot.ts'
 import { directory } from '../../../replication/replica/kit.ts'
 import { override } from '../../../support/override.ts'
 import { ask, done, later, put, setUp } from './kit.ts'
 
-const count = replayLimits.wholeRowsMax + 100
+const count = replayLimits.wholeSlotsMax + 100
 
-async function filled (t: Test, featureLevel = rowsInPartsLevel) {
+async function filled (t: Test, featureLevel = storeInPartsLevel) {
   override(t, replayLimits, { unsavedBytesMax: 0 })
   const { cluster, leader } = await setUp({ initial: [1], featureLevel })
   const ids = await put(
@@ -27,14 +27,14 @@ async function filled (t: Test, featureLevel = rowsInPartsLevel) {
     leader.start()
     await cluster.elected()
     await cluster.until(() => store()?.end === leader.log.logEndOffset, 'the store is loaded')
-    return store()!.rows.count
+    return store()!.slots.count
   }
   async function beginSaving (): Promise<void> {
     const { fileEveryBytes } = replayLimits
     override(t, replayLimits, { fileEveryBytes: 1 })
     cluster.ask(leader, ask('cancel', ids[0]!))
-    for (let step = 0; step < 1000 && !leader.log.isSavingRows; step++) await cluster.run(0.05)
-    t.ok(leader.log.isSavingRows)
+    for (let step = 0; step < 1000 && !leader.log.isSavingStore; step++) await cluster.run(0.05)
+    t.ok(leader.log.isSavingStore)
     override(t, replayLimits, { fileEveryBytes })
   }
   t.teardown(async () => await done(cluster))
@@ -44,7 +44,7 @@ async function filled (t: Test, featureLevel = rowsInPartsLevel) {
 t.test('a message ends while the parts are written, and then the power fails', async t => {
   const { cluster, leader, store, files, start, beginSaving } = await filled(t)
   await beginSaving()
-  await cluster.until(() => !leader.log.isSavingRows && store()!.rows.count < count, 'both have ended')
+  await cluster.until(() => !leader.log.isSavingStore && store()!.slots.count < count, 'both have ended')
   leader.crash(true)
   t.equal(await start(), count - 1)
   t.match(await files(), [/\.rows$/])
@@ -70,18 +70,18 @@ t.test('a start uses all parts, but replays the log if a later one is damaged or
     await leader.stop()
     for (const path of await files()) leader.disk.poke(path, damage(new Uint8Array(leader.disk.peek(path))))
     t.equal(await start(), count - 1, name)
-    const { rows } = store()!
-    t.equal(rows.end, name === 'none' ? count - 1 : count, 'only a replay sees the cancelled message')
-    t.equal(rows.id(rows.findByKey('key-8200')), ids[8200])
+    const { slots } = store()!
+    t.equal(slots.end, name === 'none' ? count - 1 : count, 'only a replay sees the cancelled message')
+    t.equal(slots.id(slots.findByKey('key-8200')), ids[8200])
   }
 })
 
 t.test('earlier versions can read the file until the feature level rises', async t => {
-  for (const level of [rowsInPartsLevel - 1, rowsInPartsLevel]) {
+  for (const level of [storeInPartsLevel - 1, storeInPartsLevel]) {
     const { cluster, leader, files } = await filled(t, level)
     await leader.stop()
     const [path] = await files()
-    t.equal(await cluster.within(readChecked(leader.disk, path!, 1)) !== undefined, level < rowsInPartsLevel)
+    t.equal(await cluster.within(readChecked(leader.disk, path!, 1)) !== undefined, level < storeInPartsLevel)
   }
 })
 
@@ -95,10 +95,10 @@ t.test('both threads of a move report progress between the pieces, so that the b
       return original.call(this)
     })
   }
-  record('write', RowsWriter.prototype, 'step')
-  record('read', RowsReader.prototype, 'step')
+  record('write', SnapshotWriter.prototype, 'step')
+  record('read', SnapshotReader.prototype, 'step')
   record('report', leader.system, 'reportProgress')
   await leader.move()
   t.match(calls.join(' '), /write report write .*read report read/)
-  t.equal(store()!.rows.count, count)
+  t.equal(store()!.slots.count, count)
 })

@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import t from 'tap'
 import { type JobScheduleTiming, timingOf } from '../../../../src/client/schedule-timing.ts'
 import type { UnconfirmedJump } from '../../../../src/base/timing/dates.ts'
-import { doubtedDelaysLevel } from '../../../../src/protocol/domain/versions.ts'
+import { jumpDelaysLevel } from '../../../../src/protocol/domain/versions.ts'
 import { batchHeaderBytes, isControl, recordCountOf } from '../../../../src/protocol/record/record-batch.ts'
 import { readRecords, type RecordInput } from '../../../../src/protocol/record/records.ts'
 import { openRelease, withoutRelease } from '../../../compat/0.6.0/release.ts'
 import { Jobs, setUp as setUpJobs } from '../jobs/kit.ts'
 import type { PartitionClusterOptions, Replying } from '../replicated-kit.ts'
-import { hourMs } from './doubts.ts'
+import { hourMs } from './clock-jumps.ts'
 import { ask, later, put, record, setUp, values } from './kit.ts'
 
 const minuteMs = 60_000
@@ -229,7 +229,7 @@ t.test('the due time of a duration can be given back as a date', async t => {
 })
 
 t.test('below the feature level of the columns, all goes by the estimate', async t => {
-  const { cluster, site, startMs, runTo, begin } = await start(hourMs, { featureLevel: doubtedDelaysLevel - 1 })
+  const { cluster, site, startMs, runTo, begin } = await start(hourMs, { featureLevel: jumpDelaysLevel - 1 })
   begin()
   await put(cluster, site.leader, at('dated', startMs + minuteMs))
   await runTo(5000)
@@ -237,7 +237,7 @@ t.test('below the feature level of the columns, all goes by the estimate', async
   await site.done()
 })
 
-t.test('version 0.6.0 reads such rows as ordinary ones with their dates', { skip: withoutRelease }, async t => {
+t.test('version 0.6.0 reads such slots as ordinary ones with their dates', { skip: withoutRelease }, async t => {
   const { root, level } = openRelease()
   const { cluster, site, startMs, runTo, begin } = await start(hourMs, { featureLevel: level })
   begin()
@@ -246,10 +246,10 @@ t.test('version 0.6.0 reads such rows as ordinary ones with their dates', { skip
   await site.call(set({ every: '1m' }))
   await runTo(minuteMs + marginMs)
   const { PendingStore } = await import(join(root, 'src/pending/store.ts'))
-  const { beganInDoubt } = await import(join(root, 'src/actors/partition/pending/doubted-delays.ts'))
+  const { beganInDoubt: beganDuringJump } = await import(join(root, 'src/actors/partition/pending/doubted-delays.ts'))
   const store = new PendingStore(0)
   for (const { bytes } of site.leader.batches()) store.apply(bytes, 0, 0)
-  t.same([0, 1, 2].map(row => store.rows.due(row) - startMs), [hourMs, hourMs, 2 * minuteMs])
-  t.same([0, 1, 2].filter(row => beganInDoubt(store.rows, row)), [])
+  t.same([0, 1, 2].map(slot => store.rows.due(slot) - startMs), [hourMs, hourMs, 2 * minuteMs])
+  t.same([0, 1, 2].filter(slot => beganDuringJump(store.rows, slot)), [])
   await site.done()
 })

@@ -48,7 +48,7 @@ t.test('nothing is delivered early, and the old wheel keeps no timer', async t =
 t.test('a backlog is being delivered, which would keep the log from ever being committed', async t => {
   const { cluster, leader } = await setUp()
   const { term } = leader.replica
-  override(t, deliveryLimits, { busyRowsMax: 1 })
+  override(t, deliveryLimits, { busySlotsMax: 1 })
   await put(cluster, leader, ...Array.from({ length: 2000 }, () => later('x', 50)))
   for (let step = 0; step < 400 && cluster.lateness.length === 0; step++) await cluster.run(0.25)
   let leftAt = 0
@@ -135,10 +135,10 @@ t.test('requests wait for a leader that moves with an open transaction, which th
 
 t.test('a move begins before the store has applied its first message, and a message with a key follows', async t => {
   const { cluster, leader } = await setUp({ initial: [1] })
-  const { newestRows } = leader.log
-  leader.log.newestRows = async () => {
+  const { newestStore } = leader.log
+  leader.log.newestStore = async () => {
     await new Promise<void>(resolve => cluster.scheduler.later(50, resolve))
-    return await newestRows.call(leader.log)
+    return await newestStore.call(leader.log)
   }
   cluster.ask(leader, append(later('a', 60_000, 'a')))
   const moved = leader.beginMove()
@@ -176,10 +176,10 @@ t.test('a tick falls due during the move', async t => {
   await done(cluster)
 })
 
-t.test('moves write no rows file, put off none, and a power loss follows', async t => {
+t.test('moves write no store snapshot, put off none, and a power loss follows', async t => {
   override(t, replayLimits, { fileEveryBytes: 4000, unsavedBytesMax: 1 })
   const { cluster, leader } = await setUp({ initial: [1] })
-  const hasFile = async (): Promise<boolean> => await cluster.within(leader.log.newestRows()) !== undefined
+  const hasFile = async (): Promise<boolean> => await cluster.within(leader.log.newestStore()) !== undefined
   const files: boolean[] = []
   for (let i = 0; i < 5; i++) {
     await put(cluster, leader, later('x'.repeat(1000), 60_000))
@@ -197,7 +197,7 @@ t.test('moves write no rows file, put off none, and a power loss follows', async
 })
 
 t.test('a store grows until it is too large to move, and the job queue never moves', async t => {
-  override(t, moveLimits, { rowsMax: 2500 })
+  override(t, moveLimits, { itemsMax: 2500 })
   const { cluster, leader } = await setUp({ initial: [1] })
   const partition = cluster.partitions.get(leader.member)!
   const seen = []

@@ -22,7 +22,7 @@ async function delivered (cluster: PartitionCluster, node: Replying, total: numb
   return values(node)
 }
 
-t.test('messages of the same time keep their order in rows that others had before, also with a new leader', async t => {
+t.test('messages of the same time keep their order in slots that others had before, also with a new leader', async t => {
   const { cluster, leader } = await setUp({ limits: { inflightBytesMax: 8 << 20, messageBytesMax: 1 << 20 } })
   await put(cluster, leader, ...Array.from({ length: count }, () => at('earlier', 0)))
   await delivered(cluster, leader, count)

@@ -79,7 +79,7 @@ t.test('a packed chain keeps its conditions through relocation, renumbering and 
     value: order(number),
     headers: Object.entries(headers).map(([name, value]) => ({ key: `ringmq-delay-${name}`, value }))
   })
-  // The burst gives the links high row numbers, and leaves a table that is nearly empty.
+  // The burst gives the links high slot numbers, and leaves a table that is nearly empty.
   await put(cluster, leader, ...range(4100).map(() => later('', 1000)))
   const chain = [
     link(2, { replace: 'b', 'hold-ms': '500000', ms: '1000', cancel: 'c' }),

@@ -6,7 +6,7 @@ import { directory } from '../../../replication/replica/kit.ts'
 import { override } from '../../../support/override.ts'
 import { ask, done, later, put, setUp, values } from './kit.ts'
 
-t.test('a clean stop leaves a file of rows, and the next start begins with it', async t => {
+t.test('a clean stop leaves a store snapshot, and the next start begins with it', async t => {
   override(t, replayLimits, { unsavedBytesMax: 10_000 })
   const { cluster, leader } = await setUp({ initial: [1] })
   await put(cluster, leader, later('first', 5000), later('second', 6000))
@@ -21,7 +21,7 @@ t.test('a clean stop leaves a file of rows, and the next start begins with it', 
   await done(cluster)
 })
 
-t.test('a file of rows that cannot be read is as none', async () => {
+t.test('a store snapshot that cannot be read is as none', async () => {
   const { cluster, leader } = await setUp({ initial: [1] })
   await put(cluster, leader, later('x', 5000))
   await leader.stop()

@@ -1,6 +1,6 @@
 /** The owners of schedules on three replicas in virtual time: their rights, their quota, and changes of leader. */
 import t from 'tap'
-import type { OwnerRights } from '../../../../src/actors/partition/pending/schedules/parts.ts'
+import type { OwnerRights } from '../../../../src/actors/partition/pending/schedules/dependencies.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { type JobScheduleTiming, timingOf } from '../../../../src/client/schedule-timing.ts'
 import { QuotaBuckets } from '../../../../src/security/quota-buckets.ts'

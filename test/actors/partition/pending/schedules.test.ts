@@ -8,7 +8,7 @@ import { readRecords } from '../../../../src/protocol/record/records.ts'
 import { setUp as setUpJobs } from '../jobs/kit.ts'
 import type { Replying } from '../replicated-kit.ts'
 import { done, put, setUp } from './kit.ts'
-import { doubts } from './doubts.ts'
+import { jumpCases } from './clock-jumps.ts'
 
 const plain = { key: null, headers: [], tube: '', priority: 0, ttrMs: 0, jobKey: '', keepMs: 0 }
 const set = (name: string, timing: JobScheduleTiming, tube = ''): object => ({
@@ -242,7 +242,7 @@ t.test('ticks wait while the topic is compacted, and then count as missed', asyn
 })
 
 t.test('a short jump of the clock runs nothing, and a long one silences nothing', async t => {
-  const { cluster, leader } = await setUp({ doubtsJumps: true })
+  const { cluster, leader } = await setUp({ guardsClock: true })
   await cluster.call(leader, set('beat', { every: '20s' }))
   const jump = async (ms: number): Promise<number> => {
     const lastMs = cluster.scheduler.clock.wallMs() + ms
@@ -260,9 +260,9 @@ t.test('a short jump of the clock runs nothing, and a long one silences nothing'
   await done(cluster)
 })
 
-for (const { title, options, begin, end } of doubts()) {
+for (const { title, options, begin, end } of jumpCases()) {
   for (const isResumed of [false, true]) {
-    t.test(`a schedule that is ${isResumed ? 'resumed' : 'set'} in doubt counts from then: ${title}`, async t => {
+    t.test(`a schedule that is ${isResumed ? 'resumed' : 'set'} during a jump counts from then: ${title}`, async t => {
       const { cluster, leader } = await setUp({ initial: [1], timing: { tickMs: 500 }, ...options })
       const everyMs = 90_000
       const request = set('sweep', { every: everyMs })

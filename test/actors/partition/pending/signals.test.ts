@@ -32,7 +32,7 @@ async function failOver (cluster: PartitionCluster, leader: Replying): Promise<R
   return await cluster.elected()
 }
 
-t.test('the signals of a batch act in order, also across turns, and leave no rows', async t => {
+t.test('the signals of a batch act in order, also across turns, and leave no slots', async t => {
   override(t, signalLimits, { turnMax: 2 })
   const { cluster, leader } = await setUp()
   const offsets = await put(
@@ -155,10 +155,10 @@ for (const isCommit of [true, false]) {
   })
 }
 
-t.test('a new leader carries out signals in the order of the log, whichever rows they have got', async t => {
+t.test('a new leader carries out signals in the order of the log, whichever slots they have got', async t => {
   for (const delays of [[10, 20, 30], [30, 20, 10], [20, 30, 10]]) {
     const { cluster, leader: first } = await setUp({ initial: [1, 2, 3] })
-    // The signals reuse the rows of these messages, in an order that depends on their deliveries.
+    // The signals reuse the slots of these messages, in an order that depends on their deliveries.
     await put(cluster, first, ...delays.map(ms => record('early', { ms })), record('old', { ms: 60_000, id: 'a' }))
     await cluster.run(500)
     await cluster.begin(first, 1, { records: ['1', '2', '3'].map(text => record(text, { ms: 0, replace: 'a' })) })

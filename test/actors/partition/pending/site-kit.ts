@@ -1,7 +1,7 @@
 /** Parts for tests that choose every event of one replica. */
 import type { Term } from '../../../../src/base/ids.ts'
 import { PendingMessages } from '../../../../src/actors/partition/pending/pending-messages.ts'
-import { RowState, type Rows } from '../../../../src/storage/pending/rows.ts'
+import { SlotState, type PendingSlots } from '../../../../src/storage/pending/slots.ts'
 import type { SiteLogOptions } from './model/site-log.ts'
 import { Site } from './model/site.ts'
 
@@ -29,14 +29,14 @@ export function leaderWith (texts: Iterable<string>, options?: SiteLogOptions): 
   return site
 }
 
-/** Lets the messages become due. The site's wheel names each row twice, which would allow only one delivery. */
+/** Lets the messages become due. The site's wheel names each slot twice, which would allow only one delivery. */
 export function makeDue (site: Site): void {
   site.tick()
   site.bag = site.bag.map(event => event.kind === 'wheel-due' ? { ...event, items: [...new Set(event.items)] } : event)
 }
 
-/** Adds a waiting message whose body is at a place, and returns its row. */
-export function addRow (rows: Rows, segment: number, bytes: number, position = 0, due = 0): number {
-  const columns = { due, state: RowState.waiting, idempotencyKey: '', priority: 0, attempts: 0, token: 0 }
-  return rows.set(rows.end, columns, { segment, position, bytes })
+/** Adds a waiting message whose body is at a place, and returns its slot. */
+export function addSlot (slots: PendingSlots, segment: number, bytes: number, position = 0, due = 0): number {
+  const columns = { due, state: SlotState.waiting, idempotencyKey: '', priority: 0, attempts: 0, token: 0 }
+  return slots.set(slots.end, columns, { segment, position, bytes })
 }

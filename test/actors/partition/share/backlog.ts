@@ -12,7 +12,7 @@ export const scaledLimits = {
   scanBytes: 32 << 10,
   rereadBytes: 4 << 10,
   cacheBytesMax: 4 << 20,
-  convoyBytes: 256 << 10,
+  scanGroupBytes: 256 << 10,
   passedBytesPerSecond: 16 << 20
 }
 const value = 'x'.repeat(110)
@@ -43,13 +43,13 @@ export function workOff (backlog: Backlog): { timesRead: number, ms: number, par
   }
   const { batches } = leader
   let readBytes = 0
-  const read: typeof leader.ports.read = ({ offset }, bytesMax, done) => {
+  const read: typeof leader.io.read = ({ offset }, bytesMax, done) => {
     const first = partitionPoint(batches.length, at => nextOffsetOf(batches[at]!, 0) <= offset)
     const bytes = Buffer.concat(batches.slice(first, first + Math.max(1, Math.floor(bytesMax / batches[0]!.length))))
     readBytes += bytes.length
     done(undefined, unpooledLease(bytes), 0)
   }
-  Object.assign(leader.ports, { read })
+  Object.assign(leader.io, { read })
 
   const lastDone = new Map<number, number>()
   let running: Array<{ offset: number, endsAt: number }> = []

@@ -86,7 +86,7 @@ t.test('a whole batch stays compressed, and a part of it is sent uncompressed', 
 t.test('a reader makes 32 reads in a turn, and backs off after failed ones', async t => {
   const leader = new Leader('none').append(...'a'.repeat(80))
   leader.isInMemory = true
-  const reader = new ChunkReader(leader.ports, leader.settings)
+  const reader = new ChunkReader(leader.io, leader.settings)
   const starts = range(0, 33).map(index => reader.load(2 * index, 1, noOutbox, 5)?.start)
   t.same([starts.slice(-2), reader.resumeAt, reader.load(64, 1, noOutbox, 6)?.start], [[62, undefined], 6, 64])
   leader.batches[70]![70]! ^= 1
@@ -96,7 +96,7 @@ t.test('a reader makes 32 reads in a turn, and backs off after failed ones', asy
 
 t.test('a read stops at the next cached chunk, and hidden offsets need none', async t => {
   const leader = new Leader('none').append('a', 'b', 'c')
-  const reader = new ChunkReader(leader.ports, leader.settings)
+  const reader = new ChunkReader(leader.io, leader.settings)
   const out = { effect: ({ run }) => run(read => reader.receive(read as never, out, 1)) } as Outbox
   reader.load(1, 1, out, 1)
   leader.replica.log.skipHidden = () => 2

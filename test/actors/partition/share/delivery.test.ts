@@ -44,9 +44,9 @@ t.test('locks end with their time or session, and after two such ends a record c
   leader.take('A')
   leader.pass(20_000)
   leader.acknowledge('A', 'renew', [2])
-  const watch = leader.watch('B')
+  const subscription = leader.subscribe('B')
   leader.pass(10_000)
-  t.same([watch.count, leader.take('B'), leader.reports], [2, [0, 1], ['expired 2']])
+  t.same([subscription.count, leader.take('B'), leader.reports], [2, [0, 1], ['expired 2']])
   leader.acknowledge('B', 'accept', [], true)
   t.match(leader.acquire('C'), { ranges: [0, 0, 3], lapses: [2] })
 })
@@ -92,7 +92,7 @@ t.test('a member that fetches ahead gets more than its share only if the others 
   const leader = new Leader('key').append('abcdef', 'abcdef')
   leader.members = 3
   t.same([leader.take('A'), leader.take('A'), leader.take('B')], [[0, 1], [], [2, 3]])
-  const [yielding, staying] = [leader.watch('A'), leader.watch('B', false)]
+  const [yielding, staying] = [leader.subscribe('A'), leader.subscribe('B', false)]
   leader.pass(10)
   t.same([yielding.count, staying], [0, {}])
   leader.pass(40)
@@ -101,8 +101,8 @@ t.test('a member that fetches ahead gets more than its share only if the others 
 
 t.test('waiting fetches are woken one at a time', async t => {
   const leader = new Leader('none')
-  const watches = ['A', 'B', 'C', 'D'].map(memberId => leader.watch(memberId))
-  const counts = () => watches.flatMap(({ count }) => count ?? [])
+  const subscriptions = ['A', 'B', 'C', 'D'].map(memberId => leader.subscribe(memberId))
+  const counts = () => subscriptions.flatMap(({ count }) => count ?? [])
   leader.append('ab')
   t.same(counts(), [2])
   leader.pass(20)
@@ -138,10 +138,10 @@ t.test('responses keep their bytes while chunks are evicted and buffers are reus
 t.test('a long scan takes several event loop turns', async t => {
   const leader = new Leader('key').append(...'a'.repeat(200), 'b')
   leader.take('A', 1)
-  const watch = leader.watch('B')
-  t.same(watch, {})
+  const subscription = leader.subscribe('B')
+  t.same(subscription, {})
   leader.pass(10)
-  t.same([watch.count, leader.take('B')], [1, [200]])
+  t.same([subscription.count, leader.take('B')], [1, [200]])
 })
 
 t.test('an idle group writes nothing, and an unused state frees its memory', async t => {
@@ -150,7 +150,7 @@ t.test('an idle group writes nothing, and an unused state frees its memory', asy
   leader.take('A', 0)
   const before = [leader.saves.length, leader.stateEpoch]
   for (let i = 0; i < 10; i++) {
-    leader.watch('A')
+    leader.subscribe('A')
     leader.pass(30_000)
   }
   leader.pass(65_000)
@@ -161,9 +161,9 @@ t.test('an idle group writes nothing, and an unused state frees its memory', asy
 t.test('an open waits while the thread has no memory for windows', async t => {
   const leader = new Leader('none').append('a')
   leader.memory.windowBytes = 2 ** 30
-  const watch = leader.watch('A')
+  const subscription = leader.subscribe('A')
   t.same([leader.take('A'), leader.describe().waitReason], [[], 'memory'])
   leader.memory.windowBytes = 0
   leader.pass(0)
-  t.equal(watch.count, 1)
+  t.equal(subscription.count, 1)
 })

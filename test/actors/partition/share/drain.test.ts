@@ -20,7 +20,7 @@ t.test('a draining leader grants nothing, and waits until the last acknowledgeme
 t.test('a fetch ends if acknowledgements may wait behind it, and the others wake when grants resume', async t => {
   const leader = new Leader('none').append('a')
   leader.take('holder')
-  const [holder, idle] = [leader.watch('holder'), leader.watch('idle')]
+  const [holder, idle] = [leader.subscribe('holder'), leader.subscribe('idle')]
   leader.isDraining = true
   leader.append('b').pass(100)
   t.same([holder.count, idle.count], [0, undefined])

@@ -18,11 +18,11 @@ t.test('a save takes 4 s: an acknowledgement and its repetition time out, and re
   ])
   leader.coordinator = 'absent'
   leader.pass(0)
-  const watch = leader.watch('B')
-  t.same([leader.take('B'), watch, leader.describe().waitReason], [[], {}, 'coordinator'])
+  const subscription = leader.subscribe('B')
+  t.same([leader.take('B'), subscription, leader.describe().waitReason], [[], {}, 'coordinator'])
   leader.coordinator = 'up'
   leader.pass(1000)
-  t.equal(watch.count, 2)
+  t.equal(subscription.count, 2)
   leader.changeLeader()
   t.same(leader.acquire('B').ranges, [1, 2, 1])
 })
@@ -49,11 +49,11 @@ t.test('a leader uses a state only once it is confirmed, and notices a reset whi
   leader.replica.confirmedRound = 1
   leader.pass(0)
   t.same(reply.ranges, [0, 0, 1])
-  const watch = leader.watch('A')
+  const subscription = leader.subscribe('A')
   leader.stateEpoch++
   leader.saves.length = 0
   leader.pass(5000)
-  t.same([watch.count, leader.take('A')], [0, [0]])
+  t.same([subscription.count, leader.take('A')], [0, [0]])
   leader.stateEpoch++
   t.equal(leader.acknowledge('A', 'accept', [0]).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
 })
@@ -131,10 +131,10 @@ t.test('a failed read skips nothing, and a damaged batch is reported instead of 
   leader.batches[1]![70]! ^= 1
   leader.pass(10)
   t.same([leader.drain('A'), leader.reports, leader.describe().waitReason], [[[0]], ['damaged 1'], 'unreadable'])
-  const watch = leader.watch('A')
+  const subscription = leader.subscribe('A')
   leader.batches[1]![70]! ^= 1
   leader.pass(1000)
-  t.same([watch.count, leader.take('A')], [2, [1, 2]])
+  t.same([subscription.count, leader.take('A')], [2, [1, 2]])
 })
 
 t.test('the full windows of other groups do not keep a state from opening', async t => {

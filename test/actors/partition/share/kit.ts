@@ -6,7 +6,7 @@ import { hashesOf } from '../../../../src/protocol/domain/share-key-hashes.ts'
 import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
 import { ShareMemory } from '../../../../src/actors/partition/share/memory.ts'
 import type { ShareRequest } from '../../../../src/actors/partition/share/messages.ts'
-import type { SharePorts } from '../../../../src/actors/partition/share/ports.ts'
+import type { ShareIo } from '../../../../src/actors/partition/share/io.ts'
 import { type ShareEvent, ShareGroups } from '../../../../src/actors/partition/share/share-groups.ts'
 import type { Effect, Message } from '../../../../src/base/effect.ts'
 import type { ActorId } from '../../../../src/base/ids.ts'
@@ -62,7 +62,7 @@ export class Leader {
   now = 1
   /** How far the date is ahead of `now`. */
   dateOffsetMs = Date.UTC(2030, 0)
-  isDateDoubted = false
+  hasClockJump = false
   settings: ShareSettings
   members = 1
   leaders = 1
@@ -113,7 +113,7 @@ export class Leader {
   }
   /** The requests to the coordinator, with the time at which each was sent. */
   readonly requests: Array<{ kind: string, at: number, waitMs: number, timeoutMs: number }> = []
-  readonly ports: SharePorts
+  readonly io: ShareIo
   groups: ShareGroups
   readonly #work: Array<() => void> = []
   readonly #asked: ShareStateRequest[] = []
@@ -141,23 +141,23 @@ export class Leader {
 
   constructor (order: 'key' | 'none', settings: Partial<ShareSettings> = {}) {
     this.settings = { ...groupSettingsOf({ 'ringmq.share.order': order }).share, start: 'earliest', ...settings }
-    const events: SharePorts['events'] = {
+    const events: ShareIo['events'] = {
       acquired: () => {},
       acknowledged: () => {},
       lost: (_group, count) => this.reports.push(`lost ${count}`),
       expired: count => this.reports.push(`expired ${count}`),
       skipped: (_group, offset, reason) => this.reports.push(`${reason} ${offset}`)
     }
-    const read: SharePorts['read'] = ({ offset }, _bytesMax, done) => {
+    const read: ShareIo['read'] = ({ offset }, _bytesMax, done) => {
       if (this.hasStalePlans) done(undefined, undefined, stalePosition)
       else done(undefined, unpooledLease(this.#read(offset)), 0)
     }
     const { replica, visible, memory } = this
     const featureLevel = (): number => this.featureLevel
     const isDraining = (): boolean => this.isDraining
-    const clock = { dueMs: () => this.now + this.dateOffsetMs, unconfirmedJump: () => this.isDateDoubted || undefined }
-    this.ports = { clock, replica, visible, memory, events, read, isDraining, featureLevel } as unknown as SharePorts
-    this.groups = new ShareGroups(this.ports)
+    const clock = { dueMs: () => this.now + this.dateOffsetMs, unconfirmedJump: () => this.hasClockJump || undefined }
+    this.io = { clock, replica, visible, memory, events, read, isDraining, featureLevel } as unknown as ShareIo
+    this.groups = new ShareGroups(this.io)
   }
 
   /** Appends batches. Strings are read by {@link batchOf}. */
@@ -186,7 +186,7 @@ export class Leader {
     this.groups.close()
     this.#work.length = 0
     this.#timers.clear()
-    this.groups = new ShareGroups(this.ports)
+    this.groups = new ShareGroups(this.io)
     this.groups.takeOver(states, this.#out, this.now)
     this.pass(0)
   }
@@ -250,12 +250,12 @@ export class Leader {
     return responses
   }
 
-  watch (memberId: string, yields = true, skipsRetries = false): LaterReply {
+  subscribe (memberId: string, yields = true, skipsRetries = false): LaterReply {
     return this.#send('share-watch', { memberId, yields, skipsRetries })
   }
 
   /** Cancels the watch with this reply. */
-  unwatch (reply: LaterReply, replyTo = clientId): void {
+  unsubscribe (reply: LaterReply, replyTo = clientId): void {
     const [correlation] = this.#replies.entries().find(([, other]) => other === reply)!
     this.groups.request({ kind: 'share-unwatch', groupId: 'workers', replyTo, correlation }, this.#out, this.now)
   }

@@ -70,12 +70,12 @@ t.test('the last holder gets other records, but not the expired one', async t =>
     leader.changeLeader()
     leader.openSession('ben')
     t.equal(leader.acknowledge('anna', 'renew', [0]).errorCode, refused)
-    const first = leader.watch('anna')
+    const first = leader.subscribe('anna')
     t.same(first, {})
     leader.append('b')
     t.equal(first.count, 1)
     t.same(leader.drain('anna'), [[2]])
-    const second = leader.watch('anna')
+    const second = leader.subscribe('anna')
     end(leader)
     t.same([second.count, leader.take('anna')], [1, [0]], `until ${name}`)
   }
@@ -221,7 +221,7 @@ t.test('an accept still finishes the other records of a member that may have los
   t.same([leader.acknowledge('anna', 'accept', [0, 1]).errorCode, leader.describe().windowCount], [refused, 2])
 })
 
-t.test('a late accept gives the next holder more time only from the second lapse on', async t => {
+t.test('a late accept gives the next holder more time only from the second lock expiry on', async t => {
   for (const [holders, seconds] of [[['ben'], 10], [['carl', 'ben'], 30]] as const) {
     const leader = afterExpiry('a')
     for (const holder of holders.slice(0, -1)) {

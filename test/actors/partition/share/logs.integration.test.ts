@@ -52,9 +52,9 @@ async function setUp (t: Test, config: Record<string, string>, options: BrokerOp
   const poll = async () => {
     const topics = [{ topicId, partitions: [{ index: 0 }] }]
     const request = { ...member, shareSessionEpoch: 0, maxWaitMs: 0, maxRecords: 100, topics }
-    const row = (await client.call(shareFetch, 2, request)).topics[0]?.partitions[0]
-    const records = splitBatches(row?.records ?? new Uint8Array(0)).flatMap(recordsOf)
-    const ranges = row?.acquiredRecords.flatMap(one => [one.firstOffset, one.lastOffset, 0]) ?? []
+    const slot = (await client.call(shareFetch, 2, request)).topics[0]?.partitions[0]
+    const records = splitBatches(slot?.records ?? new Uint8Array(0)).flatMap(recordsOf)
+    const ranges = slot?.acquiredRecords.flatMap(one => [one.firstOffset, one.lastOffset, 0]) ?? []
     assert.deepEqual(records.map(({ offset }) => offset), offsetsOf({ ranges }))
     return records
   }

@@ -4,7 +4,7 @@ import { BufferPool } from '../../../../src/actors/partition/share/buffer-pool.t
 import { Chunk } from '../../../../src/actors/partition/share/chunk.ts'
 import { shareLimits } from '../../../../src/actors/partition/share/limits.ts'
 import { ShareMemory } from '../../../../src/actors/partition/share/memory.ts'
-import { Pace } from '../../../../src/actors/partition/share/parking/pace.ts'
+import { ScanThrottle } from '../../../../src/actors/partition/share/parking/scan-throttle.ts'
 import { buildBatch } from '../../../../src/protocol/record/records.ts'
 import { Leader, lowerLimits } from './kit.ts'
 
@@ -100,7 +100,7 @@ t.test('a state closes when it has been idle for a minute, and the last one empt
 t.test('the scans of a thread share a rate, and pause one after the other', async t => {
   lowerLimits(t, { scanBytes: 100, passedBytesPerSecond: 500 })
   const queue = { endsAt: 0 }
-  const [one, other] = [new Pace(queue), new Pace(queue)]
+  const [one, other] = [new ScanThrottle(queue), new ScanThrottle(queue)]
   one.pass(99, 1000)
   t.equal(one.resumeAt, 0)
   one.pass(1, 1000)

@@ -90,9 +90,9 @@ t.test('a move waits for an open and for saves, and none begins while saves fail
     request()
     return leader.groups.isIdle
   }
-  t.same([idleAfter('slow', () => leader.watch('anna')), idleAfter('up')], [false, true])
+  t.same([idleAfter('slow', () => leader.subscribe('anna')), idleAfter('up')], [false, true])
   t.same([idleAfter('slow', () => leader.acquire('anna')), idleAfter('up')], [false, true])
-  t.same([idleAfter('up', () => leader.watch('ben')), leader.groups.movedRows], [true, 2])
+  t.same([idleAfter('up', () => leader.subscribe('ben')), leader.groups.movedItems], [true, 2])
   idleAfter('absent', () => leader.acknowledge('anna', 'accept', [0]))
   t.ok(leader.groups.mustStay)
 })
@@ -156,12 +156,12 @@ t.test('the partition moves again, drains or loses its term while the new thread
 })
 
 t.test("a blocked key's backlog can still be parked after a move", async t => {
-  const records = new Map(Array.from({ length: 9900 }, (_, row) => [2 * row, undelivered]))
+  const records = new Map(Array.from({ length: 9900 }, (_, slot) => [2 * slot, undelivered]))
   const before = new Window(
     2 * records.size,
     records.set(0, { ...undelivered, deliveryCount: 3, failedAt: 1, until: 1e9 })
   )
-  for (let row = 0; row < 9900; row++) before.add(7)
+  for (let slot = 0; slot < 9900; slot++) before.add(7)
   const window = unpackWindow(structuredClone(packWindow(before)))
   while (window.count < 10_000) window.add(7)
   new Parking(window).makeRoom(10_000, 5000)

@@ -1,10 +1,10 @@
-/** Which keys are parked, how their ranges shrink, and when the second scan gives them rows. */
+/** Which keys are parked, how their ranges shrink, and when the second scan gives them slots. */
 import t from 'tap'
 import { BufferPool } from '../../../../src/actors/partition/share/buffer-pool.ts'
 import { type ChunkRead, ChunkReader } from '../../../../src/actors/partition/share/chunk-reader.ts'
 import { Chunk } from '../../../../src/actors/partition/share/chunk.ts'
 import { noKey } from '../../../../src/actors/partition/share/key-chains.ts'
-import { Pace } from '../../../../src/actors/partition/share/parking/pace.ts'
+import { ScanThrottle } from '../../../../src/actors/partition/share/parking/scan-throttle.ts'
 import { ParkedKeys, type ParkedRange, uncount } from '../../../../src/actors/partition/share/parking/parked-keys.ts'
 import { Parking } from '../../../../src/actors/partition/share/parking/parking.ts'
 import { Refill } from '../../../../src/actors/partition/share/parking/refill.ts'
@@ -41,7 +41,7 @@ t.test('deletion reports a share of a range, and lowers its count when it reache
   t.same([drop(400), parked.size, parked.start], [[1, 0], 0, Infinity])
 })
 
-/** Returns a window with so many rows of each key, and rows without a key up to 100. */
+/** Returns a window with so many slots of each key, and slots without a key up to 100. */
 function full (...lengths: number[]): Window {
   const window = new Window(0, new Map())
   for (const [key, length] of lengths.entries()) for (let left = length; left > 0; left--) window.add(key)
@@ -58,10 +58,10 @@ function park (window: Window, times = [1000, 1500], parking = new Parking(windo
 
 t.test('the longest chains are parked until half of the window is free', async t => {
   t.same([park(full(30, 60)), park(full(31, 59))], [[50], [49, 21]])
-  t.same(park(full(...Array(10).fill(10))), Array(10).fill(5), 'many keys keep fewer rows each')
+  t.same(park(full(...Array(10).fill(10))), Array(10).fill(5), 'many keys keep fewer slots each')
   const delivered = full(60)
   delivered.set(14, failed)
-  t.same(park(delivered), [45], 'a record that was delivered keeps its row')
+  t.same(park(delivered), [45], 'a record that was delivered keeps its slot')
   lowerLimits(t, { parkedKeysMax: 1 })
   t.same(park(full(31, 59)), [49])
 })
@@ -90,7 +90,7 @@ t.test('an attempt that frees less than a tenth of the window is not repeated at
   }
 })
 
-/** A log in which all records with a key are parked, unless `records` gives them rows. A read finds 20 records. */
+/** A log in which all records with a key are parked, unless `records` gives them slots. A read finds 20 records. */
 function setUp (keys: string, isOrdered = true, records = new Map<number, RecordState>()) {
   const leader = Object.assign(new Leader('key'), { isInMemory: true }).append(...batchesOf(keys, 10))
   const offsets = range(0, keys.length).filter(offset => keys[offset] !== '-' && !records.has(offset))
@@ -99,27 +99,27 @@ function setUp (keys: string, isOrdered = true, records = new Map<number, Record
     ([key, own]): ParkedRange => ({ hash: hashOf(key), first: own[0]!, end: own.at(-1)! + 1, count: own.length })
   )
   const window = new Window(keys.length, records, ranges)
-  const reader = new ChunkReader(leader.ports, leader.settings)
-  const pace = new Pace({ endsAt: 0 })
-  const refill = new Refill(window, reader, pace, isOrdered)
+  const reader = new ChunkReader(leader.io, leader.settings)
+  const throttle = new ScanThrottle({ endsAt: 0 })
+  const refill = new Refill(window, reader, throttle, isOrdered)
   const reads: ChunkRead[] = []
   const out = { effect: ({ run }) => run(read => reads.push(read as never)) } as Outbox
-  const rows = (): number[] =>
-    range(window.firstRow, window.rowEnd).map(row => window.offsetAt(row))
+  const slots = (): number[] =>
+    range(window.firstSlot, window.slotEnd).map(slot => window.offsetAt(slot))
       .filter(offset => window.stateOf(offset) !== finished)
-  /** Returns the offsets that get rows. */
+  /** Returns the offsets that get slots. */
   const advance = (windowMax: number, now: number): number[] => {
-    const before = rows()
+    const before = slots()
     for (const read of reads.splice(0)) reader.receive(read, out, now)
     refill.advance(windowMax, out, now)
     window.checkInvariants()
-    return rows().filter(offset => !before.includes(offset))
+    return slots().filter(offset => !before.includes(offset))
   }
-  const finish = (offsets: number[]): void => offsets.forEach(offset => window.set(window.rowFrom(offset), finished))
-  return { leader, window, reader, pace, refill, out, advance, finish }
+  const finish = (offsets: number[]): void => offsets.forEach(offset => window.set(window.slotFrom(offset), finished))
+  return { leader, window, reader, throttle, refill, out, advance, finish }
 }
 
-t.test('keys share their reads, and get more rows when one of them has eight left', async t => {
+t.test('keys share their reads, and get more slots when one of them has eight left', async t => {
   const { refill, advance, finish } = setUp('ab'.repeat(50))
   t.same([refill.dueAt(5), advance(200, 5), refill.dueAt(5)], [6, range(0, 20), 6 + 20 / 4000])
   finish([0])
@@ -129,14 +129,14 @@ t.test('keys share their reads, and get more rows when one of them has eight lef
 })
 
 t.test('a key gets a tenth of a small window, and more when half of that is left', async t => {
-  const { pace, advance, finish } = setUp('ab'.repeat(50))
+  const { throttle, advance, finish } = setUp('ab'.repeat(50))
   t.same(advance(40, 1), range(0, 8))
   finish([0])
   t.same(advance(40, 5), [])
   finish([2])
   t.same(advance(40, 5), [8, 10])
   finish([4, 6])
-  t.same([advance(40, 6), advance(40, pace.resumeAt)], [[], [12, 14]])
+  t.same([advance(40, 6), advance(40, throttle.resumeAt)], [[], [12, 14]])
 })
 
 t.test('a full window gives each key its head, and a failing key gets no more', async t => {
@@ -147,7 +147,7 @@ t.test('a full window gives each key its head, and a failing key gets no more', 
     t.same(advance(40, 1), expected)
   }
   const { window, refill, advance } = setUp('ab'.repeat(50), true, new Map([[0, failed]]))
-  t.same([advance(40, 1), refill.dueAt(1)], [[], Infinity], 'the rows of a saved state are scanned first')
+  t.same([advance(40, 1), refill.dueAt(1)], [[], Infinity], 'the slots of a saved state are scanned first')
   window.add(hashOf('a'))
   t.same(advance(40, 1), [1, 3, 5, 7])
 })
@@ -180,13 +180,17 @@ t.test('a round passes over 16 cached chunks', async t => {
 t.test('the second scan pays for the bytes that it has read and passed over', async t => {
   lowerLimits(t, { scanBytes: 1, passedBytesPerSecond: 1000 })
   for (const isInMemory of [true, false]) {
-    const { leader, reader, pace, refill, advance, finish } = setUp('a'.repeat(100))
+    const { leader, reader, throttle, refill, advance, finish } = setUp('a'.repeat(100))
     leader.isInMemory = isInMemory
     if (!isInMemory) t.same([advance(50, 100), refill.dueAt(100)], [[], Infinity])
     finish(advance(50, 100))
     const resumeAt = 90 + 0.75 * reader.find(0)!.bytes
-    t.equal(pace.resumeAt, resumeAt)
-    t.same([advance(50, resumeAt), pace.resumeAt], [range(5, 10), resumeAt + 1 + 5 / 4000], 'a cached chunk is free')
+    t.equal(throttle.resumeAt, resumeAt)
+    t.same(
+      [advance(50, resumeAt), throttle.resumeAt],
+      [range(5, 10), resumeAt + 1 + 5 / 4000],
+      'a cached chunk is free'
+    )
   }
 })
 
@@ -206,7 +210,7 @@ t.test('the first scan pays for the parked records that it passes, and does not 
   const { leader, window, reader, out, advance } = setUp('a'.repeat(20))
   advance(40, 1)
   leader.append('a'.repeat(10), 'b'.repeat(10), 'a'.repeat(10))
-  const scan = Object.assign(new Scan(window, reader, true, leader.ports), { windowMax: 40 })
+  const scan = Object.assign(new Scan(window, reader, true, leader.io), { windowMax: 40 })
   scan.step(out, 100)
   const resumeAt = 90 + reader.find(20)!.bytes / 2
   t.same([window.parkedCount, scan.canContinue, leader.memory.scanQueue.endsAt], [26, false, resumeAt])

@@ -130,7 +130,7 @@ for (
   ] as const
 ) {
   t.test(`a member that is limited to ${limit} reaches the key behind a burst`, async t => {
-    lowerLimits(t, { windowMax: 100, backlogRows: 10 })
+    lowerLimits(t, { windowMax: 100, backlogSlots: 10 })
     const leader = new Leader('key', { locksMax }).append(...batchesOf('abcd'.repeat(500), 100), 'x')
     const done: number[] = []
     while (!done.includes(2000) && done.length < 500) {
@@ -204,7 +204,7 @@ t.test('a group that gives up its order, and takes it up again, gets each parked
   t.same([...done, ...work(leader)], [...range(1, 1000), 1001, 1002])
 })
 
-t.test('without order, the scan of the saved rows gives no row to a later record of a parked key', async t => {
+t.test('without order, the scan of the saved slots gives no slot to a later record of a parked key', async t => {
   const leader = parked(t).append('c')
   t.same(leader.take('slow', 1), [1001])
   leader.append('aa')
@@ -231,7 +231,7 @@ for (const [keyCount, windowMax] of [[1, 10_000], [20, 10_000], [500, 10_000], [
 
 t.test('the longest chains are shortened until half of the window is free, and no further', async t => {
   lowerLimits(t, { windowMax: 1000 })
-  // Up to five keys keep 100 rows each, and more keys share 500. In the last case, nine keys would keep 55 each.
+  // Up to five keys keep 100 slots each, and more keys share 500. In the last case, nine keys would keep 55 each.
   for (
     const [long, short, parkedCount] of [
       [[1, 600], [4, 100], 500],

@@ -11,7 +11,7 @@ const askAll = (leader: Leader) => [
   leader.acknowledge('A', 'accept', [0]),
   leader.skip(0),
   leader.acquire('A'),
-  leader.watch('A')
+  leader.subscribe('A')
 ]
 const unopened = (): Leader => Object.assign(new Leader('key'), { coordinator: 'slow' }).append('a')
 
@@ -82,14 +82,14 @@ t.test('a closing session ends its own waiting fetches only', async t => {
 
 t.test('only the sender cancels a watch, and one that is forgotten ends after a minute', async t => {
   const leader = new Leader('none')
-  const watches = ['A', 'B', 'C'].map(memberId => leader.watch(memberId))
-  leader.unwatch(watches[1]!)
-  leader.unwatch(watches[0]!)
-  leader.unwatch(watches[2]!, 9 as ActorId)
+  const subscriptions = ['A', 'B', 'C'].map(memberId => leader.subscribe(memberId))
+  leader.unsubscribe(subscriptions[1]!)
+  leader.unsubscribe(subscriptions[0]!)
+  leader.unsubscribe(subscriptions[2]!, 9 as ActorId)
   leader.pass(59_999)
-  t.same([watches, leader.groups.isBusy], [[{}, {}, {}], false])
+  t.same([subscriptions, leader.groups.isBusy], [[{}, {}, {}], false])
   leader.pass(1)
-  t.same(watches.map(({ count }) => count), [undefined, undefined, 0])
+  t.same(subscriptions.map(({ count }) => count), [undefined, undefined, 0])
 })
 
 t.test('an empty response waits for the first save of a group, and for no later one', async t => {
@@ -132,10 +132,10 @@ t.test('while a read fails, a fetch is woken only for cached records', async t =
     leader.hasStalePlans = true
     t.same(leader.take('A'), [])
     leader.acknowledge('A', 'giveBack', [0])
-    const watch = leader.watch('B')
-    t.equal(watch.count, count)
+    const subscription = leader.subscribe('B')
+    t.equal(subscription.count, count)
     leader.pass(10)
-    t.equal(watch.count, 1)
+    t.equal(subscription.count, 1)
   }
 })
 
@@ -154,9 +154,9 @@ t.test('a fetch yields only if ordered records wait behind those that its member
   for (const [order, keys, count] of [['key', 'aa', 0], ['key', 'a', undefined], ['none', 'aa', undefined]] as const) {
     const leader = new Leader(order, { backoffMs: 1000 }).append(keys)
     leader.acknowledge('A', 'release', leader.take('A').slice(1))
-    const watch = leader.watch('A')
+    const subscription = leader.subscribe('A')
     leader.pass(10)
-    t.equal(watch.count, count)
+    t.equal(subscription.count, count)
   }
 })
 

@@ -25,7 +25,7 @@ t.test('a new leader gets every column of a record, with times that count from i
     [{ ...locked, firmUntil: 4000 }, { until: 104_000, firmUntil: 100_001, isInherited: true }],
     [{ ...locked, firmUntil: 9000 }, { until: 104_000, firmUntil: 0, isInherited: true }],
     [{ ...failing, failedAt: 4001, until: 10 }, { failedAt: 100_000, until: 100_001 }],
-    [{ ...failing, failedAt: 4000, lapses: 2, groupSize: 4 }, { failedAt: 99_000 }],
+    [{ ...failing, failedAt: 4000, lockExpiries: 2, groupSize: 4 }, { failedAt: 99_000 }],
     [{ ...failing, failedAt: 1500, expired }, { failedAt: 97_000, expired: { ...expired, barredUntil: 102_000 } }]
   ]
   const bytes = encodeState(windowWith(pairs.map(([state]) => state)), true, 1, 5000, 15)
@@ -87,15 +87,15 @@ t.test('a restored state gives locked records back, and ends back-offs', async t
   t.match([...records.values()], [0, 1].map(deliveryCount => ({ deliveryCount, memberId: null, until: 0 })))
 })
 
-t.test('changes are saved until they have cost as much as a whole state, with a byte for 16 of its rows', async t => {
+t.test('changes are saved until they have cost as much as a whole state, with a byte for 16 of its slots', async t => {
   const leader = new Leader('none')
   leader.replica.log.termAt = offset => offset
-  const store = new StateStore('workers', leader.ports)
+  const store = new StateStore('workers', leader.io)
   const empty = windowWith([])
   t.same([1, 2, 3].map(() => store.buildSave(empty, 0).wholeSequence), [1, 1, 3])
   const window = new Window(0, new Map())
   while (window.count < 1900) window.add(noKey)
-  for (const row of range(0, 1900)) window.set(row, row < 300 ? finished : locked)
+  for (const slot of range(0, 1900)) window.set(slot, slot < 300 ? finished : locked)
   const [whole, ...later] = range(0, 20).map(() => store.buildSave(window, 0))
   const changeCount = Math.ceil((whole!.bytes.length + 1600 / 16) / later[0]!.bytes.length)
   t.equal(later.findIndex(({ sequence, wholeSequence }) => sequence === wholeSequence), changeCount)
@@ -133,17 +133,17 @@ t.test('a leader checks its state every five seconds while a fetch waits, and at
   const leader = new Leader('none')
   leader.take('A')
   leader.pass(6000)
-  leader.watch('A')
+  leader.subscribe('A')
   leader.pass(7000)
-  leader.watch('A')
+  leader.subscribe('A')
   leader.pass(1)
-  leader.watch('B')
+  leader.subscribe('B')
   t.same(leader.requests.filter(({ kind }) => kind === 'check-share-state').map(({ at }) => at), [6001, 11_001, 13_002])
 })
 
 t.test('a leader remembers a bounded number of member ids', async t => {
   for (const [count, checkAt] of [[23, 7], [24, 0]] as const) {
-    const store = Object.assign(new StateStore('workers', new Leader('none').ports), { members: 3 })
+    const store = Object.assign(new StateStore('workers', new Leader('none').io), { members: 3 })
     for (const member of range(0, count)) store.noteMember(`${member}`)
     store.checkAt = 7
     store.noteMember('0')
@@ -195,7 +195,7 @@ t.test('offsets without records need a save only if the progress passes them', a
 t.test("a new state starts at the coordinator's offset, unless the log has not reached it", async t => {
   const leader = new Leader('none').append('abcd')
   Object.assign(leader.visible, { visibleStart: 1, visibleEnd: 3 })
-  const store = Object.assign(new StateStore('workers', leader.ports), { settings: leader.settings })
+  const store = Object.assign(new StateStore('workers', leader.io), { settings: leader.settings })
   t.same([-1, 0, 4, 5].map(offset => store.chooseStart(offset)), [1, 0, 4, 3])
   store.settings = { ...store.settings, deliveryLimit: 0 }
   t.hasStrict(

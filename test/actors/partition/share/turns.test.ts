@@ -64,10 +64,10 @@ t.test('a stated allowance holds without first attempts too, and a retry that is
   t.match(leader.acquireWith('A', { ...asSdk, recordsMax: 9, retriesMax: 2 }), { ranges: [0, 1, 2], retryCount: 3 })
   leader.acknowledge('A', 'giveBack', [1])
   t.same(leader.take('A', 1), [1])
-  const watch = leader.watch('A', false, true)
-  t.same(watch, {})
+  const subscription = leader.subscribe('A', false, true)
+  t.same(subscription, {})
   leader.append('a')
-  t.same([watch.count, offsetsOf(leader.acquireWith('A', { ...asSdk, retriesMax: 0 }))], [1, [5]])
+  t.same([subscription.count, offsetsOf(leader.acquireWith('A', { ...asSdk, retriesMax: 0 }))], [1, [5]])
 })
 
 for (const [keys, windowMax] of [['a', 10_000], ['a', 400], ['abc', 1000]] as const) {
@@ -136,7 +136,7 @@ t.test('a crash no longer counts once the SDK has started other records beside t
   t.match(leader.acquireWith('A', asSdk), { ranges: [0, 0, 4], lapses: [3], suspectsMax: 1 })
 })
 
-t.test('a suspect that merely fails is cleared until its next lapse', async t => {
+t.test('a suspect that merely fails is cleared until its next lock expiry', async t => {
   const leader = withSuspects(1)
   leader.acknowledge('A', 'release', leader.take('A'))
   leader.append('a').changeLeader()

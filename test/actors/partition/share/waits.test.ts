@@ -61,12 +61,12 @@ function postponing (keys: string, waitMs: number, more: Partial<Leader> = {}): 
 }
 
 function endsIn (t: Test, leader: Leader, ms: number): void {
-  const watch = leader.watch('x')
+  const subscription = leader.subscribe('x')
   t.equal(leader.describe().keys[0].remainingMs, ms)
   leader.pass(ms - 20)
-  t.same(watch, {}, 'it is not early')
+  t.same(subscription, {}, 'it is not early')
   leader.pass(40)
-  t.equal(watch.count, 1, 'a timer ends the wait')
+  t.equal(subscription.count, 1, 'a timer ends the wait')
 }
 
 t.test('a wait counts the time before each change of leader, and the time without a leader', async t => {
@@ -98,8 +98,8 @@ t.test('a next leader whose date is too early waits no longer than the saved rem
   endsIn(t, leader, 9000)
 })
 
-t.test('a wait that begins while the date is in doubt keeps its length when the date is corrected', async t => {
-  const leader = postponing('aa', 9000, { isDateDoubted: true })
+t.test('a wait that begins during a clock jump keeps its length when the date is corrected', async t => {
+  const leader = postponing('aa', 9000, { hasClockJump: true })
   leader.dateOffsetMs += hourMs
   endsIn(t, leader, 9000)
 })
@@ -116,9 +116,9 @@ t.test('a postponement counts once, and the count outlasts a failure, a stop and
 
 t.test('an operator ends the wait of a key, of an offset or of all records, but no lock', async t => {
   const leader = postponing('abcda', hourMs)
-  const watch = leader.watch('x')
+  const subscription = leader.subscribe('x')
   t.equal(leader.retry(-1, 'a').retried, 1)
-  t.equal(watch.count, 1)
+  t.equal(subscription.count, 1)
   t.has(leader.acquire('x'), { ranges: [0, 0, 1], postponements: [1] })
   t.equal(leader.retry(-1, 'a').retried, 0, 'a late copy finds the record locked')
   t.equal(leader.retry(2).retried, 1)

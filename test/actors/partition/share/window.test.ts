@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { noKey } from '../../../../src/actors/partition/share/key-chains.ts'
 import { finished, type RecordState, undelivered } from '../../../../src/actors/partition/share/record-state.ts'
-import { lowerBound, noRow, RowSet } from '../../../../src/actors/partition/share/rows.ts'
+import { lowerBound, noSlot, SlotSet } from '../../../../src/actors/partition/share/slots.ts'
 import { decodeState, encodeState, windowOf } from '../../../../src/actors/partition/share/saved-state.ts'
 import { Window } from '../../../../src/actors/partition/share/window.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
@@ -19,13 +19,13 @@ interface Plain {
 
 const states: readonly RecordState[] = [
   { ...undelivered, deliveryCount: 2, memberId: 'a', until: 500 },
-  { ...undelivered, deliveryCount: 300, memberId: 'b', until: 30_000, lapses: 2 },
+  { ...undelivered, deliveryCount: 300, memberId: 'b', until: 30_000, lockExpiries: 2 },
   { ...undelivered, deliveryCount: 2, until: 7 },
   { ...undelivered, deliveryCount: 1 }
 ]
 const nothing = new Uint8Array(0)
-const textOf = (offset: number, { deliveryCount, lapses, memberId, until }: RecordState): string =>
-  [offset, deliveryCount, lapses, memberId, until].join()
+const textOf = (offset: number, { deliveryCount, lockExpiries, memberId, until }: RecordState): string =>
+  [offset, deliveryCount, lockExpiries, memberId, until].join()
 
 class Trial {
   #window = new Window(2 ** 33, new Map())
@@ -70,7 +70,7 @@ class Trial {
     if (record === undefined) return
     record.state = states[this.#below(10)] ?? finished
     this.#changedEnd = Math.max(this.#changedEnd, record.offset + 1)
-    this.#window.set(this.#window.rowFrom(record.offset), record.state)
+    this.#window.set(this.#window.slotFrom(record.offset), record.state)
     if (record.state === finished) this.#records.splice(index, 1)
   }
 
@@ -79,7 +79,7 @@ class Trial {
     const seen = new Set<number>()
     const heads = this.#records.filter(({ key }) => key === noKey || (!seen.has(key) && seen.add(key)))
     const found = []
-    for (let row = -1; (row = window.available.next(row + 1)) >= 0;) found.push(window.offsetAt(row))
+    for (let slot = -1; (slot = window.available.next(slot + 1)) >= 0;) found.push(window.offsetAt(slot))
     assert.deepEqual(found, heads.filter(one => one.isScanned && one.state.until === 0).map(one => one.offset))
     assert.deepEqual(
       [window.available.count, window.count, window.start],
@@ -119,33 +119,37 @@ t.test('a window offers and saves the same records as a plain list', async t => 
   }
 })
 
-t.test('a set of rows and a search of offsets agree with plain arrays', async t => {
+t.test('a set of slots and a search of offsets agree with plain arrays', async t => {
   const random = seededRandom(firstSeed)
   for (const density of [0.1, 0.5, 0.98]) {
-    const rows = range(0, 128).filter(() => random.next() < density)
-    const set = new RowSet(128)
-    for (const row of rows) set.put(row, true)
-    const searches = range(0, 128).map(row => {
-      const runLength = Math.min(70, range(row, 129).findIndex(other => !rows.includes(other)))
-      const index = rows.filter(other => other < row).length
-      const found = [set.next(row), set.runLength(row, 70), lowerBound(Float64Array.from(rows), row, 0, rows.length)]
-      return [found, [rows[index] ?? noRow, runLength, index]]
+    const slots = range(0, 128).filter(() => random.next() < density)
+    const set = new SlotSet(128)
+    for (const slot of slots) set.put(slot, true)
+    const searches = range(0, 128).map(slot => {
+      const runLength = Math.min(70, range(slot, 129).findIndex(other => !slots.includes(other)))
+      const index = slots.filter(other => other < slot).length
+      const found = [
+        set.next(slot),
+        set.runLength(slot, 70),
+        lowerBound(Float64Array.from(slots), slot, 0, slots.length)
+      ]
+      return [found, [slots[index] ?? noSlot, runLength, index]]
     })
     t.same(searches.map(([found]) => found).join(' '), searches.map(([, expected]) => expected).join(' '))
-    const variants = [rows, rows.slice(1), rows.slice(0, -1), rows.map(row => row + 1)]
+    const variants = [slots, slots.slice(1), slots.slice(0, -1), slots.map(slot => slot + 1)]
     t.same(variants.map(other => set.equals(other)), [true, false, false, false])
   }
 })
 
-t.test('the columns of a window grow with its rows, and shrink once they are four times too large', async t => {
+t.test('the columns of a window grow with its slots, and shrink once they are four times too large', async t => {
   const window = new Window(0, new Map())
   const bytesWith = (count: number): number => {
     while (window.count < count) window.add(noKey)
-    while (window.count > count) window.set(window.firstRow, finished)
+    while (window.count > count) window.set(window.firstSlot, finished)
     window.shrink()
     return window.bytes
   }
-  t.same([64, 65, 256, 43, 42].map(bytesWith), [64, 128, 256, 256, 64].map(rows => 40 * rows))
-  window.park([window.firstRow])
+  t.same([64, 65, 256, 43, 42].map(bytesWith), [64, 128, 256, 256, 64].map(slots => 40 * slots))
+  window.park([window.firstSlot])
   t.equal(window.bytes, 40 * 64 + 220)
 })

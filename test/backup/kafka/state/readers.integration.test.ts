@@ -1,6 +1,6 @@
 /** The readers against RingMQ, whose responses are changed to those of a Kafka in trouble or of a managed service. */
 import t from 'tap'
-import { KafkaPort } from '../../../../src/backup/kafka/kafka-port.ts'
+import { KafkaIo } from '../../../../src/backup/kafka/kafka-io.ts'
 import { readState } from '../../../../src/backup/kafka/state/state.ts'
 import { clusterAt } from '../../../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../../../src/client/cluster/cluster.ts'
@@ -33,25 +33,25 @@ for (let committedOffset = 0; committedOffset < groupCount; committedOffset++) {
 /** By the name of an API, a function that changes its responses, or null if it is not served */
 type Edits = Record<string, ((response: any) => unknown) | null>
 
-function portWith (edits: Edits, waitMs = 0): KafkaPort {
-  const [port, real] = [new KafkaPort(cluster, { waitMs }), new KafkaPort(cluster)]
-  const metadata = port.metadata.bind(port)
+function ioWith (edits: Edits, waitMs = 0): KafkaIo {
+  const [io, real] = [new KafkaIo(cluster, { waitMs }), new KafkaIo(cluster)]
+  const metadata = io.metadata.bind(io)
   const edited = <Response>(name: string, response: Response): Response => {
     const copy = structuredClone(response)
     edits[name]?.(copy)
     return copy
   }
-  port.metadata = async topics => edited('metadata', await metadata(topics))
-  port.request = async (node, api, ...rest) => edited(api.name, await real.request(node, api, ...rest))
-  port.versionOf = async (node, api) => edits[api.name] === null ? undefined : await real.versionOf(node, api)
-  return port
+  io.metadata = async topics => edited('metadata', await metadata(topics))
+  io.request = async (node, api, ...rest) => edited(api.name, await real.request(node, api, ...rest))
+  io.versionOf = async (node, api) => edits[api.name] === null ? undefined : await real.versionOf(node, api)
+  return io
 }
 
 const coordinatorIn = ({ topics }: any) =>
   topics.find(({ name }: any) => name === '__consumer_offsets')?.partitions[3] ?? {}
 
 t.test('all groups are read, without their offsets in excluded topics', async t => {
-  const state = await readState(portWith({}, 60_000), ['orders'])
+  const state = await readState(ioWith({}, 60_000), ['orders'])
   t.strictSame([state.topics, state.excludedTopics].map(all => all.map(({ name }) => name)), [['_schemas'], ['orders']])
   t.strictSame(state.groups.flatMap(({ offsets }) => offsets.map(({ offset }) => offset)), [
     ...Array(groupCount).keys()
@@ -61,7 +61,7 @@ t.test('all groups are read, without their offsets in excluded topics', async t 
 
 t.test('a coordinator that stays away ends the run', async t => {
   const fails = async (edits: Edits, message: RegExp) =>
-    await t.rejects(readState(portWith(edits)), { problem: 'unreachable', message })
+    await t.rejects(readState(ioWith(edits)), { problem: 'unreachable', message })
   await fails({ metadata: response => (coordinatorIn(response).leaderId = -1) }, /__consumer_offsets-3 has no leader/)
   await fails(
     { listGroups: response => (response.errorCode = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) },
@@ -76,44 +76,44 @@ t.test('a coordinator that stays away ends the run', async t => {
 
 t.test('a list from the time of an election is read again', async t => {
   let elections = 0
-  const port = portWith({
+  const io = ioWith({
     metadata: response => (coordinatorIn(response).leaderEpoch += elections),
     listGroups: ({ groups }) => (elections ||= groups.splice(0, 1).length)
   }, 60_000)
-  t.equal((await readState(port)).groups.length, groupCount)
+  t.equal((await readState(io)).groups.length, groupCount)
 })
 
 t.test('groups are found even if a service pretends to have no internal topics', async t => {
   const metadata = ({ topics: [first, second] }: any): void => {
     if (second === undefined && first?.isInternal === true) first.errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   }
-  t.equal((await readState(portWith({ metadata, listTransactions: null }))).groups.length, groupCount)
+  t.equal((await readState(ioWith({ metadata, listTransactions: null }))).groups.length, groupCount)
   const offsetFetch = ({ groups }: any): void => {
     for (const one of groups) if (isAway(one)) one.errorCode = ErrorCode.NOT_COORDINATOR
   }
   const isAway = ({ groupId }: any): boolean => groupPartition(groupId, 50) === 7
   const listGroups = (response: any) => (response.groups = response.groups.filter((one: any) => !isAway(one)))
-  await t.rejects(readState(portWith({ metadata, offsetFetch, listGroups })), { message: /has no coordinator/ })
+  await t.rejects(readState(ioWith({ metadata, offsetFetch, listGroups })), { message: /has no coordinator/ })
 })
 
 t.test('if a disk is not listed, the login must be allowed to see any topic', async t => {
   const metadata = ({ topics }: any): void => {
     for (const one of topics) if (!/^(_|orders)/.test(one.name)) one.errorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED
   }
-  await t.resolves(readState(portWith({ metadata })), 'rights on the existing topics suffice otherwise')
+  await t.resolves(readState(ioWith({ metadata })), 'rights on the existing topics suffice otherwise')
   const troubles: Edits[] = [
     { describeLogDirs: null },
     { describeLogDirs: ({ results }: any) => (results[0].errorCode = ErrorCode.KAFKA_STORAGE_ERROR) },
     { describeCluster: ({ brokers }: any) => brokers.push({ brokerId: 77, isFenced: true }) }
   ]
   for (const trouble of troubles) {
-    await t.resolves(readState(portWith(trouble)))
-    await t.rejects(readState(portWith({ ...trouble, metadata })), { problem: 'denied', message: /topic \*.*Describe/ })
+    await t.resolves(readState(ioWith(trouble)))
+    await t.rejects(readState(ioWith({ ...trouble, metadata })), { problem: 'denied', message: /topic \*.*Describe/ })
   }
 })
 
 t.test('a list that is not served counts as unknown, not as empty', async t => {
-  const { acls, quotas, users, hasAuthorizer } = await readState(portWith({
+  const { acls, quotas, users, hasAuthorizer } = await readState(ioWith({
     describeAcls: null,
     describeUserScramCredentials: null,
     listConfigResources: null,

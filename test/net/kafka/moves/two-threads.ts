@@ -128,12 +128,12 @@ export class TwoThreads {
 function securityOf (listener: ListenerConfig): Pick<ReactorSecurity, 'openRights' | 'secure'> {
   const config = { ...brokerConfig(), securityMode: 'on', securityReauthMs: 3_600_000 }
   const init = { config, listenerConfigs: [listener], loginSlots: createSharedSlots(1) }
-  const ports = {
+  const io = {
     clock: systemClock,
     sleep: async () => {},
     securityFiles: new SecurityFiles({ clusterSecrets: [new Uint8Array(32)] })
   }
-  const openLogins = loginOpener({ init, thread: 0 } as never, ports)
+  const openLogins = loginOpener({ init, thread: 0 } as never, io)
   return {
     openRights: () => {
       const security = Object.assign(new SecurityCache({ sync: () => {}, later: () => {} }), {
@@ -142,16 +142,16 @@ function securityOf (listener: ListenerConfig): Pick<ReactorSecurity, 'openRight
       })
       return { security, rights: new Rights({ isEnforced: true, superUsers: [] }, security, noAudit) }
     },
-    secure: (gateway, row, requestMemoryBytes) => {
+    secure: (gateway, counters, requestMemoryBytes) => {
       gateway.quotas = new Quotas({
         gateway,
         security: gateway.security!,
         gateways: [],
         connections: new ConnectionCounts(createConnectionCounts(1), 0),
         clock: systemClock,
-        metrics: row
+        metrics: counters
       })
-      return { guard, logins: openLogins(gateway, row, requestMemoryBytes) }
+      return { guard, logins: openLogins(gateway, counters, requestMemoryBytes) }
     }
   }
 }

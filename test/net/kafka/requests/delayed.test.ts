@@ -78,7 +78,7 @@ t.test('a batch with delays is an append that says so; one without is not', asyn
 })
 
 t.test('what is wrong with a delayed message is told in words, by Produce too', async t => {
-  const problem = AppendProblem.ownIdTaken
+  const problem = AppendProblem.idempotencyKeyTaken
   const kit = await NetworkKit.open(t, {
     cluster,
     react: ({ replyTo, correlation }: AnyMessage, out) => {

@@ -130,33 +130,33 @@ t.test('readers of committed messages wait for more of these, others for more of
 t.test('what comes while a fetch waits costs no look at all its partitions', async t => {
   const count = 20_000
   const times: number[] = []
-  const watches: AnyMessage[] = []
-  let watched = 0
+  const subscriptions: AnyMessage[] = []
+  let subscribed = 0
   const kit = await NetworkKit.open(t, {
     partitions: count,
     react: (message, out) => {
       if (message.kind === 'moved') {
         times.push(cpuMs())
-        for (const watch of watches) fetched(watch, out, { highWatermark: 1 })
+        for (const subscription of subscriptions) fetched(subscription, out, { highWatermark: 1 })
       } else if (message.kind === 'fetch' && message.beyond < 0) {
         if (times.length === 0) times.push(cpuMs())
         fetched(message, out)
       } else if (message.kind === 'fetch') {
-        if (message.beyond === 0) watches.push({ ...message })
-        if (++watched === count || watched === count * 2) times.push(cpuMs())
+        if (message.beyond === 0) subscriptions.push({ ...message })
+        if (++subscribed === count || subscribed === count * 2) times.push(cpuMs())
       }
     }
   })
   const client = await kit.connect(t)
-  // The partitions share a few actors, so their offsets must differ for each to get a watch of its own.
+  // The partitions share a few actors, so their offsets must differ for each to get a subscription of its own.
   const targets = Array.from({ length: count }, (_, partition) => ({ topic, partition, offset: partition }))
   fetchFrom(client, targets, forLong).catch(() => {})
-  await until(() => watched === count)
+  await until(() => subscribed === count)
   kit.system.tell(partitionId, { kind: 'moved' } as AnyMessage)
-  await until(() => watched === count * 2)
-  const [began, allWatched, moved, watchedAgain] = times as [number, number, number, number]
+  await until(() => subscribed === count * 2)
+  const [began, allSubscribed, moved, resubscribed] = times as [number, number, number, number]
   t.ok(
-    watchedAgain - moved < 5 * (allWatched - began),
-    `${watchedAgain - moved} ms after ${allWatched - began} ms for the begin`
+    resubscribed - moved < 5 * (allSubscribed - began),
+    `${resubscribed - moved} ms after ${allSubscribed - began} ms for the begin`
   )
 })

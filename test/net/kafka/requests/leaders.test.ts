@@ -106,22 +106,22 @@ type Hinted = {
     }
   >
 }
-const rows = ({ topics }: Hinted): unknown =>
+const entries = ({ topics }: Hinted): unknown =>
   topics[0]!.partitions.map((
     { index, errorCode, currentLeader }
   ) => [index, errorCode, currentLeader?.leaderId ?? -1, currentLeader?.leaderEpoch ?? -1])
-const plainRows = expected.map(([index, errorCode]) => [index, errorCode, -1, -1])
+const plainEntries = expected.map(([index, errorCode]) => [index, errorCode, -1, -1])
 
 t.test("Produce: each refused partition names its leader, and the leaders' addresses come once", async t => {
   const kit = await openKit(t)
   const client = await introduced(t, kit)
   for (const version of [10, 12, 13]) {
     const result = await produceAll(client, version)
-    t.strictSame(rows(result), expected, `version ${version}`)
+    t.strictSame(entries(result), expected, `version ${version}`)
     t.strictSame(result.nodeEndpoints, endpoints)
   }
   const old = await produceAll(client, 9)
-  t.strictSame(rows(old), plainRows)
+  t.strictSame(entries(old), plainEntries)
 })
 
 t.test('Fetch: the same, and it does not wait', async t => {
@@ -129,11 +129,11 @@ t.test('Fetch: the same, and it does not wait', async t => {
   const client = await introduced(t, kit)
   for (const version of [12, 13, 15]) {
     const result = await fetchAll(client, version)
-    t.strictSame(rows(result), expected, `version ${version}`)
+    t.strictSame(entries(result), expected, `version ${version}`)
     t.strictSame(result.nodeEndpoints, [], 'which this version has no place for')
   }
   for (const version of [16, 18]) t.strictSame((await fetchAll(client, version)).nodeEndpoints, endpoints)
-  t.strictSame(rows(await fetchAll(client, 11)), plainRows)
+  t.strictSame(entries(await fetchAll(client, 11)), plainEntries)
 })
 
 t.test('a client that may not be able to read tagged fields gets none', async t => {
@@ -146,8 +146,8 @@ t.test('a client that may not be able to read tagged fields gets none', async t 
   ]) {
     const [produced, fetched] = [await produceAll(client, 11), await fetchAll(client, 17)]
     t.strictSame(
-      [rows(produced), produced.nodeEndpoints, rows(fetched), fetched.nodeEndpoints],
-      [plainRows, [], plainRows, []]
+      [entries(produced), produced.nodeEndpoints, entries(fetched), fetched.nodeEndpoints],
+      [plainEntries, [], plainEntries, []]
     )
   }
 })

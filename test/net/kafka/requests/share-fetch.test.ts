@@ -8,42 +8,45 @@ import { shareAcknowledge } from '../../../../src/protocol/apis/share-acknowledg
 import { AcknowledgeType } from '../../../../src/protocol/group-fields.ts'
 import { until } from '../../../support/until.ts'
 import { brokerImage, clusterImage, partitionId, partitionImage, topicId } from '../../network-kit.ts'
-import { acknowledging, countsOf, member, rowsOf, ShareKit } from './share-kit.ts'
+import { acknowledging, countsOf, member, entriesOf, ShareKit } from './share-kit.ts'
 
 const { accept, release, renew, giveBack } = AcknowledgeType
 const { NONE, INVALID_REQUEST, NOT_LEADER_OR_FOLLOWER, SHARE_SESSION_NOT_FOUND } = ErrorCode
 
-t.test('a fetch waits until a partition really has records, and leaves no watch behind', async t => {
+t.test('a fetch waits until a partition really has records, and leaves no subscription behind', async t => {
   const kit = await ShareKit.open(t)
   const response = kit.fetch()
-  await until(() => kit.watches.size === 3)
+  await until(() => kit.subscriptions.size === 3)
   kit.wake(0, { count: 5 })
-  await until(() => kit.watches.size === 3, 'another member was faster, so the fetch watches again')
+  await until(() => kit.subscriptions.size === 3, 'another member was faster, so the fetch subscribes again')
   kit.available[1] = 4
   kit.wake(1, { count: 4 })
   t.same(countsOf(await response), { 1: 4 })
   t.equal((await response).acquisitionLockTimeoutMs, 7000)
   t.equal(kit.network.metrics.at(metrics.fetchedMemoryBytes), 40)
   t.same((await kit.fetch({ maxWaitMs: 5 })).topics, [])
-  t.same([kit.watches.size, kit.network.system.stats().openAsks], [0, 0])
+  t.same([kit.subscriptions.size, kit.network.system.stats().openAsks], [0, 0])
 })
 
 t.test('a partition can end the wait, so that the client can acknowledge', async t => {
   const kit = await ShareKit.open(t)
   for (const acknowledgesElsewhere of [false, true]) {
     const response = kit.fetch({ acknowledgesElsewhere })
-    await until(() => kit.watches.size === 3)
-    t.equal(kit.watches.get(0)!.yields, !acknowledgesElsewhere)
+    await until(() => kit.subscriptions.size === 3)
+    t.equal(kit.subscriptions.get(0)!.yields, !acknowledgesElsewhere)
     kit.wake(0, { count: 0 })
     t.same(countsOf(await response), {})
   }
 })
 
-t.test("only RingMQ's client is told about lapsed locks", async t => {
+t.test("only RingMQ's client is told about expired locks", async t => {
   const kit = await ShareKit.open(t)
   kit.available[0] = 100
-  t.has(rowsOf(await kit.fetch())[0]!.acquiredRecords, [{ deliveryCount: 3, lapses: 0 }])
-  t.has(rowsOf(await kit.fetch({ acknowledgesElsewhere: true }))[0]!.acquiredRecords, [{ deliveryCount: 3, lapses: 2 }])
+  t.has(entriesOf(await kit.fetch())[0]!.acquiredRecords, [{ deliveryCount: 3, lapses: 0 }])
+  t.has(entriesOf(await kit.fetch({ acknowledgesElsewhere: true }))[0]!.acquiredRecords, [{
+    deliveryCount: 3,
+    lapses: 2
+  }])
 })
 
 t.test('MaxRecords is exact, and partitions take turns', async t => {
@@ -53,7 +56,7 @@ t.test('MaxRecords is exact, and partitions take turns', async t => {
   t.same(countsOf(await kit.fetch()), { 2: 10 })
 })
 
-t.test('a busy partition spares the others their watches, but does not starve them', async t => {
+t.test('a busy partition spares the others their subscriptions, but does not starve them', async t => {
   const kit = await ShareKit.open(t)
   kit.available[0] = 1e9
   for (let i = 0; i < 20; i++) await kit.fetch()
@@ -147,7 +150,7 @@ t.test('a forgotten partition is acknowledged, but not fetched', async t => {
   await kit.fetch()
   const forgottenTopics = [{ topicId, partitions: [0] }]
   const response = await kit.fetch({ maxWaitMs: 0, topics: acknowledging(0, [0, 9, accept]), forgottenTopics })
-  t.has(rowsOf(response), [{ index: 0, acknowledgeErrorCode: NONE }])
+  t.has(entriesOf(response), [{ index: 0, acknowledgeErrorCode: NONE }])
   t.same(countsOf(response), {})
 })
 
@@ -158,7 +161,7 @@ t.test('both responses name the leader of a partition that is elsewhere', async 
   const nodeEndpoints = [{ nodeId: 2, host: 'host-2', port: 9002 }]
   const unknown = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, currentLeader: { leaderId: -1 } }
   t.has(await kit.fetch(), { nodeEndpoints, topics: [{ partitions: [moved, { errorCode: NONE }, unknown] }] })
-  t.has(rowsOf(await kit.fetch()), [moved, unknown], 'errors are repeated')
+  t.has(entriesOf(await kit.fetch()), [moved, unknown], 'errors are repeated')
   const request = { ...member, shareSessionEpoch: 1, topics: acknowledging(0, [0, 0, accept]) }
   t.has(await kit.client.call(shareAcknowledge, 1, request), { nodeEndpoints, topics: [{ partitions: [moved] }] })
 })
@@ -170,7 +173,7 @@ t.test("a thread's own port redirects fetches for another thread, but applies th
   await kit.fetch({ maxRecords: 0 })
   for (const session of kit.network.kafka.connections.sessions) session.thread = threads
   const response = await kit.fetch({ topics: acknowledging(0, [0, 0, accept]) })
-  t.has(rowsOf(response)[0], { errorCode: NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: 2_000_001 } })
+  t.has(entriesOf(response)[0], { errorCode: NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: 2_000_001 } })
   t.has(response.nodeEndpoints, [{ nodeId: 2_000_001, port: 7001 }])
   t.equal(kit.received('share-acknowledge').length, 1)
 })
@@ -178,9 +181,9 @@ t.test("a thread's own port redirects fetches for another thread, but applies th
 t.test('a waiting fetch ends when a partition loses its leader', async t => {
   const kit = await ShareKit.open(t)
   const response = kit.fetch()
-  await until(() => kit.watches.size === 3)
+  await until(() => kit.subscriptions.size === 3)
   kit.wake(1, { errorCode: NOT_LEADER_OR_FOLLOWER })
-  t.same(rowsOf(await response).map(({ errorCode }) => errorCode), [NONE, NOT_LEADER_OR_FOLLOWER, NONE])
+  t.same(entriesOf(await response).map(({ errorCode }) => errorCode), [NONE, NOT_LEADER_OR_FOLLOWER, NONE])
 })
 
 t.test('invalid requests reach no partition', async t => {
@@ -191,7 +194,7 @@ t.test('invalid requests reach no partition', async t => {
     const batches of [overlapping, [[-1, 0, 1]], [[1, 0, 1]], [[0, 0]], [[0, 2, 1, 1]], [[0, 0, 5]], [[0, 0, renew]]]
   ) {
     const response = await kit.fetch({ maxRecords: 0, topics: acknowledging(0, ...batches) })
-    t.has(rowsOf(response), [{ errorCode: NONE, acknowledgeErrorCode: INVALID_REQUEST }], String(batches))
+    t.has(entriesOf(response), [{ errorCode: NONE, acknowledgeErrorCode: INVALID_REQUEST }], String(batches))
   }
   t.equal((await kit.fetch({ memberId: 'other' })).errorCode, SHARE_SESSION_NOT_FOUND)
   const invalid = [
@@ -230,10 +233,10 @@ t.test('suspects come without the records of other partitions, unless the client
   kit.available = [1, 1, 1]
   t.same(countsOf(await kit.fetch()), { 1: 1 })
   kit.available = [1, 1, 1]
-  const rows = rowsOf(await kit.fetch({ acknowledgesElsewhere: true, handlers: 10, maxRetries: 10 }))
+  const entries = entriesOf(await kit.fetch({ acknowledgesElsewhere: true, handlers: 10, maxRetries: 10 }))
   t.same(kit.received('share-acknowledge').map(({ index }) => index), [0, 2])
-  t.equal(rows.length, 3)
-  t.match(rows.find(({ index }) => index === 2), {
+  t.equal(entries.length, 3)
+  t.match(entries.find(({ index }) => index === 2), {
     maxSuspects: 1,
     acquiredRecords: [{ deliveryCount: 3, lapses: 2, omittedLapses: 3 }]
   })

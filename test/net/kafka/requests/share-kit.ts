@@ -12,12 +12,12 @@ type Fetch = RequestToWrite<typeof shareFetch>
 type Response = ResponseToRead<typeof shareFetch>
 
 export const member = { groupId: 'workers', memberId: 'first' }
-export const rowsOf = ({ topics }: Response) => topics.flatMap(({ partitions }) => partitions)
+export const entriesOf = ({ topics }: Response) => topics.flatMap(({ partitions }) => partitions)
 
 /** Returns the number of acquired records by partition. */
 export const countsOf = (response: Response): Record<number, number> =>
   Object.fromEntries(
-    rowsOf(response).flatMap(({ index, acquiredRecords }) => acquiredRecords.map(one => [index, one.lastOffset + 1]))
+    entriesOf(response).flatMap(({ index, acquiredRecords }) => acquiredRecords.map(one => [index, one.lastOffset + 1]))
   )
 
 /** Each batch is a first offset, a last offset and acknowledge types. */
@@ -33,11 +33,11 @@ export class ShareKit {
   client!: RawClient
   available = [0, 0, 0]
   recordBytes = 10
-  /** The partitions whose records are suspects, which have lapsed in three groups. */
+  /** The partitions whose records are suspects, whose locks have expired in three groups. */
   suspected: number[] = []
   /** While this is set, it collects the replies that would wait for a save. */
   unsaved: Array<() => void> | undefined
-  readonly watches = new Map<number, AnyMessage>()
+  readonly subscriptions = new Map<number, AnyMessage>()
   /** The partitions that were told of a new session. */
   readonly opened: number[] = []
   readonly #received: AnyMessage[] = []
@@ -67,9 +67,9 @@ export class ShareKit {
   }
 
   wake (index: number, fields: { count?: number, errorCode?: number }): void {
-    const watch = this.watches.get(index)!
-    this.watches.delete(index)
-    this.#reply(watch, fields)
+    const subscription = this.subscriptions.get(index)!
+    this.subscriptions.delete(index)
+    this.#reply(subscription, fields)
   }
 
   save (): void {
@@ -86,10 +86,10 @@ export class ShareKit {
     this.#received.push(message)
     const { kind, index, recordsMax, bytesMax } = message
     const available = this.available[index]!
-    if (kind === 'share-unwatch') this.watches.delete(index)
+    if (kind === 'share-unwatch') this.subscriptions.delete(index)
     else if (kind === 'share-acknowledge') this.#replyWhenSaved(message, {})
     else if (kind === 'share-watch') {
-      this.watches.set(index, message)
+      this.subscriptions.set(index, message)
       if (available > 0) this.wake(index, { count: available })
     } else if (available === 0) this.#reply(message, {})
     else {

@@ -239,7 +239,7 @@ t.test("an identity is whole, and another producer's means that somebody took ov
 })
 
 t.test('tools see the transactions of a broker', async t => {
-  const row = {
+  const entry = {
     transactionalId: 'a',
     errorCode: NONE,
     state: 'Ongoing',
@@ -251,7 +251,7 @@ t.test('tools see the transactions of a broker', async t => {
   }
   const { client, requested } = await open(t, ({ kind }) =>
     kind === 'describe-transactions'
-      ? { kind: 'transactions-described', transactions: [row] }
+      ? { kind: 'transactions-described', transactions: [entry] }
       : { kind: 'transactions-listed', transactions: [{ transactionalId: 'a', producerId: 7, state: 'Ongoing' }] })
   const { transactions } = await client.call(describeTransactions, 0, { transactionalIds: ['a', theirs, ''] })
   t.match(transactions, [

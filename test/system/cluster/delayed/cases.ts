@@ -1,7 +1,7 @@
 /**
  * The cases with delayed messages, jobs and ordered messages. Each has a fresh cluster, whose clients do nothing else.
  */
-import { MemoryWatch, type MemoryOfBroker } from '../memory.ts'
+import { MemoryWatchdog, type MemoryOfBroker } from '../memory.ts'
 import { compareDisks, type RoundOptions } from '../round.ts'
 import { killSleeping } from './asleep.ts'
 import { raceCancels } from './cancels.ts'
@@ -112,7 +112,7 @@ export const delayedCases: Readonly<Record<string, DelayedCase>> = {
 
 export async function runDelayed ({ needs, flags, show }: DelayedCase, options: RoundOptions): Promise<DelayedResult> {
   await using stage = await Stage.open({ ...options, flags, smallDisks: needs === 'small disk' })
-  const memory = new MemoryWatch(() => stage.cluster.memory)
+  const memory = new MemoryWatchdog(() => stage.cluster.memory)
   try {
     const summary = await show(stage)
     await stage.cluster.repair()

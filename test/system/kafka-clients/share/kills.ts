@@ -12,7 +12,7 @@ export interface KillsSize {
   readonly consumersPerJvm: number
   readonly keys: number
   readonly kills: number
-  /** The history excuses no lapsed lock, so this must exceed the slowest handler plus the machine's longest stall. */
+  /** The history excuses no expired lock, so this must exceed the slowest handler plus the machine's longest stall. */
   readonly lockMs: number
 }
 

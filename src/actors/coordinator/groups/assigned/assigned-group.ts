@@ -14,7 +14,7 @@ import type { GroupTable } from '../group-table.ts'
 import { textBytes } from '../member.ts'
 import { type AssignedType, MemberEpoch, type MemberSaved, type RosterEntry, type RosterMember } from './entries.ts'
 import { fencedInstance, isReplaceable, rejection, unknownMember, updatedMember } from './heartbeat-checks.ts'
-import { HeartbeatPace } from './heartbeat-pace.ts'
+import { HeartbeatIntervals } from './heartbeat-intervals.ts'
 import { MemberSessions } from './member-sessions.ts'
 import type { MemberHeartbeat, MemberHeartbeatTaken, Rejection } from './messages.ts'
 import { merged } from './partitions.ts'
@@ -54,7 +54,7 @@ export class AssignedGroup {
   /** The members once all proposed changes are committed. Only the committed roster has `firstCounts`. */
   readonly roster: Roster
   readonly target: Target
-  readonly pace = new HeartbeatPace()
+  readonly intervals = new HeartbeatIntervals()
   readonly sessions: MemberSessions
   readonly #context: AssignedContext
   /** The members whose last heartbeat lacked the partitions that they must revoke, but had an older epoch. */
@@ -79,7 +79,7 @@ export class AssignedGroup {
   }
   /**
    * Whether only classic members remain, and all have synced the newest epoch. A classic group has one generation, and
-   * sticky assignors distrust the claims of a member that reports an older one.
+   * sticky assignors distrust the owned partitions of a member that reports an older one.
    */
   get canBecomeClassic (): boolean {
     const { roster, sessions } = this
@@ -133,7 +133,7 @@ export class AssignedGroup {
       this.sessions.end(memberId)
       if (memberId === after?.memberId) continue
       this.target.invalidate(memberId)
-      this.pace.forget(memberId)
+      this.intervals.forget(memberId)
       this.#reportedEarly.delete(memberId)
     }
     budget.live.members += (after === undefined ? 0 : 1) - before.length
@@ -202,7 +202,7 @@ export class AssignedGroup {
   /** Forgets a change that cannot be proposed. */
   abandon ({ after }: Change): void {
     this.target.discard()
-    if (after !== undefined) this.pace.forget(after.memberId)
+    if (after !== undefined) this.intervals.forget(after.memberId)
   }
 
   /** @param isBusy  whether changes of the group are waiting to be committed */
@@ -211,7 +211,7 @@ export class AssignedGroup {
     this.roster.checkInvariants()
     this.sessions.checkInvariants(members, isBusy)
     this.target.checkInvariants(members)
-    this.pace.checkInvariants(members)
+    this.intervals.checkInvariants(members)
     assert(this.#reportedEarly.isSubsetOf(members), 'only the reports of members are remembered')
     if (isBusy) return
     const committed = this.#context.table.groups.get(this.groupId)?.roster
@@ -237,7 +237,7 @@ export class AssignedGroup {
     const reply = {
       memberId: after.memberId,
       epoch: after.epoch,
-      intervalMs: this.pace.nextIntervalMs(request, heartbeatIntervalMs, target.state === 'Stable', now),
+      intervalMs: this.intervals.nextIntervalMs(request, heartbeatIntervalMs, target.state === 'Stable', now),
       assignment: reconciler.sendsAssignment(after, request) ? merged(after.assigned) : null
     }
     if (after === present) return { reply }

@@ -110,7 +110,7 @@ export class AssignedGroups {
   resume (groupId: string, busyMs: number, now: number): void {
     const group = this.#groups.get(groupId)
     if (group === undefined) return
-    group.pace.noteCommit(busyMs, now)
+    group.intervals.noteCommit(busyMs, now)
     group.sessions.postpone(busyMs)
     if (group.roster.members.size === 0) this.#drop(group)
   }
@@ -221,14 +221,14 @@ export class AssignedGroups {
     const group = this.#groups.get(groupId)!
     const byInstance = new Map(group.roster.members.values().map(member => [member.instanceId, member]))
     const removed = new Set<RosterMember>()
-    const rows = members.map(({ memberId, instanceId }) => {
+    const entries = members.map(({ memberId, instanceId }) => {
       const member = instanceId === null ? group.roster.members.get(memberId) : byInstance.get(instanceId)
       if (member === undefined) return { memberId, instanceId, errorCode: ErrorCode.UNKNOWN_MEMBER_ID }
       const isFenced = memberId !== '' && memberId !== member.memberId
       if (!isFenced) removed.add(member)
       return { memberId, instanceId, errorCode: isFenced ? ErrorCode.FENCED_INSTANCE_ID : ErrorCode.NONE }
     })
-    const left: Left = { kind: 'left', correlation, errorCode: ErrorCode.NONE, members: rows }
+    const left: Left = { kind: 'left', correlation, errorCode: ErrorCode.NONE, members: entries }
     const replies = new HeldReplies()
     replies.tell(replyTo, left)
     this.commit(group, { before: [...removed] }, replies, out, now)

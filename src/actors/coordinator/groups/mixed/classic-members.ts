@@ -14,7 +14,7 @@ import type { Heartbeat, JoinGroup, SyncGroup } from '../messages.ts'
 import type { ReplacedMembers } from '../replaced-members.ts'
 import { joined, rejectJoin, rejectSync, respond, synced } from '../replies.ts'
 import { mayNeedLeader } from './assignors.ts'
-import { claimsOf, classicProfile, commonProtocol } from './classic-profile.ts'
+import { ownedPartitionsOf, classicProfile, commonProtocol } from './classic-profile.ts'
 import { ClassicReconciler } from './classic-reconciler.ts'
 
 const protocolType = 'consumer'
@@ -66,8 +66,9 @@ export class ClassicMembers {
     const profile = protocolName === undefined ? undefined : classicProfile(joining, protocolName, caller)
     if (profile === undefined) return refuse(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     // Ids that were handed out are not remembered, and an expired member that still reads must learn of its loss. Older
-    // franz-go then starts again with the same claims, so it must not get an id that would be rejected in turn.
-    const mayBringId = instanceId === null && claimsOf(joining).every(({ partitions }) => partitions.length === 0)
+    // franz-go then restarts with the same owned partitions, so it must not get an id that would be rejected in turn.
+    const mayBringId = instanceId === null &&
+      ownedPartitionsOf(joining).every(({ partitions }) => partitions.length === 0)
     if (request.memberId === '' && mayBringId && request.memberIdRequired) {
       return rejectJoin(request, memberId, ErrorCode.MEMBER_ID_REQUIRED, out)
     }

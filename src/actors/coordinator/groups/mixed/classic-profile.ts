@@ -1,7 +1,7 @@
 /** Reads what the coordinator needs to know of a classic member from the member's JoinGroup. */
 import type { ClassicProfile, MemberProfile } from '../assigned/entries.ts'
 import type { SavedMember } from '../group-entry.ts'
-import { parseSubscription, type TopicRow } from '../subscription.ts'
+import { parseSubscription, type TopicEntry } from '../subscription.ts'
 
 /** No topic has a longer name. */
 const nameLengthMax = 249
@@ -31,7 +31,7 @@ export function classicProfile (
 }
 
 /** Returns the partitions that the member kept reading while it joined. An eager member has none. */
-export function claimsOf ({ protocols }: ClassicProfile): TopicRow[] {
+export function ownedPartitionsOf ({ protocols }: ClassicProfile): TopicEntry[] {
   return protocols.flatMap(([, metadata]) => parseSubscription(metadata)?.owned ?? [])
 }
 

@@ -11,8 +11,8 @@ import { MemberEpoch, type RosterMember } from '../assigned/entries.ts'
 import { difference, intersection, isSubset, type NamedPartitions } from '../assigned/partitions.ts'
 import { Reconciler } from '../assigned/reconciler.ts'
 import { heldBy, type Roster } from '../assigned/roster.ts'
-import type { TopicRow } from '../subscription.ts'
-import { claimsOf } from './classic-profile.ts'
+import type { TopicEntry } from '../subscription.ts'
+import { ownedPartitionsOf } from './classic-profile.ts'
 
 export class ClassicReconciler {
   readonly #roster: Roster
@@ -45,10 +45,10 @@ export class ClassicReconciler {
   synced (member: RosterMember): RosterMember {
     if (member.revoking.length === 0) return member
     const ids = new Map(member.revoking.map(({ name, id }) => [name, id]))
-    const withIds = (rows: readonly TopicRow[]): NamedPartitions[] =>
-      rows.filter(({ name }) => ids.has(name)).map(row => ({ ...row, id: ids.get(row.name)! }))
+    const withIds = (entries: readonly TopicEntry[]): NamedPartitions[] =>
+      entries.filter(({ name }) => ids.has(name)).map(entry => ({ ...entry, id: ids.get(entry.name)! }))
     // The member knows only names. It never gives up a deleted partition if it gets that of the recreated topic.
-    const claimed = difference(withIds(claimsOf(member.classic!)), withIds(member.assigned))
-    return isSubset(member.revoking, claimed) ? member : { ...member, revoking: intersection(member.revoking, claimed) }
+    const owned = difference(withIds(ownedPartitionsOf(member.classic!)), withIds(member.assigned))
+    return isSubset(member.revoking, owned) ? member : { ...member, revoking: intersection(member.revoking, owned) }
   }
 }

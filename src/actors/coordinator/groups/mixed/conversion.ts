@@ -5,17 +5,17 @@ import type { Roster } from '../assigned/roster.ts'
 import type { TopicIndex } from '../assigned/topic-index.ts'
 import type { GroupChanged } from '../group-entry.ts'
 import { noBytes } from '../member.ts'
-import { parseAssignment, type TopicRow } from '../subscription.ts'
+import { parseAssignment, type TopicEntry } from '../subscription.ts'
 import { needsLeader } from './assignors.ts'
-import { claimsOf, classicProfile, commonProtocol } from './classic-profile.ts'
+import { ownedPartitionsOf, classicProfile, commonProtocol } from './classic-profile.ts'
 
 /** Returns the members of a stable classic group with the generation as their epoch, or else the obstacle. */
 export function upgraded (group: GroupChanged, index: TopicIndex): RosterMember[] | string {
   const { generation: epoch, protocolType, protocolName } = group
   const taken = new Set<string>()
   /** Returns those of the partitions that exist and have no holder yet. */
-  const take = (rows: readonly TopicRow[]): Grant[] =>
-    merged(rows.flatMap(({ name, partitions: wanted }) => {
+  const take = (entries: readonly TopicEntry[]): Grant[] =>
+    merged(entries.flatMap(({ name, partitions: wanted }) => {
       const topic = index.byName(name)
       if (topic === undefined) return []
       const partitions = [...new Set(wanted)]
@@ -35,7 +35,7 @@ export function upgraded (group: GroupChanged, index: TopicIndex): RosterMember[
     members.push({ ...profile, epoch, previousEpoch: epoch, assigned, revoking: [] })
   }
   // Between the two rounds of a cooperative rebalance, members still read partitions that are assigned to none.
-  return members.map(member => ({ ...member, revoking: take(claimsOf(member.classic!)) }))
+  return members.map(member => ({ ...member, revoking: take(ownedPartitionsOf(member.classic!)) }))
 }
 
 /**
@@ -60,6 +60,6 @@ export function downgraded (id: string, roster: Roster, at: number): GroupChange
   }
 }
 
-function countOf (rows: readonly TopicRow[]): number {
-  return rows.reduce((count, { partitions }) => count + partitions.length, 0)
+function countOf (entries: readonly TopicEntry[]): number {
+  return entries.reduce((count, { partitions }) => count + partitions.length, 0)
 }

@@ -26,7 +26,7 @@ import type {
   ResetShareOffsets,
   ShareFinishedCounted
 } from './messages.ts'
-import type { SharePorts } from './ports.ts'
+import type { ShareIo } from './io.ts'
 import type { StoredShareState } from './share-states.ts'
 
 type Outcome = Pick<GroupAltered, 'errorCode' | 'errorMessage'>
@@ -43,25 +43,25 @@ const full = refusal(
 )
 
 export class GroupAdminRequests {
-  readonly #ports: SharePorts
+  readonly #io: ShareIo
   /** Each reading of the metrics asks about a stopped group again. */
   readonly #counted = new WeakMap<StoredShareState, { readonly from: number, readonly count: number }>()
 
-  constructor (ports: SharePorts) {
-    this.#ports = ports
+  constructor (io: ShareIo) {
+    this.#io = io
   }
 
   query (request: GroupQuery, out: Outbox): void {
     // A count only refines offsets that its sender has just read, so it needs no confirmation of its own.
     if (request.kind === 'count-share-finished') return out.tell(request.replyTo, this.#countFinished(request))
-    this.#ports.decisions.read((isCurrent, out) => {
+    this.#io.decisions.read((isCurrent, out) => {
       if (isCurrent) out.tell(request.replyTo, this.#describe(request))
       else reject(request, out)
     }, out)
   }
 
   alter (request: GroupAlteration, out: Outbox, now: number): void {
-    const { budget, busy, decisions } = this.#ports
+    const { budget, busy, decisions } = this.#io
     const { replyTo, correlation, groupId } = request
     const respond = (outcome: Outcome, isCurrent: boolean, out: Outbox): void => {
       if (isCurrent) out.tell<GroupAltered>(replyTo, { kind: 'group-altered', correlation, ...outcome })
@@ -80,11 +80,11 @@ export class GroupAdminRequests {
 
   /** Whether no member of the group can hold records or positions that a change would invalidate. */
   isEmpty (groupId: string): boolean {
-    return !this.#ports.membership.hasMembers(groupId)
+    return !this.#io.membership.hasMembers(groupId)
   }
 
   #countFinished ({ groupId, topicId, partition, from, correlation }: CountShareFinished): ShareFinishedCounted {
-    const { table, countFinished } = this.#ports
+    const { table, countFinished } = this.#io
     const state = table.shares.get(groupId, topicId, partition)
     let counted = state && this.#counted.get(state)
     if (state !== undefined && state.whole.length > 0 && counted?.from !== from) {
@@ -95,7 +95,7 @@ export class GroupAdminRequests {
 
   #describe (request: Exclude<GroupQuery, CountShareFinished>): GroupQueried {
     const { correlation } = request
-    const { settings, groups, shares } = this.#ports.table
+    const { settings, groups, shares } = this.#io.table
     if (request.kind === 'list-group-settings') {
       return { kind: 'group-settings-listed', correlation, groupIds: [...settings.groupIds] }
     }
@@ -113,7 +113,7 @@ export class GroupAdminRequests {
     const { groupId } = request
     if (groupId === '') return refusal(ErrorCode.INVALID_GROUP_ID, 'The group id must not be empty.')
     if (request.kind === 'alter-group-settings') return this.#planSettings(request)
-    const type = this.#ports.table.groups.get(groupId)?.type ?? 'share'
+    const type = this.#io.table.groups.get(groupId)?.type ?? 'share'
     if (type !== 'share') return refusal(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} is not a share group.`)
     if (!this.isEmpty(groupId)) {
       return refusal(ErrorCode.NON_EMPTY_GROUP, `Group ${groupId} has members. Stop its consumers first.`)
@@ -122,7 +122,7 @@ export class GroupAdminRequests {
   }
 
   #planSettings ({ groupId, changes, replaces, validateOnly }: AlterGroupSettings): Change | Outcome {
-    const { table: { settings }, budget } = this.#ports
+    const { table: { settings }, budget } = this.#io
     const before = settings.valuesOf(groupId)
     const values = replaces ? {} : { ...before }
     for (const { name, value } of changes) {
@@ -148,7 +148,7 @@ export class GroupAdminRequests {
   }
 
   #planReset ({ groupId, topics }: ResetShareOffsets, now: number): Change | Outcome {
-    const { table, budget, wallMs } = this.#ports
+    const { table, budget, wallMs } = this.#io
     if (topics.length === 0) return done
     const group = table.groups.get(groupId)
     const added = new Usage()
@@ -174,7 +174,7 @@ export class GroupAdminRequests {
   }
 
   #planDeletion ({ groupId, topicIds }: DeleteShareOffsets): Change | Outcome {
-    if (!this.#ports.table.groups.has(groupId)) {
+    if (!this.#io.table.groups.has(groupId)) {
       return refusal(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} not found.`)
     }
     return topicIds.length === 0

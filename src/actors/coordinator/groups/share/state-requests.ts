@@ -19,7 +19,7 @@ import type {
   ShareStateOpened,
   ShareStateRequest
 } from './messages.ts'
-import type { SharePorts } from './ports.ts'
+import type { ShareIo } from './io.ts'
 import { shareStateBytes, storedBytes, type StoredShareState } from './share-states.ts'
 
 /**
@@ -34,21 +34,21 @@ export const shareStateLimits = {
 }
 
 export class ShareStateRequests {
-  readonly #ports: SharePorts
+  readonly #io: ShareIo
   readonly #holders: LockHolders
   /** The last epoch that this coordinator has proposed. The table knows only the committed ones. */
   #lastEpoch = 0
   /** The bytes that uncommitted entries will add. */
   #undecidedBytes = 0
 
-  constructor (ports: SharePorts, holders: LockHolders) {
+  constructor (io: ShareIo, holders: LockHolders) {
     this.#holders = holders
-    this.#ports = ports
+    this.#io = io
   }
 
   open (request: OpenShareState, out: Outbox, now: number): void {
     const { groupId, topicId, partition, replyTo } = request
-    const { table, membership, budget } = this.#ports
+    const { table, membership, budget } = this.#io
     const group = request.needsNoMember === true ? table.groups.get(groupId) : undefined
     const hasOffset = group?.type === 'share' && group.offsets.offsetOf(topicId, partition) >= 0
     const firstCount = membership.firstCount(groupId, topicId) ?? (hasOffset ? Infinity : undefined)
@@ -68,7 +68,7 @@ export class ShareStateRequests {
     const { groupId, topicId, partition, stateEpoch, sequence, wholeSequence, startOffset, finishedCount } = request
     const state = this.#owned(request, stateEpoch)
     if (state === undefined) return out.tell(request.replyTo, this.#status(request, ErrorCode.FENCED_STATE_EPOCH))
-    this.#holders.note(request, this.#ports.table.groups.get(groupId)?.roster, now)
+    this.#holders.note(request, this.#io.table.groups.get(groupId)?.roster, now)
     const keptBytes = sequence === wholeSequence ? 0 : state.whole.length
     const growth = Math.max(0, shareStateBytes(keptBytes + request.bytes.length) - storedBytes(state))
     if (growth > 0 && this.#bytes + growth > shareStateLimits.bytesMax) {
@@ -87,7 +87,7 @@ export class ShareStateRequests {
       finishedCount,
       // Copy the bytes, because they may point into a ring buffer that is reused after this call.
       bytes: new Uint8Array(request.bytes),
-      at: this.#ports.wallMs(now)
+      at: this.#io.wallMs(now)
     }
     this.#decide(entry, growth, request, () => this.#verdict(request, this.isSaved(request)), out)
   }
@@ -102,7 +102,7 @@ export class ShareStateRequests {
    * log has lost its end while the leader of a partition kept running.
    */
   nextEpoch (now: number): number {
-    const { table, wallMs } = this.#ports
+    const { table, wallMs } = this.#io
     this.#lastEpoch = Math.max(this.#lastEpoch, table.shares.lastEpoch, Math.floor(wallMs(now))) + 1
     return this.#lastEpoch
   }
@@ -114,7 +114,7 @@ export class ShareStateRequests {
 
   /** Returns the offset at which a leader starts, or -1 if the group's settings decide. */
   startOffset ({ groupId, topicId, partition }: ShareStateKey, firstCount: number): number {
-    const committed = this.#ports.table.groups.get(groupId)!.offsets.offsetOf(topicId, partition)
+    const committed = this.#io.table.groups.get(groupId)!.offsets.offsetOf(topicId, partition)
     // In a partition that is newer than the subscription, `latest` would skip the first records.
     return committed < 0 && partition >= firstCount ? 0 : committed
   }
@@ -124,7 +124,7 @@ export class ShareStateRequests {
   }
 
   get #bytes (): number {
-    return this.#ports.table.shares.bytes + this.#undecidedBytes
+    return this.#io.table.shares.bytes + this.#undecidedBytes
   }
   get #isFull (): boolean {
     return this.#bytes >= shareStateLimits.fullBytes
@@ -132,14 +132,14 @@ export class ShareStateRequests {
 
   #noteReport ({ groupId, report }: ShareStateRequest, now: number): void {
     if (report === undefined) return
-    const { table, membership, losses, wallMs } = this.#ports
+    const { table, membership, losses, wallMs } = this.#io
     const group = table.groups.get(groupId)
     membership.noteFetches(groupId, report.fetchers, now)
     if (group !== undefined && report.lostCount > 0) losses.add(group, report.lostCount, wallMs(now))
   }
 
   #owned ({ groupId, topicId, partition }: ShareStateKey, stateEpoch: number): StoredShareState | undefined {
-    const { shares } = this.#ports.table
+    const { shares } = this.#io.table
     const state = shares.get(groupId, topicId, partition)
     return state !== undefined && shares.isCurrent(state, stateEpoch) ? state : undefined
   }
@@ -152,7 +152,7 @@ export class ShareStateRequests {
     out: Outbox
   ): void {
     this.#undecidedBytes += growth
-    this.#ports.decisions.decide([entry], (committed, out) => {
+    this.#io.decisions.decide([entry], (committed, out) => {
       this.#undecidedBytes -= growth
       if (committed) out.tell(request.replyTo, reply())
       else reject(request, out)
@@ -178,7 +178,7 @@ export class ShareStateRequests {
 
   #status (request: ShareStateRequest, errorCode: number): ShareStateChecked {
     const { correlation, groupId, topicId, partition } = request
-    const { table, membership } = this.#ports
+    const { table, membership } = this.#io
     const settings = table.settings.of(groupId).share
     return {
       kind: 'share-state-checked',

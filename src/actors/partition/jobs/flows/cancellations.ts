@@ -4,14 +4,14 @@
  * work. It also cancels debounced jobs that a newer job has replaced.
  */
 import { assert } from '../../../../base/assert.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { JobChanges } from '../queue/job-changes.ts'
-import type { JobParts } from '../job-parts.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
 
 const cancelsPerTurn = 4096
 
-export interface CancellationsOptions extends JobParts<'busy' | 'tables' | 'time' | 'entries'> {
+export interface CancellationsOptions extends JobDependencies<'busy' | 'tables' | 'time' | 'entries'> {
   readonly changes: JobChanges
 }
 
@@ -30,9 +30,9 @@ export class Cancellations {
   }
 
   /** Queues a waiting job for cancellation if its parent or a child was cancelled. A reserved job keeps running. */
-  placed (row: number): void {
+  placed (slot: number): void {
     const flows = this.#options.tables.flows
-    if (flows.has(row) && flows.isDoomed(row)) this.#doomed.add(this.#options.tables.rows.id(row))
+    if (flows.has(slot) && flows.isDoomed(slot)) this.#doomed.add(this.#options.tables.slots.id(slot))
   }
 
   processDue (out: Outbox): void {
@@ -45,15 +45,15 @@ export class Cancellations {
 
   #cancel (ids: Set<number>, limit: number, out: Outbox): void {
     const { busy, changes, entries, time } = this.#options
-    const rows = this.#options.tables.rows
+    const slots = this.#options.tables.slots
     let left = limit
     for (const id of ids) {
       if (left-- === 0) return
       ids.delete(id)
-      const row = rows.find(id)
-      if (rows.state(row) !== RowState.job && rows.state(row) !== RowState.buried) continue
-      if (busy.has(row)) busy.wait(row, () => ids.add(id))
-      else changes.cancel(row)
+      const slot = slots.find(id)
+      if (slots.state(slot) !== SlotState.job && slots.state(slot) !== SlotState.buried) continue
+      if (busy.has(slot)) busy.wait(slot, () => ids.add(id))
+      else changes.cancel(slot)
       if (entries.isOverdue) entries.flush(time.dateMs, out)
     }
   }
@@ -63,11 +63,11 @@ export class Cancellations {
   }
 
   checkInvariants (): void {
-    const { busy, tables: { rows, flows } } = this.#options
-    for (let row = 0; row < rows.end; row++) {
-      const isWaiting = rows.state(row) === RowState.job || rows.state(row) === RowState.buried
-      if (!isWaiting || !flows.isDoomed(row)) continue
-      assert(this.#doomed.has(rows.id(row)) || busy.has(row), 'a doomed job will be cancelled')
+    const { busy, tables: { slots, flows } } = this.#options
+    for (let slot = 0; slot < slots.end; slot++) {
+      const isWaiting = slots.state(slot) === SlotState.job || slots.state(slot) === SlotState.buried
+      if (!isWaiting || !flows.isDoomed(slot)) continue
+      assert(this.#doomed.has(slots.id(slot)) || busy.has(slot), 'a doomed job will be cancelled')
     }
   }
 }

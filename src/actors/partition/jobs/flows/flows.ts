@@ -9,14 +9,14 @@
  * | blocked | a child is unfinished, or the job is doomed |
  * | failed  | a descendant is buried, under the policy `fail` |
  * | doomed  | its parent is cancelled or, under the policy `fail`, a child is; the leader then cancels it too |
- * | needed  | its parent or a child is unfinished; it then keeps its row when it is done |
+ * | needed  | its parent or a child is unfinished; it then keeps its slot when it is done |
  */
 import { assert } from '../../../../base/assert.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
 import { PagedNumbers } from '../../../../base/collections/paged-numbers.ts'
-import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
-import { isJob, StoredOutcome, StoredPolicy } from '../job-rows.ts'
-import { RowTrees } from './row-trees.ts'
+import { type PendingSlots, SlotState } from '../../../../storage/pending/slots.ts'
+import { isJob, StoredOutcome, StoredPolicy } from '../job-slots.ts'
+import { SlotTrees } from './slot-trees.ts'
 
 /** How a job affects its parent job. `failing` also counts as unfinished. Jobs outside flows have `none`. */
 const Effect = { none: 0, unfinished: 1, failing: 2, finished: 3, cancelling: 4 } as const
@@ -24,10 +24,10 @@ const Effect = { none: 0, unfinished: 1, failing: 2, finished: 3, cancelling: 4 
 const isUnfinished = (effect: number): boolean => effect === Effect.unfinished || effect === Effect.failing
 
 export class Flows {
-  readonly #rows: Rows
-  readonly #changed: (row: number) => void
+  readonly #slots: PendingSlots
+  readonly #changed: (slot: number) => void
   /** The parent-child links. Failing children come first, so that a buried descendant is found without a search. */
-  readonly #trees = new RowTrees()
+  readonly #trees = new SlotTrees()
   readonly #effects = new PagedNumbers()
   /** Three counts per parent job: unfinished children, children that make it fail, and children that cancel it. */
   readonly #unfinished = new PagedNumbers()
@@ -37,63 +37,63 @@ export class Flows {
   readonly #early = new NumberMap<number[]>()
 
   /** @param changed Called for a job whose state may have changed because of its parent or a child. */
-  constructor (rows: Rows, changed: (row: number) => void) {
-    this.#rows = rows
+  constructor (slots: PendingSlots, changed: (slot: number) => void) {
+    this.#slots = slots
     this.#changed = changed
   }
 
   /** Whether the job belongs to a flow, which is a tree of parent and child jobs. */
-  has (row: number): boolean {
-    return this.#effects.get(row) !== Effect.none
+  has (slot: number): boolean {
+    return this.#effects.get(slot) !== Effect.none
   }
 
   /** Returns `blocked` or `failed` if the job's parent or children keep it from running, and otherwise undefined. */
-  heldAs (row: number): 'blocked' | 'failed' | undefined {
-    if (!this.has(row)) return undefined
-    if (this.isDoomed(row)) return 'blocked'
-    if (this.#failing.get(row) > 0) return 'failed'
-    return this.unfinishedChildren(row) > 0 ? 'blocked' : undefined
+  heldAs (slot: number): 'blocked' | 'failed' | undefined {
+    if (!this.has(slot)) return undefined
+    if (this.isDoomed(slot)) return 'blocked'
+    if (this.#failing.get(slot) > 0) return 'failed'
+    return this.unfinishedChildren(slot) > 0 ? 'blocked' : undefined
   }
 
   /**
    * Whether an unfinished job must be cancelled because a child or its parent was cancelled. A parent that is done must
    * have been cancelled, since nothing else ends a parent before its children.
    */
-  isDoomed (row: number): boolean {
-    return this.#cancelling.get(row) > 0 || this.#rows.state(this.#trees.parent(row)) === RowState.done
+  isDoomed (slot: number): boolean {
+    return this.#cancelling.get(slot) > 0 || this.#slots.state(this.#trees.parent(slot)) === SlotState.done
   }
 
-  isNeeded (row: number): boolean {
-    const parent = this.#trees.parent(row)
-    return this.unfinishedChildren(row) > 0 || (parent !== -1 && this.#rows.state(parent) !== RowState.done)
+  isNeeded (slot: number): boolean {
+    const parent = this.#trees.parent(slot)
+    return this.unfinishedChildren(slot) > 0 || (parent !== -1 && this.#slots.state(parent) !== SlotState.done)
   }
 
   /** Whether a failure ends this job instead of burying it, because `onChildFailure` lets its parent run anyway. */
-  failsForGood (row: number): boolean {
-    return this.#trees.parent(row) !== -1 && !this.isDoomed(row) &&
-      this.#rows.optional.number(row, 'onChildFailure') === StoredPolicy.run
+  failsForGood (slot: number): boolean {
+    return this.#trees.parent(slot) !== -1 && !this.isDoomed(slot) &&
+      this.#slots.optional.number(slot, 'onChildFailure') === StoredPolicy.run
   }
 
   /** Whether the job or one of its descendants can still run without a kick. The job need not be in a flow. */
-  canRun (row: number): boolean {
-    const [unfinished, failing, state] = [this.#unfinished.get(row), this.#failing.get(row), this.#rows.state(row)]
-    if (unfinished === 0) return state === RowState.job || state === RowState.reserved
-    return unfinished > failing || this.#trees.children(row, failing).some(child => this.canRun(child))
+  canRun (slot: number): boolean {
+    const [unfinished, failing, state] = [this.#unfinished.get(slot), this.#failing.get(slot), this.#slots.state(slot)]
+    if (unfinished === 0) return state === SlotState.job || state === SlotState.reserved
+    return unfinished > failing || this.#trees.children(slot, failing).some(child => this.canRun(child))
   }
 
-  unfinishedChildren (row: number): number {
-    return this.#unfinished.get(row)
+  unfinishedChildren (slot: number): number {
+    return this.#unfinished.get(slot)
   }
 
-  /** Returns the rows of the job's children, in no particular order. */
-  children (row: number): number[] {
-    return this.#trees.children(row)
+  /** Returns the slots of the job's children, in no particular order. */
+  children (slot: number): number[] {
+    return this.#trees.children(slot)
   }
 
   /** Returns an unfinished job, followed by the unfinished jobs to which its cancellation spreads. */
-  reachOf (row: number): number[] {
-    const spreadsUp = this.#rows.optional.number(row, 'onChildFailure') === StoredPolicy.fail
-    const reach = new Set([row])
+  reachOf (slot: number): number[] {
+    const spreadsUp = this.#slots.optional.number(slot, 'onChildFailure') === StoredPolicy.fail
+    const reach = new Set([slot])
     for (const reached of reach) {
       const parent = this.#trees.parent(reached)
       if (spreadsUp && parent !== -1 && isUnfinished(this.#effects.get(parent))) reach.add(parent)
@@ -103,32 +103,32 @@ export class Flows {
   }
 
   /** For a job that is reported as failed, finds the cause: a descendant that failed and was set aside (buried). */
-  buriedBelow (row: number): number {
-    let below = row
+  buriedBelow (slot: number): number {
+    let below = slot
     while (this.#failing.get(below) > 0) below = this.#trees.firstChild(below)
     return below
   }
 
   /** Updates the flow for a new or changed job, before it is queued. Parents and children may come in any order. */
-  update (row: number): void {
-    const { optional } = this.#rows
-    if (!optional.has(row) || optional.number(row, 'onChildFailure') === 0) return
-    const before = this.#effects.get(row)
-    if (before === Effect.none) this.#enter(row)
-    const effect = this.#effectOf(row)
+  update (slot: number): void {
+    const { optional } = this.#slots
+    if (!optional.has(slot) || optional.number(slot, 'onChildFailure') === 0) return
+    const before = this.#effects.get(slot)
+    if (before === Effect.none) this.#enter(slot)
+    const effect = this.#effectOf(slot)
     if (effect === before) return
-    this.#setEffect(row, effect)
-    if (isUnfinished(before) && !isUnfinished(effect)) this.children(row).forEach(child => this.#changed(child))
+    this.#setEffect(slot, effect)
+    if (isUnfinished(before) && !isUnfinished(effect)) this.children(slot).forEach(child => this.#changed(child))
   }
 
   /** Unlinks a removed job from its parent and children. Any remaining children have already finished. */
-  end (row: number): void {
-    const before = this.#effects.get(row)
+  end (slot: number): void {
+    const before = this.#effects.get(slot)
     if (before === Effect.none) return
-    this.#setEffect(row, Effect.none)
-    this.#trees.detach(row)
-    this.#cancelling.set(row, 0)
-    for (const child of this.children(row)) {
+    this.#setEffect(slot, Effect.none)
+    this.#trees.detach(slot)
+    this.#cancelling.set(slot, 0)
+    for (const child of this.children(slot)) {
       this.#trees.detach(child)
       if (isUnfinished(before)) this.#changed(child)
     }
@@ -144,46 +144,46 @@ export class Flows {
     }
   }
 
-  #enter (row: number): void {
-    const rows = this.#rows
-    for (const child of this.#early.get(rows.id(row)) ?? []) {
-      this.#trees.attach(child, row)
-      this.#count(row, this.#effects.get(child), 1)
+  #enter (slot: number): void {
+    const slots = this.#slots
+    for (const child of this.#early.get(slots.id(slot)) ?? []) {
+      this.#trees.attach(child, slot)
+      this.#count(slot, this.#effects.get(child), 1)
     }
-    this.#early.delete(rows.id(row))
-    const parentId = rows.optional.number(row, 'parent')
+    this.#early.delete(slots.id(slot))
+    const parentId = slots.optional.number(slot, 'parent')
     if (parentId === 0) return
-    const parent = rows.find(parentId)
-    if (parent !== -1) return this.#trees.attach(row, parent)
+    const parent = slots.find(parentId)
+    if (parent !== -1) return this.#trees.attach(slot, parent)
     // The parent was not found. If this job is done, its parent may already have been removed. Otherwise the parent
     // comes later in the same batch, so remember the job until then.
-    if (rows.state(row) === RowState.done) return
+    if (slots.state(slot) === SlotState.done) return
     const siblings = this.#early.get(parentId)
-    if (siblings === undefined) this.#early.set(parentId, [row])
-    else siblings.push(row)
+    if (siblings === undefined) this.#early.set(parentId, [slot])
+    else siblings.push(slot)
   }
 
-  #effectOf (row: number): number {
-    const { optional } = this.#rows
-    const state = this.#rows.state(row)
-    const spreads = optional.number(row, 'onChildFailure') === StoredPolicy.fail
-    if (state === RowState.done) {
-      return spreads && optional.number(row, 'outcome') === StoredOutcome.cancelled
+  #effectOf (slot: number): number {
+    const { optional } = this.#slots
+    const state = this.#slots.state(slot)
+    const spreads = optional.number(slot, 'onChildFailure') === StoredPolicy.fail
+    if (state === SlotState.done) {
+      return spreads && optional.number(slot, 'outcome') === StoredOutcome.cancelled
         ? Effect.cancelling
         : Effect.finished
     }
-    return spreads && (state === RowState.buried || this.#failing.get(row) > 0) ? Effect.failing : Effect.unfinished
+    return spreads && (state === SlotState.buried || this.#failing.get(slot) > 0) ? Effect.failing : Effect.unfinished
   }
 
   /** Sets whether a job blocks, fails or cancels its parent, and recurses upwards. Flows have a depth limit. */
-  #setEffect (row: number, effect: number): void {
-    const before = this.#effects.get(row)
-    const parent = this.#trees.parent(row)
-    this.#effects.set(row, effect)
+  #setEffect (slot: number, effect: number): void {
+    const before = this.#effects.get(slot)
+    const parent = this.#trees.parent(slot)
+    this.#effects.set(slot, effect)
     if (parent === -1) return
     if (before === Effect.failing || effect === Effect.failing) {
-      this.#trees.detach(row)
-      this.#trees.attach(row, parent, effect === Effect.failing)
+      this.#trees.detach(slot)
+      this.#trees.attach(slot, parent, effect === Effect.failing)
     }
     const summary = this.#summaryOf(parent)
     this.#count(parent, before, -1)
@@ -200,30 +200,30 @@ export class Flows {
   }
 
   /** Returns three bits that tell whether the job has any unfinished, any failing and any cancelling children. */
-  #summaryOf (row: number): number {
-    return Math.sign(this.#unfinished.get(row)) + 2 * Math.sign(this.#failing.get(row)) +
-      4 * Math.sign(this.#cancelling.get(row))
+  #summaryOf (slot: number): number {
+    return Math.sign(this.#unfinished.get(slot)) + 2 * Math.sign(this.#failing.get(slot)) +
+      4 * Math.sign(this.#cancelling.get(slot))
   }
 
   checkInvariants (): void {
-    const rows = this.#rows
+    const slots = this.#slots
     assert(this.#early.size === 0, 'an unfinished job does not outlast its parent')
-    for (let row = 0; row < rows.end; row++) {
-      const isInFlow = isJob(rows, row) && rows.optional.number(row, 'onChildFailure') !== 0
-      const effect = isInFlow ? this.#effectOf(row) : Effect.none
-      assert(this.#effects.get(row) === effect, 'the effect of a job follows from its state and its children')
-      const parent = isInFlow ? rows.find(rows.optional.number(row, 'parent')) : -1
-      assert(this.#trees.parent(row) === parent, 'a job is linked to its stored parent')
-      const effects = this.children(row).map(child => this.#effects.get(child))
+    for (let slot = 0; slot < slots.end; slot++) {
+      const isInFlow = isJob(slots, slot) && slots.optional.number(slot, 'onChildFailure') !== 0
+      const effect = isInFlow ? this.#effectOf(slot) : Effect.none
+      assert(this.#effects.get(slot) === effect, 'the effect of a job follows from its state and its children')
+      const parent = isInFlow ? slots.find(slots.optional.number(slot, 'parent')) : -1
+      assert(this.#trees.parent(slot) === parent, 'a job is linked to its stored parent')
+      const effects = this.children(slot).map(child => this.#effects.get(child))
       const count = (wanted: number): number => effects.filter(other => other === wanted).length
       const failing = count(Effect.failing)
-      assert(this.#unfinished.get(row) === count(Effect.unfinished) + failing, 'a job counts its unfinished children')
-      assert(this.#failing.get(row) === failing, 'a job counts its failing children')
-      assert(this.#cancelling.get(row) === count(Effect.cancelling), 'a job counts its cancelled children')
+      assert(this.#unfinished.get(slot) === count(Effect.unfinished) + failing, 'a job counts its unfinished children')
+      assert(this.#failing.get(slot) === failing, 'a job counts its failing children')
+      assert(this.#cancelling.get(slot) === count(Effect.cancelling), 'a job counts its cancelled children')
       assert(effects.lastIndexOf(Effect.failing) === failing - 1, 'the failing children come first')
     }
-    this.#trees.checkInvariants(rows.end)
+    this.#trees.checkInvariants(slots.end)
   }
 }
 
-const add = (counts: PagedNumbers, row: number, change: number): void => counts.set(row, counts.get(row) + change)
+const add = (counts: PagedNumbers, slot: number, change: number): void => counts.set(slot, counts.get(slot) + change)

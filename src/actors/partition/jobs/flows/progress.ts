@@ -17,14 +17,14 @@ export class Progress {
     this.#bytesMax = bytesMax
   }
 
-  of (row: number): Uint8Array | undefined {
-    return this.#reports.get(row)
+  of (slot: number): Uint8Array | undefined {
+    return this.#reports.get(slot)
   }
 
   /** Stores a job's progress. `report` is not copied, so it must not point into a buffer that will be reused. */
-  set (row: number, report: Uint8Array): void {
-    this.delete(row)
-    this.#reports.set(row, report)
+  set (slot: number, report: Uint8Array): void {
+    this.delete(slot)
+    this.#reports.set(slot, report)
     this.#bytes += overheadBytes + report.length
     const bytesMax = this.#bytesMax()
     if (this.#bytes <= bytesMax) return
@@ -36,10 +36,10 @@ export class Progress {
     }
   }
 
-  delete (row: number): void {
-    const report = this.#bytes === 0 ? undefined : this.#reports.get(row)
+  delete (slot: number): void {
+    const report = this.#bytes === 0 ? undefined : this.#reports.get(slot)
     if (report === undefined) return
-    this.#reports.delete(row)
+    this.#reports.delete(slot)
     this.#bytes -= overheadBytes + report.length
   }
 
@@ -48,7 +48,7 @@ export class Progress {
     this.#bytes = 0
   }
 
-  checkInvariants (isReserved: (row: number) => boolean): void {
+  checkInvariants (isReserved: (slot: number) => boolean): void {
     const bytes = this.#reports.values().reduce((sum, { length }) => sum + overheadBytes + length, 0)
     assert(this.#bytes === bytes, 'the reports are counted')
     assert(this.#reports.keys().every(isReserved), 'only a reserved job has progress')

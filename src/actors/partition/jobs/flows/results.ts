@@ -10,11 +10,11 @@ import { assert } from '../../../../base/assert.ts'
 import { resized } from '../../../../base/collections/columns.ts'
 import { PagedNumbers } from '../../../../base/collections/paged-numbers.ts'
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
-import { DueRows } from '../queue/due-rows.ts'
-import { ExpiringRows } from './expiring-rows.ts'
-import type { JobParts } from '../job-parts.ts'
-import { isResultDropped, outcomeOf, StoredOutcome } from '../job-rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
+import { DueSlots } from '../queue/due-slots.ts'
+import { ExpiringSlots } from './expiring-slots.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
+import { isResultDropped, outcomeOf, StoredOutcome } from '../job-slots.ts'
 import type { FinishJob, JobOutcome } from '../messages.ts'
 import { NewestBodies } from '../queue/newest-bodies.ts'
 
@@ -35,8 +35,8 @@ export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDrop
   readonly lastError?: string | undefined
 }
 
-type Parts = JobParts<'busy' | 'jobLimits' | 'tables' | 'time' | 'entries' | 'isDiskLow' | 'expiryMs'>
-export interface ResultsOptions extends Parts {
+type Dependencies = JobDependencies<'busy' | 'jobLimits' | 'tables' | 'time' | 'entries' | 'isDiskLow' | 'expiryMs'>
+export interface ResultsOptions extends Dependencies {
   /** Called once the removal of a finished job from the store is committed. */
   readonly removed: (id: number, tube: string, outcome: JobOutcome, hadResult: boolean) => void
 }
@@ -45,12 +45,12 @@ export class Results {
   /** Counts the results that were never stored (`dropped`), and those removed early to free space (`evicted`). */
   readonly totals = { dropped: 0, evicted: 0 }
   readonly #options: ResultsOptions
-  #expiring: ExpiringRows
+  #expiring: ExpiringSlots
   /**
    * The finished jobs whose stored finish time is in the future, because some broker's clock is wrong. That time is
    * left unchanged but ignored: each job expires `keepMs` after this leader noticed, by the monotonic clock.
    */
-  #misdated = new DueRows()
+  #misdated = new DueSlots()
   /** The highest value of wall clock minus monotonic clock. A large drop means that the wall clock was set back. */
   #clockOffsetMs = -Infinity
   /**
@@ -72,7 +72,7 @@ export class Results {
 
   constructor (options: ResultsOptions) {
     this.#options = options
-    this.#expiring = new ExpiringRows(() => options.tables.rows)
+    this.#expiring = new ExpiringSlots(() => options.tables.slots)
   }
 
   /** The total size in bytes of all stored job results. */
@@ -92,40 +92,40 @@ export class Results {
     if (soonest === -1) return Infinity
     return this.#isOverBudget
       ? 0
-      : Math.ceil(this.#options.tables.rows.due(soonest) / sweepMs) * sweepMs - this.#expiryMs
+      : Math.ceil(this.#options.tables.slots.due(soonest) / sweepMs) * sweepMs - this.#expiryMs
   }
 
   /** Whether the job stays stored after it ends, because it has `keepMs` or an unfinished parent or child. */
-  keeps (row: number): boolean {
+  keeps (slot: number): boolean {
     const { tables } = this.#options
-    return tables.rows.optional.number(row, 'keepMs') > 0 || (tables.flows.has(row) && tables.flows.isNeeded(row))
+    return tables.slots.optional.number(slot, 'keepMs') > 0 || (tables.flows.has(slot) && tables.flows.isNeeded(slot))
   }
 
   /**
    * Writes the log entry that marks a job as done and stores its result. A worker must always be able to finish its
    * job, so if there is no space for the result, the result is dropped and the job still ends.
    */
-  store (row: number, ending: Ending, committed: () => void): void {
+  store (slot: number, ending: Ending, committed: () => void): void {
     const { entries, time, jobLimits, isDiskLow } = this.#options
-    const rows = this.#options.tables.rows
+    const slots = this.#options.tables.slots
     const { outcome, token, result: wanted = noResult, lastError } = ending
     const isDropped = ending.resultDropped === true ||
       (wanted.length > 0 && (isDiskLow() || this.#neededBytes + wanted.length > jobLimits.resultsBytesMax))
     const result = isDropped ? noResult : wanted
     const { length } = result
-    const keepMs = rows.optional.number(row, 'keepMs')
-    const { idempotencyKey, priority, attempts, crashes, ttrMs, tube } = rows.jobs!.get(row)
+    const keepMs = slots.optional.number(slot, 'keepMs')
+    const { idempotencyKey, priority, attempts, crashes, ttrMs, tube } = slots.jobs!.get(slot)
     // Drop the job's fairness key. Only a limited number of keys may exist, and a result could occupy one for days.
     const { due, optional } = time.after(keepMs, {
       keepMs,
-      parent: rows.optional.number(row, 'parent'),
-      onChildFailure: rows.optional.number(row, 'onChildFailure'),
+      parent: slots.optional.number(slot, 'parent'),
+      onChildFailure: slots.optional.number(slot, 'onChildFailure'),
       outcome: isDropped ? StoredOutcome.resultDropped : StoredOutcome[outcome],
       lastError
     })
     const columns = {
       due,
-      state: RowState.done,
+      state: SlotState.done,
       priority,
       attempts,
       crashes,
@@ -137,68 +137,69 @@ export class Results {
       optional
     }
     this.#neededBytes += length
-    entries.overwrite(row, columns, result, time.wallMs, () => {
+    entries.overwrite(slot, columns, result, time.wallMs, () => {
       this.#neededBytes -= length
       if (isDropped) this.totals.dropped++
       committed()
     })
     if (length === 0) return
-    this.#cacheNumbers.set(row, ++this.#lastCacheNumber)
+    this.#cacheNumbers.set(slot, ++this.#lastCacheNumber)
     this.#newest.add(this.#lastCacheNumber, result)
   }
 
   /** Returns the size of a done job's result. */
-  sizeOf (row: number): number {
-    return this.#options.tables.rows.bodyBytes(row) - bodyHeadBytes
+  sizeOf (slot: number): number {
+    return this.#options.tables.slots.bodyBytes(slot) - bodyHeadBytes
   }
 
   /** Returns a done job's result, or undefined if it must be read from the log. */
-  cached (row: number): Uint8Array | undefined {
-    return this.#newest.get(this.#cacheNumbers.get(row))
+  cached (slot: number): Uint8Array | undefined {
+    return this.#newest.get(this.#cacheNumbers.get(slot))
   }
 
   /** Whether this is a finished job whose retention time has passed, so that a new job may take its key. */
-  isOver (row: number, dateMs = this.#options.time.dateMs): boolean {
+  isOver (slot: number, dateMs = this.#options.time.dateMs): boolean {
     const { tables } = this.#options
-    return tables.rows.state(row) === RowState.done && tables.rows.due(row) <= dateMs && !tables.flows.isNeeded(row)
+    return tables.slots.state(slot) === SlotState.done && tables.slots.due(slot) <= dateMs &&
+      !tables.flows.isNeeded(slot)
   }
 
   /** Like {@link isOver}, but false for a job from before a jump of the date that deletions still wait for. */
-  isExpired (row: number): boolean {
-    if (!this.isOver(row)) return false
-    const { rows } = this.#options.tables
-    const aheadMs = rows.due(row) - this.#expiryMs
-    return aheadMs <= 0 || aheadMs > rows.optional.number(row, 'keepMs')
+  isExpired (slot: number): boolean {
+    if (!this.isOver(slot)) return false
+    const { slots } = this.#options.tables
+    const aheadMs = slots.due(slot) - this.#expiryMs
+    return aheadMs <= 0 || aheadMs > slots.optional.number(slot, 'keepMs')
   }
 
   /** Lets a finished job expire, unless its parent or a child still needs it. Call again when that need changes. */
-  place (row: number): void {
-    const status = this.#options.tables.flows.isNeeded(row) ? Status.needed : Status.expiring
-    if (this.#statuses[row] === status) return
-    if (row >= this.#statuses.length) this.#resize()
-    this.#takeOut(row)
-    const bytes = this.#sizes[row] = this.sizeOf(row)
-    this.#statuses[row] = status
+  place (slot: number): void {
+    const status = this.#options.tables.flows.isNeeded(slot) ? Status.needed : Status.expiring
+    if (this.#statuses[slot] === status) return
+    if (slot >= this.#statuses.length) this.#resize()
+    this.#takeOut(slot)
+    const bytes = this.#sizes[slot] = this.sizeOf(slot)
+    this.#statuses[slot] = status
     this.#bytes += bytes
     if (status === Status.needed) this.#neededBytes += bytes
-    else this.#expiring.add(row)
-    this.#checkDate(row, this.#options.time.dateMs)
+    else this.#expiring.add(slot)
+    this.#checkDate(slot, this.#options.time.dateMs)
   }
 
   /** Call it when a job's due time has changed without its state. */
-  reorder (row: number): void {
-    if (this.#statuses[row] !== Status.expiring) return
-    this.#takeOut(row)
-    this.place(row)
+  reorder (slot: number): void {
+    if (this.#statuses[slot] !== Status.expiring) return
+    this.#takeOut(slot)
+    this.place(slot)
   }
 
   /** Stops tracking a job that was removed from the store, and drops its cached result. */
-  end (row: number): void {
-    this.#takeOut(row)
-    const number = this.#cacheNumbers.get(row)
+  end (slot: number): void {
+    this.#takeOut(slot)
+    const number = this.#cacheNumbers.get(slot)
     if (number === 0) return
     this.#newest.remove(number)
-    this.#cacheNumbers.set(row, 0)
+    this.#cacheNumbers.set(slot, 0)
   }
 
   /** Removes the jobs that have expired, and then the oldest while results exceed their budget. */
@@ -209,31 +210,31 @@ export class Results {
       const { soonest, oldest } = this.#expiring
       const isMisdated = this.#misdated.nextDue <= time.now
       const isEvicting = !isMisdated && this.#isOverBudget && !this.isExpired(soonest)
-      const row = isMisdated ? this.#misdated.first : isEvicting ? oldest : soonest
-      if (busy.has(row)) {
-        this.#takeOut(row)
-        busy.wait(row, outcome => {
-          if (outcome === undefined) this.place(row)
+      const slot = isMisdated ? this.#misdated.first : isEvicting ? oldest : soonest
+      if (busy.has(slot)) {
+        this.#takeOut(slot)
+        busy.wait(slot, outcome => {
+          if (outcome === undefined) this.place(slot)
         })
         continue
       }
       if (isEvicting) this.totals.evicted++
-      this.remove(row)
+      this.remove(slot)
     }
   }
 
   /** Writes the log entry that removes a finished job. No other change to the job may be in flight. */
-  remove (row: number): void {
+  remove (slot: number): void {
     const { entries, removed } = this.#options
-    const rows = this.#options.tables.rows
-    const jobs = rows.jobs!
-    const id = rows.id(row)
-    const tube = jobs.tube(row)
-    const outcome = outcomeOf(rows, row)!
-    const hadResult = this.sizeOf(row) > 0 || isResultDropped(rows, row)
-    this.#takeOut(row)
+    const slots = this.#options.tables.slots
+    const jobs = slots.jobs!
+    const id = slots.id(slot)
+    const tube = jobs.tube(slot)
+    const outcome = outcomeOf(slots, slot)!
+    const hadResult = this.sizeOf(slot) > 0 || isResultDropped(slots, slot)
+    this.#takeOut(slot)
     // Log the reservation token too, so that the worker is still recognised if it retries its request to complete.
-    entries.end(row, outcome === 'completed' ? jobs.token(row) : 0, () => removed(id, tube, outcome, hadResult))
+    entries.end(slot, outcome === 'completed' ? jobs.token(slot) : 0, () => removed(id, tube, outcome, hadResult))
   }
 
   /** Called when the store moves a job to another index. The job's expiry and cache data move with it. */
@@ -251,13 +252,13 @@ export class Results {
 
   /** Shrinks the per-job arrays after the number of stored jobs has dropped, to release memory. */
   shrink (): void {
-    this.#misdated.shrink(this.#options.tables.rows.end)
-    if (this.#statuses.length > 2 * this.#options.tables.rows.end) this.#resize()
+    this.#misdated.shrink(this.#options.tables.slots.end)
+    if (this.#statuses.length > 2 * this.#options.tables.slots.end) this.#resize()
   }
 
   stop (): void {
-    this.#expiring = new ExpiringRows(() => this.#options.tables.rows)
-    this.#misdated = new DueRows()
+    this.#expiring = new ExpiringSlots(() => this.#options.tables.slots)
+    this.#misdated = new DueSlots()
     this.#resize(0)
     this.#bytes = this.#neededBytes = 0
     this.#newest.clear()
@@ -280,48 +281,48 @@ export class Results {
     const isSetBack = offsetMs < this.#clockOffsetMs - skewMsMax
     if (isSetBack || offsetMs > this.#clockOffsetMs) this.#clockOffsetMs = offsetMs
     if (!isSetBack) return
-    for (let row = 0; row < this.#statuses.length; row++) this.#checkDate(row, dateMs)
+    for (let slot = 0; slot < this.#statuses.length; slot++) this.#checkDate(slot, dateMs)
   }
 
-  #checkDate (row: number, dateMs: number): void {
-    if (this.#statuses[row] !== Status.expiring) return
+  #checkDate (slot: number, dateMs: number): void {
+    if (this.#statuses[slot] !== Status.expiring) return
     const { tables, time } = this.#options
-    const keepMs = tables.rows.optional.number(row, 'keepMs')
-    if (tables.rows.due(row) - keepMs <= dateMs + skewMsMax || this.#misdated.has(row)) return
-    this.#misdated.set(row, time.now + keepMs + sweepMs)
+    const keepMs = tables.slots.optional.number(slot, 'keepMs')
+    if (tables.slots.due(slot) - keepMs <= dateMs + skewMsMax || this.#misdated.has(slot)) return
+    this.#misdated.set(slot, time.now + keepMs + sweepMs)
   }
 
-  #takeOut (row: number): void {
-    const status = this.#statuses[row] ?? Status.none
+  #takeOut (slot: number): void {
+    const status = this.#statuses[slot] ?? Status.none
     if (status === Status.none) return
-    this.#statuses[row] = Status.none
-    this.#bytes -= this.#sizes[row]!
-    if (status === Status.needed) this.#neededBytes -= this.#sizes[row]!
-    else this.#expiring.remove(row)
-    this.#misdated.delete(row)
+    this.#statuses[slot] = Status.none
+    this.#bytes -= this.#sizes[slot]!
+    if (status === Status.needed) this.#neededBytes -= this.#sizes[slot]!
+    else this.#expiring.remove(slot)
+    this.#misdated.delete(slot)
   }
 
-  #resize (size = 2 ** Math.ceil(Math.log2(this.#options.tables.rows.end))): void {
+  #resize (size = 2 ** Math.ceil(Math.log2(this.#options.tables.slots.end))): void {
     this.#statuses = resized(this.#statuses, size)
     this.#sizes = resized(this.#sizes, size)
     this.#expiring.resize(size)
   }
 
   checkInvariants (): void {
-    const { busy, tables: { rows, flows } } = this.#options
-    const isExpiring = (row: number): boolean => this.#statuses[row] === Status.expiring
+    const { busy, tables: { slots, flows } } = this.#options
+    const isExpiring = (slot: number): boolean => this.#statuses[slot] === Status.expiring
     let [bytes, neededBytes, expiring] = [0, 0, 0]
-    for (let row = 0; row < rows.end; row++) {
-      const isDone = rows.state(row) === RowState.done
-      if ((this.#statuses[row] ?? Status.none) === Status.none) {
-        assert(busy.has(row) || (!isDone && this.#cacheNumbers.get(row) === 0), 'every done job is tracked')
+    for (let slot = 0; slot < slots.end; slot++) {
+      const isDone = slots.state(slot) === SlotState.done
+      if ((this.#statuses[slot] ?? Status.none) === Status.none) {
+        assert(busy.has(slot) || (!isDone && this.#cacheNumbers.get(slot) === 0), 'every done job is tracked')
         continue
       }
-      assert(isDone && isExpiring(row) !== flows.isNeeded(row), 'a done job expires unless its flow needs it')
-      const size = this.sizeOf(row)
-      assert(this.#sizes[row] === size && (this.cached(row)?.length ?? size) === size, 'a result has its stored size')
+      assert(isDone && isExpiring(slot) !== flows.isNeeded(slot), 'a done job expires unless its flow needs it')
+      const size = this.sizeOf(slot)
+      assert(this.#sizes[slot] === size && (this.cached(slot)?.length ?? size) === size, 'a result has its stored size')
       bytes += size
-      if (isExpiring(row)) expiring++
+      if (isExpiring(slot)) expiring++
       else neededBytes += size
     }
     assert(this.#bytes === bytes && this.#expiring.count === expiring, 'the totals cover all done jobs')

@@ -1,11 +1,11 @@
 /** Serves the statuses of jobs and of their children. Only results that are not cached are read from disk. */
 import { Operation } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { jobBytes } from '../queue/job-bodies.ts'
-import type { JobParts } from '../job-parts.ts'
-import { findJob, isResultDropped, outcomeOf } from '../job-rows.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
+import { findJob, isResultDropped, outcomeOf } from '../job-slots.ts'
 import type {
   ChildrenListed,
   FindStatuses,
@@ -46,8 +46,10 @@ export class StatusPage {
   }
 }
 
-type Parts = JobParts<'replica' | 'access' | 'tables' | 'time' | 'responses' | 'bodies' | 'histories' | 'progress'>
-export interface StatusesOptions extends Parts, JobParts<'busy'> {
+type Dependencies = JobDependencies<
+  'replica' | 'access' | 'tables' | 'time' | 'responses' | 'bodies' | 'histories' | 'progress'
+>
+export interface StatusesOptions extends Dependencies, JobDependencies<'busy'> {
   readonly results: Results
 }
 
@@ -73,27 +75,29 @@ export class Statuses {
    */
   whenCurrent (ids: readonly number[], out: Outbox, read: () => void): void {
     this.#options.responses.confirm(out, () => {
-      const { busy, tables: { rows, debounces } } = this.#options
+      const { busy, tables: { slots, debounces } } = this.#options
       const locked = debounces.count === 0 ? [] : ids.filter(id => {
-        const row = this.rowOf(id)
-        return row !== -1 && busy.has(row) && rows.state(row) === RowState.job && debounces.hasSuccessor(row)
+        const slot = this.slotOf(id)
+        return slot !== -1 && busy.has(slot) && slots.state(slot) === SlotState.job && debounces.hasSuccessor(slot)
       })
       if (locked.length === 0) read()
-      else busy.wait(this.rowOf(locked[0]!), () => this.whenCurrent(locked, out, read))
+      else busy.wait(this.slotOf(locked[0]!), () => this.whenCurrent(locked, out, read))
     })
   }
 
   /** Looks up a job by id. Returns -1 if the job does not exist or has expired, or if the client may not read it. */
   find (request: StatusRequest, id: number): number {
-    const row = this.rowOf(id)
-    return row === -1 || !this.mayRead(request, this.#options.tables.rows.jobs!.tube(row)) ? -1 : row
+    const slot = this.slotOf(id)
+    return slot === -1 || !this.mayRead(request, this.#options.tables.slots.jobs!.tube(slot)) ? -1 : slot
   }
 
   /** Returns the job's index in the store, or -1 if the job does not exist or is only waiting to be removed. */
-  rowOf (id: number): number {
+  slotOf (id: number): number {
     const { tables, results } = this.#options
-    const row = findJob(tables.rows, id)
-    return row === -1 || results.isExpired(row) || (tables.debounces.isReplaced(row) && !results.keeps(row)) ? -1 : row
+    const slot = findJob(tables.slots, id)
+    return slot === -1 || results.isExpired(slot) || (tables.debounces.isReplaced(slot) && !results.keeps(slot))
+      ? -1
+      : slot
   }
 
   mayRead (request: StatusRequest, tube: string): boolean {
@@ -105,44 +109,44 @@ export class Statuses {
     )
   }
 
-  stateOf (row: number): JobState {
+  stateOf (slot: number): JobState {
     const { tables, time } = this.#options
-    const state = tables.rows.state(row)
-    if (state === RowState.done) return 'done'
-    if (state === RowState.reserved) return 'reserved'
-    const held = tables.flows.heldAs(row) ?? tables.debounces.heldAs(row)
+    const state = tables.slots.state(slot)
+    if (state === SlotState.done) return 'done'
+    if (state === SlotState.reserved) return 'reserved'
+    const held = tables.flows.heldAs(slot) ?? tables.debounces.heldAs(slot)
     if (held === 'replaced') return 'done'
     return held ??
-      (state === RowState.buried ? 'buried' : tables.rows.due(row) > time.dateMs ? 'delayed' : 'ready')
+      (state === SlotState.buried ? 'buried' : tables.slots.due(slot) > time.dateMs ? 'delayed' : 'ready')
   }
 
   /** Returns the job's last error from the store or, if it could not be stored, from the leader's memory. */
-  lastErrorOf (row: number): string | undefined {
-    const rows = this.#options.tables.rows
-    const stored = rows.optional.text(row, 'lastError')
-    return stored === '' ? this.#options.histories.find(rows.id(row))?.lastError : stored
+  lastErrorOf (slot: number): string | undefined {
+    const slots = this.#options.tables.slots
+    const stored = slots.optional.text(slot, 'lastError')
+    return stored === '' ? this.#options.histories.find(slots.id(slot))?.lastError : stored
   }
 
   /** Adds a job's status to the response page. The caller must have checked that the client may read the job. */
-  describe (request: StatusRequest, row: number, page: StatusPage): void {
+  describe (request: StatusRequest, slot: number, page: StatusPage): void {
     const { tables, progress, results, access } = this.#options
-    const rows = tables.rows
-    const jobs = rows.jobs!
-    const state = this.stateOf(row)
-    const status: Status = { id: rows.id(row), state, tube: jobs.tube(row) }
-    const source = state === 'failed' ? tables.flows.buriedBelow(row) : row
+    const slots = tables.slots
+    const jobs = slots.jobs!
+    const state = this.stateOf(slot)
+    const status: Status = { id: slots.id(slot), state, tube: jobs.tube(slot) }
+    const source = state === 'failed' ? tables.flows.buriedBelow(slot) : slot
     const lastError = this.lastErrorOf(source)
-    if (lastError !== undefined && (source === row || access.shows(request, Operation.Read, jobs.tube(source)))) {
+    if (lastError !== undefined && (source === slot || access.shows(request, Operation.Read, jobs.tube(source)))) {
       status.lastError = lastError
     }
-    if (state === 'reserved') status.progress = progress.of(row)
+    if (state === 'reserved') status.progress = progress.of(slot)
     if (state !== 'done') return page.add(status)
-    if (request.kind === 'wait-jobs' && !results.keeps(row)) status.isGone = true
-    if (this.#options.tables.debounces.isReplaced(row)) return page.add({ ...status, outcome: 'cancelled' })
-    const resultBytes = results.sizeOf(row)
-    status.outcome = outcomeOf(rows, row)
-    if (resultBytes > 0) status.result = results.cached(row)
-    else if (isResultDropped(rows, row)) status.resultDropped = true
+    if (request.kind === 'wait-jobs' && !results.keeps(slot)) status.isGone = true
+    if (this.#options.tables.debounces.isReplaced(slot)) return page.add({ ...status, outcome: 'cancelled' })
+    const resultBytes = results.sizeOf(slot)
+    status.outcome = outcomeOf(slots, slot)
+    if (resultBytes > 0) status.result = results.cached(slot)
+    else if (isResultDropped(slots, slot)) status.resultDropped = true
     page.add(status, resultBytes)
   }
 
@@ -164,14 +168,14 @@ export class Statuses {
   #listChildren (request: ListChildren, out: Outbox): void {
     const { parents, after, limit, correlation } = request
     const { tables, results } = this.#options
-    const rows = tables.rows
+    const slots = tables.slots
     const page = new StatusPage()
     const counts: number[] = []
     let hasMore = false
     for (let index = 0; index < parents.length && !hasMore; index++) {
-      const row = this.find(request, parents[index]!)
-      const children = row === -1 ? [] : tables.flows.children(row).filter(child => !results.isExpired(child))
-      const ids = children.map(child => rows.id(child)).filter(id => index > 0 || id > after).sort((a, b) => a - b)
+      const slot = this.find(request, parents[index]!)
+      const children = slot === -1 ? [] : tables.flows.children(slot).filter(child => !results.isExpired(child))
+      const ids = children.map(child => slots.id(child)).filter(id => index > 0 || id > after).sort((a, b) => a - b)
       let count = 0
       while (count < ids.length && page.jobs.length < limit && !page.isFull) this.#add(request, ids[count++]!, page)
       counts.push(count)
@@ -187,31 +191,31 @@ export class Statuses {
   }
 
   #add (request: StatusRequest, id: number, page: StatusPage): void {
-    const row = this.find(request, id)
-    if (row === -1) page.add(unknownJob(id))
-    else this.describe(request, row, page)
+    const slot = this.find(request, id)
+    if (slot === -1) page.add(unknownJob(id))
+    else this.describe(request, slot, page)
   }
 
   #send (request: StatusRequest, reply: JobStatuses | ChildrenListed, unread: readonly Status[], out: Outbox): void {
     const { tables, bodies, responses } = this.#options
     if (unread.length === 0) return responses.send(request, reply, out)
-    const { rows } = tables
-    const found = unread.map(({ id }) => rows.find(id))
-    const segments = found.map(row => rows.segment(row))
+    const { slots } = tables
+    const found = unread.map(({ id }) => slots.find(id))
+    const segments = found.map(slot => slots.segment(slot))
     bodies.read(found, tables.store, out, read => {
       const again: Status[] = []
       for (const [index, status] of unread.entries()) {
         status.result = jobBytes(read[index])
         if (status.result !== undefined) continue
         // The read failed. Check whether the job was meanwhile removed, or moved to another segment file.
-        const row = rows.find(status.id)
-        if (row === -1) status.resultDropped = true
-        else if (rows.segment(row) !== segments[index]) again.push(status)
+        const slot = slots.find(status.id)
+        if (slot === -1) status.resultDropped = true
+        else if (slots.segment(slot) !== segments[index]) again.push(status)
         else {
           responses.reject(request, ErrorCode.KAFKA_STORAGE_ERROR, out)
           // The result is unreadable on this disk. Report the damage, because every request for this result will fail
           // until another replica becomes the leader.
-          return this.#unreadable.report(status.id, rows.segment(row), out)
+          return this.#unreadable.report(status.id, slots.segment(slot), out)
         }
       }
       this.#send(request, reply, again, out)

@@ -10,23 +10,23 @@
  */
 import type { Offset } from '../../../../base/ids.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
-import type { JobParts } from '../job-parts.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
 
 const settledMs = 15_000
 const searchEveryMs = 600_000
 
 export class UnreadableResults {
-  readonly #parts: JobParts<'replica' | 'time'>
+  readonly #dependencies: JobDependencies<'replica' | 'time'>
   #searchedMs = -Infinity
   #failedMs = -Infinity
   #failedTerm = 0
 
-  constructor (parts: JobParts<'replica' | 'time'>) {
-    this.#parts = parts
+  constructor (dependencies: JobDependencies<'replica' | 'time'>) {
+    this.#dependencies = dependencies
   }
 
   report (id: number, segment: number, out: Outbox): void {
-    const { replica, time } = this.#parts
+    const { replica, time } = this.#dependencies
     const nowMs = time.now
     const wasAway = replica.term !== this.#failedTerm && nowMs - this.#failedMs > settledMs
     if (wasAway || nowMs - this.#searchedMs > searchEveryMs) this.#searchedMs = nowMs

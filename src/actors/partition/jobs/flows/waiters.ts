@@ -9,7 +9,7 @@ import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Message } from '../../../../base/effect.ts'
 import type { Outbox, TimerId } from '../../../../runtime/actor.ts'
 import { isOwnerOf } from '../job-access.ts'
-import type { JobParts } from '../job-parts.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
 import {
   type EndWait,
   type FromClient,
@@ -20,7 +20,7 @@ import {
   type WaitJobs
 } from '../messages.ts'
 import { type Statuses, StatusPage, unknownJob } from './statuses.ts'
-import type { NoteLimit } from '../../../../runtime/metrics/shared-limits.ts'
+import type { ReportLimit } from '../../../../runtime/metrics/shared-limits.ts'
 
 const waitMsMax = 60_000
 
@@ -43,7 +43,7 @@ export interface WaitOver extends Message {
   readonly alarm: number
 }
 
-export interface WaitersOptions extends JobParts<'jobLimits' | 'tables' | 'responses'> {
+export interface WaitersOptions extends JobDependencies<'jobLimits' | 'tables' | 'responses'> {
   readonly statuses: Statuses
 }
 
@@ -111,11 +111,11 @@ export class Waiters {
   }
 
   /** Called when a job's state may have changed. If it is done, buried or failed, its waiters will be told. */
-  placed (row: number): void {
+  placed (slot: number): void {
     if (this.#idCount === 0) return
-    const id = this.#options.tables.rows.id(row)
+    const id = this.#options.tables.slots.id(slot)
     const waits = this.#byJob.get(id)
-    if (waits !== undefined && this.#isSettled(row)) { for (const wait of waits) this.#settle(wait, id, undefined) }
+    if (waits !== undefined && this.#isSettled(slot)) { for (const wait of waits) this.#settle(wait, id, undefined) }
   }
 
   /** Called when a job was removed from the store. Saves its final status for the clients that wait for it. */
@@ -166,9 +166,9 @@ export class Waiters {
       const waits = this.#byJob.get(id)
       if (waits === undefined) this.#byJob.set(id, [wait])
       else waits.push(wait)
-      const row = statuses.find(request, id)
-      if (row !== -1 && statuses.stateOf(row) === 'done') this.#settle(wait, id, undefined)
-      else if (row === -1 || this.#isSettled(row)) unconfirmed.push(id)
+      const slot = statuses.find(request, id)
+      if (slot !== -1 && statuses.stateOf(slot) === 'done') this.#settle(wait, id, undefined)
+      else if (slot === -1 || this.#isSettled(slot)) unconfirmed.push(id)
     }
     if (unconfirmed.length === 0) return
     // Confirm leadership before reporting a job as unknown, buried or failed, because a newer leader may have created
@@ -176,15 +176,15 @@ export class Waiters {
     responses.confirm(out, () => {
       for (const id of unconfirmed) {
         if (!wait.ids.has(id) || wait.settled.has(id)) continue
-        const row = statuses.find(request, id)
-        if (row === -1) this.#settle(wait, id, unknownJob(id))
-        else if (this.#isSettled(row)) this.#settle(wait, id, undefined)
+        const slot = statuses.find(request, id)
+        if (slot === -1) this.#settle(wait, id, unknownJob(id))
+        else if (this.#isSettled(slot)) this.#settle(wait, id, undefined)
       }
     })
   }
 
-  #isSettled (row: number): boolean {
-    const state = this.#options.statuses.stateOf(row)
+  #isSettled (slot: number): boolean {
+    const state = this.#options.statuses.stateOf(slot)
     return state === 'done' || state === 'buried' || state === 'failed'
   }
 
@@ -198,20 +198,20 @@ export class Waiters {
     const { statuses, responses } = this.#options
     const { request, settled } = wait
     if (request === undefined) return
-    const rows = this.#options.tables.rows
+    const slots = this.#options.tables.slots
     const page = new StatusPage()
     for (const [id, status] of settled) {
       if (page.isFull) break
-      const row = status === undefined ? rows.find(id) : -1
+      const slot = status === undefined ? slots.find(id) : -1
       // A buried job may have been made ready again (kicked) in the meantime. The client then keeps waiting for it.
-      if (row !== -1 && !this.#isSettled(row)) {
+      if (slot !== -1 && !this.#isSettled(slot)) {
         settled.delete(id)
         continue
       }
-      const tube = row === -1 ? status?.tube ?? '' : rows.jobs!.tube(row)
+      const tube = slot === -1 ? status?.tube ?? '' : slots.jobs!.tube(slot)
       if (tube === '' || !statuses.mayRead(request, tube)) page.add(unknownJob(id))
       else if (status !== undefined) page.add(status)
-      else statuses.describe(request, row, page)
+      else statuses.describe(request, slot, page)
       this.#leave(wait, id)
     }
     wait.request = undefined
@@ -248,9 +248,9 @@ export class Waiters {
     this.#byToken.delete(wait.token)
   }
 
-  measureLimits (note: NoteLimit): void {
-    note('result_waits', this.#byToken.size, this.#options.jobLimits.waitsMax)
-    note('awaited_jobs', this.#idCount, this.#options.jobLimits.awaitedJobsMax)
+  measureLimits (report: ReportLimit): void {
+    report('result_waits', this.#byToken.size, this.#options.jobLimits.waitsMax)
+    report('awaited_jobs', this.#idCount, this.#options.jobLimits.awaitedJobsMax)
   }
 
   checkInvariants (): void {

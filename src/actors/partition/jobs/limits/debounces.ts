@@ -4,8 +4,8 @@
  * older one is reserved, or has an uncommitted log entry that may reserve it.
  */
 import { assert } from '../../../../base/assert.ts'
-import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
-import type { BusyRows } from '../../pending/busy-rows.ts'
+import { type PendingSlots, SlotState } from '../../../../storage/pending/slots.ts'
+import type { BusySlots } from '../../pending/busy-slots.ts'
 import { scopedKey } from '../queue/job-numbers.ts'
 
 interface Group {
@@ -17,15 +17,15 @@ interface Group {
 export class Debounces {
   /** The ids of jobs replaced by a newer one with the same debounce id, which the leader has yet to cancel. */
   readonly toCancel = new Set<number>()
-  readonly #rows: Rows
-  readonly #changed: (row: number) => void
+  readonly #slots: PendingSlots
+  readonly #changed: (slot: number) => void
   readonly #byKey = new Map<string, Group>()
   readonly #byJob = new Map<number, Group>()
   readonly #replaced = new Set<number>()
 
   /** @param changed Called for a job that may have been replaced, blocked or unblocked by another job. */
-  constructor (rows: Rows, changed: (row: number) => void) {
-    this.#rows = rows
+  constructor (slots: PendingSlots, changed: (slot: number) => void) {
+    this.#slots = slots
     this.#changed = changed
   }
 
@@ -38,37 +38,37 @@ export class Debounces {
     return this.#byKey.has(scopedKey(tube, debounceId))
   }
 
-  isReplaced (row: number): boolean {
-    return this.#replaced.size > 0 && this.#replaced.has(this.#rows.id(row))
+  isReplaced (slot: number): boolean {
+    return this.#replaced.size > 0 && this.#replaced.has(this.#slots.id(slot))
   }
 
-  hasSuccessor (row: number): boolean {
-    return (this.#groupOf(row)?.ids.at(-1) ?? 0) > this.#rows.id(row)
+  hasSuccessor (slot: number): boolean {
+    return (this.#groupOf(slot)?.ids.at(-1) ?? 0) > this.#slots.id(slot)
   }
 
   /** Returns the older job that this one must wait for because they share a debounce id, or -1 if there is none. */
-  predecessorOf (row: number): number {
-    const oldest = this.#groupOf(row)?.ids[0]
-    return oldest === undefined || oldest === this.#rows.id(row) ? -1 : this.#rows.find(oldest)
+  predecessorOf (slot: number): number {
+    const oldest = this.#groupOf(slot)?.ids[0]
+    return oldest === undefined || oldest === this.#slots.id(slot) ? -1 : this.#slots.find(oldest)
   }
 
-  heldAs (row: number): 'replaced' | 'blocked' | undefined {
-    return this.isReplaced(row) ? 'replaced' : this.predecessorOf(row) === -1 ? undefined : 'blocked'
+  heldAs (slot: number): 'replaced' | 'blocked' | undefined {
+    return this.isReplaced(slot) ? 'replaced' : this.predecessorOf(slot) === -1 ? undefined : 'blocked'
   }
 
   /**
    * Tracks a new or changed job, which a newer one may replace. Call it before the job is queued. Jobs need not be
    * passed in the order of their ids.
    */
-  update (row: number): void {
-    const rows = this.#rows
-    const id = rows.id(row)
-    const debounceId = rows.optional.text(row, 'debounceId')
+  update (slot: number): void {
+    const slots = this.#slots
+    const id = slots.id(slot)
+    const debounceId = slots.optional.text(slot, 'debounceId')
     // The job is not debounced, or no longer is: burying or finishing a job removes its debounce id.
     if (debounceId === '') return this.end(id)
     if (this.#replaced.has(id)) return
-    if (!this.#byJob.has(id)) this.#join(id, scopedKey(rows.jobs!.tube(row), debounceId))
-    if (rows.state(row) !== RowState.job || !this.hasSuccessor(row)) return
+    if (!this.#byJob.has(id)) this.#join(id, scopedKey(slots.jobs!.tube(slot), debounceId))
+    if (slots.state(slot) !== SlotState.job || !this.hasSuccessor(slot)) return
     this.end(id)
     this.#replaced.add(id)
     this.toCancel.add(id)
@@ -83,11 +83,11 @@ export class Debounces {
     this.#byJob.delete(id)
     group.ids.splice(group.ids.indexOf(id), 1)
     if (group.ids.length === 0) this.#byKey.delete(group.key)
-    else this.#changed(this.#rows.find(group.ids.at(-1)!))
+    else this.#changed(this.#slots.find(group.ids.at(-1)!))
   }
 
-  #groupOf (row: number): Group | undefined {
-    return this.#byJob.size === 0 ? undefined : this.#byJob.get(this.#rows.id(row))
+  #groupOf (slot: number): Group | undefined {
+    return this.#byJob.size === 0 ? undefined : this.#byJob.get(this.#slots.id(slot))
   }
 
   #join (id: number, key: string): void {
@@ -96,30 +96,39 @@ export class Debounces {
     this.#byKey.set(key, group)
     this.#byJob.set(id, group)
     group.ids.splice(group.ids.findLastIndex(other => other < id) + 1, 0, id)
-    if (newest !== undefined) this.#changed(this.#rows.find(newest))
+    if (newest !== undefined) this.#changed(this.#slots.find(newest))
   }
 
-  checkInvariants (busy: Pick<BusyRows, 'has'>): void {
-    const rows = this.#rows
+  checkInvariants (busy: Pick<BusySlots, 'has'>): void {
+    const slots = this.#slots
     for (const group of this.#byKey.values()) {
       const { key, ids } = group
       assert(ids.length > 0, 'a debounce id is known only while it has jobs')
       for (const [i, id] of ids.entries()) {
-        const row = rows.find(id)
-        assert(row !== -1 && this.#byJob.get(id) === group, 'a group lists its own jobs')
-        assert(key === scopedKey(rows.jobs!.tube(row), rows.optional.text(row, 'debounceId')), 'a group has one key')
+        const slot = slots.find(id)
+        assert(slot !== -1 && this.#byJob.get(id) === group, 'a group lists its own jobs')
+        assert(
+          key === scopedKey(slots.jobs!.tube(slot), slots.optional.text(slot, 'debounceId')),
+          'a group has one key'
+        )
         if (i === ids.length - 1) continue
         assert(id < ids[i + 1]!, 'the jobs of a group ascend')
-        assert(rows.state(row) === RowState.reserved || busy.has(row), 'an older job stays only if it may be running')
+        assert(
+          slots.state(slot) === SlotState.reserved || busy.has(slot),
+          'an older job stays only if it may be running'
+        )
       }
     }
     for (const id of this.#replaced) {
-      const row = rows.find(id)
-      assert(rows.state(row) === RowState.job && !this.#byJob.has(id), 'a replaced job is not reserved and in no group')
-      assert(this.toCancel.has(id) || busy.has(row), 'a replaced job will be cancelled')
+      const slot = slots.find(id)
+      assert(
+        slots.state(slot) === SlotState.job && !this.#byJob.has(id),
+        'a replaced job is not reserved and in no group'
+      )
+      assert(this.toCancel.has(id) || busy.has(slot), 'a replaced job will be cancelled')
     }
     let debounced = 0
-    for (let row = 0; row < rows.end; row++) if (rows.optional.text(row, 'debounceId') !== '') debounced++
+    for (let slot = 0; slot < slots.end; slot++) if (slots.optional.text(slot, 'debounceId') !== '') debounced++
     assert(debounced === this.#byJob.size + this.#replaced.size, 'exactly the jobs with a debounce id are tracked')
   }
 }

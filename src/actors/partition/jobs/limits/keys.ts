@@ -77,7 +77,7 @@ class Key implements HeapItem {
 }
 
 /** Remembers each job's fairness key, because the store has dropped the key by the time it reports a job's removal. */
-export class RowKeys {
+export class SlotKeys {
   readonly #keys = new Numbered<Key>()
   /** For each job, 1 + the index of its fairness key in `#keys`, or 0 if it has no key. Allocated on first use. */
   #numbers = new Uint32Array(0)
@@ -89,14 +89,14 @@ export class RowKeys {
     return this.#count
   }
 
-  of (row: number): Key | undefined {
-    const number = this.#numbers[row] ?? 0
+  of (slot: number): Key | undefined {
+    const number = this.#numbers[slot] ?? 0
     return number === 0 ? undefined : this.#keys.get(number - 1)
   }
 
-  set (row: number, key: Key | undefined): void {
+  set (slot: number, key: Key | undefined): void {
     if (this.#numbers.length === 0) this.#numbers = new Uint32Array(this.#size)
-    this.#numbers[row] = key === undefined ? 0 : key.number + 1
+    this.#numbers[slot] = key === undefined ? 0 : key.number + 1
   }
 
   move (from: number, to: number): void {
@@ -122,8 +122,8 @@ export class RowKeys {
 }
 
 export interface KeysOptions {
-  readonly rowKeys: RowKeys
-  readonly priorityOf: (row: number) => number
+  readonly slotKeys: SlotKeys
+  readonly priorityOf: (slot: number) => number
   /** Returns an empty heap that orders jobs by priority. */
   readonly newHeap: () => IndexHeap
   /** Returns the time by which the rates of keys go. */
@@ -181,8 +181,8 @@ export class Keys {
   }
 
   /** Returns the limit that a job's fairness key is at, if any. -1 stands for the first job that waits for one. */
-  limitOn (row: number): KeyLimit | undefined {
-    return this.#limitOf(row === -1 ? this.#full.first! : this.#of(row))
+  limitOn (slot: number): KeyLimit | undefined {
+    return this.#limitOf(slot === -1 ? this.#full.first! : this.#of(slot))
   }
 
   /** Sets the maximum number of running jobs per fairness key. 0 means unlimited. */
@@ -210,56 +210,56 @@ export class Keys {
   }
 
   /** Records that a job with the fairness key `name` has entered the tube. */
-  enter (row: number, name: string): void {
+  enter (slot: number, name: string): void {
     const key = this.#byName.get(name) ?? this.#create(name)
     if (++key.jobs === 1) this.#time(key)
-    this.#options.rowKeys.set(row, key)
+    this.#options.slotKeys.set(slot, key)
   }
 
   /** Records that a job, which is neither ready nor running any more, has left the tube. */
-  leave (row: number): void {
-    const { rowKeys } = this.#options
-    const key = rowKeys.of(row)
+  leave (slot: number): void {
+    const { slotKeys } = this.#options
+    const key = slotKeys.of(slot)
     if (key === undefined) return
-    rowKeys.set(row, undefined)
+    slotKeys.set(slot, undefined)
     if (--key.jobs === 0) this.#time(key)
   }
 
-  add (row: number): void {
-    const key = this.#of(row)
-    key.ready.add(row)
+  add (slot: number): void {
+    const key = this.#of(slot)
+    key.ready.add(slot)
     this.#count++
-    if (key.ready.first === row) this.#sort(key)
+    if (key.ready.first === slot) this.#sort(key)
   }
 
-  remove (row: number): void {
-    const key = this.#of(row)
-    key.ready.remove(row)
+  remove (slot: number): void {
+    const key = this.#of(slot)
+    key.ready.remove(slot)
     this.#count--
     this.#sort(key)
   }
 
-  /** Called when the store moves a ready job to another index. Call {@link RowKeys.move} afterwards. */
+  /** Called when the store moves a ready job to another index. Call {@link SlotKeys.move} afterwards. */
   replace (from: number, to: number): void {
     this.#of(from).ready.replace(from, to)
   }
 
-  countRunning (row: number, change: 1 | -1): void {
-    const key = this.#of(row)
+  countRunning (slot: number, change: 1 | -1): void {
+    const key = this.#of(slot)
     key.running += change
     this.#sort(key)
   }
 
-  countHolds (row: number, change: 1 | -1): void {
-    const key = this.#of(row)
+  countHolds (slot: number, change: 1 | -1): void {
+    const key = this.#of(slot)
     key.holds += change
     this.#sort(key)
     if (key.holds === 0) this.#options.opened()
   }
 
   /** Sets a start aside from the key's allowance, while the job's reservation is being committed. */
-  beginStart (row: number): void {
-    const key = this.#of(row)
+  beginStart (slot: number): void {
+    const key = this.#of(slot)
     key.starting++
     if (this.#rate === undefined) return
     key.pickedAt = this.#options.now()
@@ -267,8 +267,8 @@ export class Keys {
   }
 
   /** @param isReserved  whether the reservation was committed, which charges the key's rate */
-  endStart (row: number, isReserved: boolean): void {
-    const key = this.#of(row)
+  endStart (slot: number, isReserved: boolean): void {
+    const key = this.#of(slot)
     key.starting--
     if (this.#rate === undefined) return
     if (isReserved) key.wholeAt = charged(key.wholeAt, this.#rate, this.#startOf(key))
@@ -276,10 +276,10 @@ export class Keys {
   }
 
   /** Returns a function that undoes the charge of a job that was reserved just now, even after the job has ended. */
-  refundOf (row: number): (() => void) | undefined {
+  refundOf (slot: number): (() => void) | undefined {
     const rate = this.#rate
     if (rate === undefined) return undefined
-    const key = this.#of(row)
+    const key = this.#of(slot)
     const chargedAt = this.#startOf(key)
     return () => {
       const now = this.#options.now()
@@ -295,8 +295,8 @@ export class Keys {
   }
 
   /** Moves the job's fairness key to the end of the round-robin order, because the job was given to a worker. */
-  served (row: number): void {
-    this.#toEnd(this.#lastServed = this.#of(row))
+  served (slot: number): void {
+    this.#toEnd(this.#lastServed = this.#of(slot))
   }
 
   /** Returns an unsorted sample of at most `count` ready jobs, taken from the front of each fairness key's queue. */
@@ -325,8 +325,8 @@ export class Keys {
     return top.map(({ name, ready, running }) => ({ key: name, ready: ready.count, reserved: running }))
   }
 
-  #of (row: number): Key {
-    return this.#options.rowKeys.of(row) ?? this.#keyless
+  #of (slot: number): Key {
+    return this.#options.slotKeys.of(slot) ?? this.#keyless
   }
 
   /**
@@ -334,7 +334,7 @@ export class Keys {
    * new keys went to the front, a steady stream of them would starve the older ones.
    */
   #create (name: string): Key {
-    const key = this.#options.rowKeys.create(name, this.#options.newHeap())
+    const key = this.#options.slotKeys.create(name, this.#options.newHeap())
     key.wholeAt = this.#unknown.wholeAt(this.#options.now())
     this.#byName.set(name, key)
     this.#toEnd(key)
@@ -377,14 +377,14 @@ export class Keys {
 
   /** Throttles, opens or removes a key, as its allowance now demands, and sets its timer. */
   #time (key: Key): void {
-    const { timers, rowKeys, now, opened } = this.#options
+    const { timers, slotKeys, now, opened } = this.#options
     const dueAt = this.#dueOf(key)
     const waits = dueAt > now()
     if (key.timer !== undefined) timers.remove(key.timer)
     key.timer = waits && dueAt < Infinity ? { keys: this, key, id: 0, rank: dueAt, place: 0 } : undefined
     if (key.timer !== undefined) timers.add(key.timer)
     if (!waits && this.#isUnused(key)) {
-      rowKeys.delete(key)
+      slotKeys.delete(key)
       this.#byName.delete(key.name)
     } else if (waits !== key.isThrottled) {
       key.isThrottled = waits
@@ -423,10 +423,10 @@ export class Keys {
    */
   *#inTurns (heap: Heap<Key>): Generator<number> {
     const keys = heap.inOrder()
-    const fronts = new Heap<HeapItem & { readonly row: number, readonly rest: Iterator<number> }>()
+    const fronts = new Heap<HeapItem & { readonly slot: number, readonly rest: Iterator<number> }>()
     const advance = (rest: Iterator<number>, subrank: number, id: number): void => {
-      const { done, value: row } = rest.next()
-      if (done !== true) fronts.add({ rank: this.#options.priorityOf(row), subrank, id, row, rest })
+      const { done, value: slot } = rest.next()
+      if (done !== true) fronts.add({ rank: this.#options.priorityOf(slot), subrank, id, slot, rest })
     }
     const join = (): void => {
       const { done, value: key } = keys.next()
@@ -436,17 +436,17 @@ export class Keys {
     join()
     for (let front = fronts.first; front !== undefined; front = fronts.first) {
       fronts.remove(front)
-      yield front.row
+      yield front.slot
       if (front.id <= this.#turns) join()
       advance(front.rest, front.subrank! + 1, ++turns)
     }
   }
 
   /** @param belongs  whether a job should be among the tube's ready jobs */
-  checkInvariants (belongs: (row: number) => boolean): void {
+  checkInvariants (belongs: (slot: number) => boolean): void {
     const keys = [this.#keyless, ...this.#byName.values()]
     for (const key of keys) {
-      key.ready.checkInvariants(row => belongs(row) && this.#of(row) === key)
+      key.ready.checkInvariants(slot => belongs(slot) && this.#of(slot) === key)
       assert(key.heap === this.#heapFor(key), 'a key with ready jobs is open or full, as its limits say')
       const dueAt = this.#dueOf(key)
       const isTimed = key.isThrottled ? (key.timer?.rank ?? Infinity) === dueAt : dueAt <= this.#options.now()
@@ -465,11 +465,11 @@ export class Keys {
   /** @param jobs  the tube's unfinished jobs */
   checkKeyInvariants (
     jobs: readonly number[],
-    tests: Record<'running' | 'starting' | 'holds', (row: number) => boolean>,
+    tests: Record<'running' | 'starting' | 'holds', (slot: number) => boolean>,
     keyConcurrency = 0
   ): void {
     assert(this.#runningMax === (keyConcurrency || Infinity), 'the keys have the limit of their tube')
-    const byKey = Map.groupBy(jobs, row => this.#of(row))
+    const byKey = Map.groupBy(jobs, slot => this.#of(slot))
     for (const key of [this.#keyless, ...this.#byName.values()]) {
       const own = byKey.get(key) ?? []
       assert(key === this.#keyless || key.jobs === own.length, 'a key counts its jobs')

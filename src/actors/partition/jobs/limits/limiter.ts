@@ -30,7 +30,7 @@ export const isSlow = ({ rate, perMs, isStrict }: TubeLimits): boolean =>
 export const noUsage = JSON.stringify([0, null, []] satisfies Usage)
 
 export interface LimiterOptions {
-  /** The id of the row that stores the limits. */
+  /** The id of the slot that stores the limits. */
   readonly id: number
   /** Returns the monotonic time, in milliseconds. */
   readonly now: () => number
@@ -112,7 +112,7 @@ export class Limiter {
     if (this.#limits.isStrict === true) this.#starts = [[this.#now(), this.#limits.rate]]
   }
 
-  /** The usage is saved by the later date and restored by the earlier one, so that a doubted jump refills nothing. */
+  /** Usage is saved by the later date and restored by the earlier, so that an unconfirmed jump refills nothing. */
   usage (dateMs: WallMs): string {
     const { rate, perMs } = this.#limits
     if (rate === 0) return noUsage

@@ -14,22 +14,22 @@ import { Operation } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Message } from '../../../../base/effect.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../../storage/pending/store.ts'
 import type { Outbox, TimerId } from '../../../../runtime/actor.ts'
 import { LateCopies } from '../../pending/late-copies.ts'
-import { reportUnread } from '../../pending/row-bodies.ts'
+import { reportUnread } from '../../pending/slot-bodies.ts'
 import { type InheritedReservations, unusedTtr } from './inherited-reservations.ts'
 import { isOwnerOf } from '../job-access.ts'
 import { jobBytes } from './job-bodies.ts'
 import { allTubesMax } from '../job-limits.ts'
-import type { JobParts } from '../job-parts.ts'
-import { keepsResult, runOf } from '../job-rows.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
+import { keepsResult, runOf } from '../job-slots.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
 import type { Claim, Tube } from './tubes.ts'
 import { OpenRequests } from '../open-requests.ts'
-import type { NoteLimit } from '../../../../runtime/metrics/shared-limits.ts'
+import type { ReportLimit } from '../../../../runtime/metrics/shared-limits.ts'
 
 /** The maximum total size of the job bodies in one response. A job with a larger body is returned alone. */
 const claimBytesMax = 1 << 20
@@ -37,9 +37,9 @@ const claimBytesMax = 1 << 20
 export const readLimits = { bytesMax: 8 << 20 }
 /**
  * A body leaves several copies as garbage, and both the measurement and the collector lag. So reading as much as the
- * free memory must take `freeMemoryMs`, and reads pause when they are ahead of that pace.
+ * free memory must take `freeMemoryMs`, and reads pause when they are ahead of that rate.
  */
-const readPace = { freeMemoryMs: 3000, aheadMsMin: 20, aheadMsMax: 500 }
+const readThrottle = { freeMemoryMs: 3000, aheadMsMin: 20, aheadMsMax: 500 }
 const claimJobsMax = 1000
 /** The longest that a claim waits for jobs. The worker must then ask again, so jobs do not go to dead workers. */
 const waitMsMax = 60_000
@@ -59,7 +59,7 @@ export interface ClaimOver extends Message {
 /** Returns a job to its tube after its body could not be read. */
 export interface JobAgain extends Message {
   readonly kind: 'job-again'
-  readonly row: number
+  readonly slot: number
   readonly id: number
 }
 
@@ -74,7 +74,7 @@ export interface ReadsDue extends Message {
   readonly kind: 'reads-due'
 }
 
-type Parts = JobParts<
+type Dependencies = JobDependencies<
   'replica' |
   'busy' |
   'access' |
@@ -87,7 +87,7 @@ type Parts = JobParts<
   'bodies' |
   'reservations'
 >
-export interface ClaimsOptions extends Parts {
+export interface ClaimsOptions extends Dependencies {
   readonly inherited: InheritedReservations
   readonly leftBytes: () => number
   /** Saves a rate limit's usage and returns -1. If the limit is being changed, returns its store index to wait on. */
@@ -102,12 +102,12 @@ export class Claims {
   /** The requests that have no response yet. */
   readonly #open = new OpenRequests<ClaimJobs | ClaimJob>()
   readonly #lateCopies = new LateCopies()
-  #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
+  #picked: Array<{ readonly claim: Claim, readonly slot: number }> = []
   /** The claims whose bodies are being read or held, and the sum of their `bytes`. */
   readonly #reading = new Set<Claim>()
   #readingBytes = 0
-  /** The time at which the reads so far are no longer ahead of their pace. */
-  #pacedUntil = 0
+  /** The time at which the reads so far are no longer ahead of their rate. */
+  #throttledUntil = 0
   #readPause: TimerId | undefined
   /** A {@link RateDue} timer for each tube in which claims are waiting because of the rate limit. */
   readonly #rateTimers = new Map<string, TimerId>()
@@ -166,9 +166,9 @@ export class Claims {
 
   /**
    * Reserves one specific job, even out of turn, unless the job is blocked or held back by a limit.
-   * @param row the job's index in the store, or -1 if there is no such unreserved job
+   * @param slot the job's index in the store, or -1 if there is no such unreserved job
    */
-  takeOne (request: ClaimJob, row: number, out: Outbox): void {
+  takeOne (request: ClaimJob, slot: number, out: Outbox): void {
     this.#open.add(request)
     if (this.#isRepeated(request, out)) return
     if (this.#isFull([])) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
@@ -185,9 +185,9 @@ export class Claims {
       timer: undefined
     }
     this.#byToken.set(request.token, claim)
-    if (row === -1 || !this.#options.tables.tubes.canTake(row)) return this.#settle(claim, out)
-    this.#pick(claim, row)
-    this.#give(claim, [row], out)
+    if (slot === -1 || !this.#options.tables.tubes.canTake(slot)) return this.#settle(claim, out)
+    this.#pick(claim, slot)
+    this.#give(claim, [slot], out)
   }
 
   /** Ends a claim's wait. Jobs that were already picked for it are still returned. */
@@ -222,7 +222,7 @@ export class Claims {
   }
 
   /** Call it when a limit of the tube may allow another job. The next {@link advance} then serves waiting workers. */
-  slotFreed (tube: Tube): void {
+  capacityFreed (tube: Tube): void {
     if (tube.waiting.size > 0) this.#fresh.add(tube)
   }
 
@@ -251,24 +251,26 @@ export class Claims {
         if (!this.#mayReadMore) break
         this.#reading.add(claim)
         this.#readingBytes += claim.bytes
-        this.#pace(claim.bytes, out)
+        this.#throttle(claim.bytes, out)
       }
       count++
     }
     if (count === 0) return
     const picked = this.#picked.splice(0, count)
-    bodies.read(picked.map(({ row }) => row), tables.store, out, read => {
-      for (const [i, { claim, row }] of picked.entries()) this.#bodyRead(claim, row, jobBytes(read[i]), out)
+    bodies.read(picked.map(({ slot }) => slot), tables.store, out, read => {
+      for (const [i, { claim, slot }] of picked.entries()) this.#bodyRead(claim, slot, jobBytes(read[i]), out)
       out.turnEnd()
     })
   }
 
-  #pace (bytes: number, out: Outbox): void {
+  #throttle (bytes: number, out: Outbox): void {
     const { time: { now }, leftBytes } = this.#options
-    const costMs = readPace.freeMemoryMs * bytes / Math.max(leftBytes(), readLimits.bytesMax)
-    const aheadMs = Math.min(readPace.aheadMsMax, Math.max(0, this.#pacedUntil - now) + costMs)
-    this.#pacedUntil = now + aheadMs
-    if (aheadMs >= readPace.aheadMsMin) this.#readPause = out.timer<ReadsDue>(Math.ceil(aheadMs), { kind: 'reads-due' })
+    const costMs = readThrottle.freeMemoryMs * bytes / Math.max(leftBytes(), readLimits.bytesMax)
+    const aheadMs = Math.min(readThrottle.aheadMsMax, Math.max(0, this.#throttledUntil - now) + costMs)
+    this.#throttledUntil = now + aheadMs
+    if (aheadMs >= readThrottle.aheadMsMin) {
+      this.#readPause = out.timer<ReadsDue>(Math.ceil(aheadMs), { kind: 'reads-due' })
+    }
   }
 
   readsDue (out: Outbox): void {
@@ -306,8 +308,8 @@ export class Claims {
     const { reservations, jobLimits } = this.#options
     if (this.#open.size > jobLimits.claimsMax || reservations.count >= jobLimits.reservationsMax) return true
     // A claim creates any missing tubes that it names, so it must respect the limit on the number of tubes.
-    const { tubes, rows } = this.#options.tables
-    return tubes.count + names.length > allTubesMax(jobLimits, rows.jobs!.tubeCount) &&
+    const { tubes, slots } = this.#options.tables
+    return tubes.count + names.length > allTubesMax(jobLimits, slots.jobs!.tubeCount) &&
       names.some(name => tubes.find(name) === undefined)
   }
 
@@ -339,15 +341,15 @@ export class Claims {
     const again = reservations.with(request.token)
     if (again.length === 0) return false
     // If a job has an uncommitted change (for example, its TTR has just expired), wait for it and start over.
-    const inFlight = again.find(({ row }) => busy.has(row))
+    const inFlight = again.find(({ slot }) => busy.has(slot))
     const retake = (): void => request.kind === 'claim-jobs' ? this.take(request, out) : this.takeOne(request, -1, out)
     if (inFlight !== undefined) {
-      busy.wait(inFlight.row, retake)
+      busy.wait(inFlight.slot, retake)
       return true
     }
-    const rows = again.map(({ row }) => row)
-    const { rows: table } = tables.store
-    const jobs = rows.map(row => describe(row, tables.store))
+    const slots = again.map(({ slot }) => slot)
+    const { slots: table } = tables.store
+    const jobs = slots.map(slot => describe(slot, tables.store))
     if (!this.#mayRead(request, jobs)) {
       this.#respond(request, ErrorCode.NONE, [], out)
       return true
@@ -355,21 +357,21 @@ export class Claims {
     reservations.restart(request.token, deadlineOf)
     const [unrenewed] = again.filter(reservation => !this.#options.inherited.renew(reservation, out))
     if (unrenewed !== undefined) {
-      if (busy.has(unrenewed.row)) busy.wait(unrenewed.row, retake)
+      if (busy.has(unrenewed.slot)) busy.wait(unrenewed.slot, retake)
       else this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
       return true
     }
-    bodies.read(rows, tables.store, out, read => {
+    bodies.read(slots, tables.store, out, read => {
       // Confirm leadership before responding, because a new leader may have given these jobs to another worker.
       responses.confirm(out, () => {
         // The reservations may have expired meanwhile.
         if (
-          !rows.every((row, i) =>
-            !busy.has(row) && table.id(row) === jobs[i]!.id && reservations.of(row)?.token === request.token
+          !slots.every((slot, i) =>
+            !busy.has(slot) && table.id(slot) === jobs[i]!.id && reservations.of(slot)?.token === request.token
           )
         ) return retake()
         reservations.restart(request.token, deadlineOf)
-        const isRead = rows.every((_, i) => read[i] !== undefined)
+        const isRead = slots.every((_, i) => read[i] !== undefined)
         this.#respond(
           request,
           isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR,
@@ -388,11 +390,11 @@ export class Claims {
   #lookAgain (claim: Claim, names: readonly string[], looksLeft: number, out: Outbox): void {
     const { replica, busy, tables } = this.#options
     const next = tables.tubes.best(claim.tubes)
-    const row = busy.has(next) ? next : looksLeft > 0 ? this.#leavingRow(claim) : undefined
-    if (row === undefined) return this.#settle(claim, out)
+    const slot = busy.has(next) ? next : looksLeft > 0 ? this.#leavingSlot(claim) : undefined
+    if (slot === undefined) return this.#settle(claim, out)
     claim.open++
     for (const tube of claim.tubes) tables.tubes.drop(tube)
-    busy.wait(row, () => {
+    busy.wait(slot, () => {
       claim.open--
       claim.tubes = names.map(name => tables.tubes.get(name))
       if (claim.isAbandoned) return this.#settle(claim, out)
@@ -404,20 +406,20 @@ export class Claims {
   }
 
   /** Finds a ready job in the requested tubes that is unavailable because a change to it is not committed yet. */
-  #leavingRow ({ tubes }: Claim): number | undefined {
-    return tubes.map(tube => tube.lastPicked('ready')).find(row => this.#options.busy.has(row))
+  #leavingSlot ({ tubes }: Claim): number | undefined {
+    return tubes.map(tube => tube.lastPicked('ready')).find(slot => this.#options.busy.has(slot))
   }
 
   /** Picks ready jobs for a claim. Returns whether it picked any. */
   #fill (claim: Claim, out: Outbox): boolean {
     const { replica, tables } = this.#options
-    const { rows } = tables
+    const { slots } = tables
     const picked: number[] = []
     while (replica.canAppend && claim.open < claim.limit) {
-      const row = this.#best(claim, out)
-      if (row === -1 || (claim.open > 0 && claim.bytes + rows.bodyBytes(row) > claimBytesMax)) break
-      this.#pick(claim, row)
-      picked.push(row)
+      const slot = this.#best(claim, out)
+      if (slot === -1 || (claim.open > 0 && claim.bytes + slots.bodyBytes(slot) > claimBytesMax)) break
+      this.#pick(claim, slot)
+      picked.push(slot)
     }
     if (picked.length > 0) this.#give(claim, picked, out)
     else if (!claim.isEnded) this.#awaitRates(claim, out)
@@ -445,66 +447,66 @@ export class Claims {
    */
   #best (claim: Claim, out: Outbox): number {
     const { busy, tables } = this.#options
-    const row = tables.tubes.best(claim.tubes)
-    if (!busy.has(row)) return row
-    if (claim.awaitedRow === row) return -1
-    claim.awaitedRow = row
-    busy.wait(row, () => {
-      claim.awaitedRow = -1
+    const slot = tables.tubes.best(claim.tubes)
+    if (!busy.has(slot)) return slot
+    if (claim.awaitedSlot === slot) return -1
+    claim.awaitedSlot = slot
+    busy.wait(slot, () => {
+      claim.awaitedSlot = -1
       for (const tube of claim.tubes) this.markReady(tube, out)
     })
     return -1
   }
 
-  #pick (claim: Claim, row: number): void {
+  #pick (claim: Claim, slot: number): void {
     const { busy, tables } = this.#options
-    const { rows } = tables
-    tables.tubes.take(row)
-    busy.add(row)
+    const { slots } = tables
+    tables.tubes.take(slot)
+    busy.add(slot)
     claim.open++
     claim.pickedAt = this.#options.time.now
-    claim.bytes += rows.bodyBytes(row)
+    claim.bytes += slots.bodyBytes(slot)
   }
 
   /** Reserves the picked jobs together, so that they keep their order, and share one record of the rate's usage. */
-  #give (claim: Claim, rows: readonly number[], out: Outbox): void {
+  #give (claim: Claim, slots: readonly number[], out: Outbox): void {
     const { tables, bodies } = this.#options
-    const kept = rows.map(row => bodies.kept(tables.rows.id(row)))
-    if (kept.includes(undefined)) { for (const row of rows) this.#picked.push({ claim, row }) }
-    else for (let i = 0; i < rows.length; i++) this.#reserve(claim, rows[i]!, kept[i]!, out)
+    const kept = slots.map(slot => bodies.kept(tables.slots.id(slot)))
+    if (kept.includes(undefined)) { for (const slot of slots) this.#picked.push({ claim, slot }) }
+    else for (let i = 0; i < slots.length; i++) this.#reserve(claim, slots[i]!, kept[i]!, out)
     this.#leave(claim)
     out.turnEnd()
   }
 
-  #bodyRead (claim: Claim, row: number, body: Uint8Array | undefined, out: Outbox): void {
+  #bodyRead (claim: Claim, slot: number, body: Uint8Array | undefined, out: Outbox): void {
     const { replica, tables, busy } = this.#options
-    if (body !== undefined && replica.canAppend) return this.#reserve(claim, row, body, out)
-    const { rows } = tables
+    if (body !== undefined && replica.canAppend) return this.#reserve(claim, slot, body, out)
+    const { slots } = tables
     claim.open--
-    tables.tubes.limiterOf(row)?.refund(claim.pickedAt)
+    tables.tubes.limiterOf(slot)?.refund(claim.pickedAt)
     // The job cannot be handed out now. Requeue it after a delay, so that it does not block the jobs behind it.
-    out.timer<JobAgain>(unreadMs, { kind: 'job-again', row, id: rows.id(row) })
-    if (body === undefined) reportUnread([row], rows, replica, out)
-    busy.free(row, out)
+    out.timer<JobAgain>(unreadMs, { kind: 'job-again', slot, id: slots.id(slot) })
+    if (body === undefined) reportUnread([slot], slots, replica, out)
+    busy.free(slot, out)
     this.#resume(claim, out)
   }
 
-  #reserve (claim: Claim, row: number, body: Uint8Array, out: Outbox): void {
+  #reserve (claim: Claim, slot: number, body: Uint8Array, out: Outbox): void {
     const { entries, tables, busy, inherited, reservations, time, recordUsage } = this.#options
-    const limiter = tables.tubes.limiterOf(row)
-    const busyRow = limiter === undefined ? -1 : recordUsage(limiter)
-    if (busyRow !== -1) return busy.wait(busyRow, () => this.#reserve(claim, row, body, out))
+    const limiter = tables.tubes.limiterOf(slot)
+    const busySlot = limiter === undefined ? -1 : recordUsage(limiter)
+    if (busySlot !== -1) return busy.wait(busySlot, () => this.#reserve(claim, slot, body, out))
     const { token } = claim.request
-    const attempts = tables.rows.jobs!.attempts(row) + 1
-    const change = { state: RowState.reserved, token, attempts }
-    entries.change(row, inherited.usedMs(row) === 0 ? change : { ...change, ...unusedTtr }, () => {
+    const attempts = tables.slots.jobs!.attempts(slot) + 1
+    const change = { state: SlotState.reserved, token, attempts }
+    entries.change(slot, inherited.usedMs(slot) === 0 ? change : { ...change, ...unusedTtr }, () => {
       claim.open--
       if (limiter !== undefined && limiter.limits.rate > 0) {
         limiter.started(claim.pickedAt)
-        reservations.of(row)!.chargedAt = time.now
+        reservations.of(slot)!.chargedAt = time.now
       }
-      if (limiter?.limits.keyRate !== undefined) reservations.of(row)!.refundKey = tables.tubes.keyRefundOf(row)
-      claim.jobs.push({ ...describe(row, tables.store), body })
+      if (limiter?.limits.keyRate !== undefined) reservations.of(slot)!.refundKey = tables.tubes.keyRefundOf(slot)
+      claim.jobs.push({ ...describe(slot, tables.store), body })
       this.#resume(claim, out)
     })
   }
@@ -545,9 +547,9 @@ export class Claims {
     // Before answering "no jobs", wait until other workers' reservations of the last jobs are committed, and confirm
     // that this replica still leads. Until then, the answer could be wrong.
     const respondEmpty = (): void => responses.confirm(out, () => this.#respond(request, ErrorCode.NONE, [], out))
-    const row = this.#leavingRow(claim)
-    if (row === undefined) respondEmpty()
-    else busy.wait(row, respondEmpty)
+    const slot = this.#leavingSlot(claim)
+    if (slot === undefined) respondEmpty()
+    else busy.wait(slot, respondEmpty)
   }
 
   #forget (claim: Claim): void {
@@ -564,10 +566,10 @@ export class Claims {
     for (const tube of claim.tubes) tube.waiting.delete(claim)
   }
 
-  measureLimits (note: NoteLimit): void {
+  measureLimits (report: ReportLimit): void {
     const { jobLimits, reservations } = this.#options
-    note('waiting_reserves', this.#open.size, jobLimits.claimsMax)
-    note('reserved_jobs', reservations.count, jobLimits.reservationsMax)
+    report('waiting_reserves', this.#open.size, jobLimits.claimsMax)
+    report('reserved_jobs', reservations.count, jobLimits.reservationsMax)
   }
 
   checkInvariants (): void {
@@ -596,7 +598,7 @@ export class Claims {
       }
       assert(tubes.best([tube]) === -1, 'no claim sleeps while its tube has a job for it')
     }
-    for (const { claim, row } of this.#picked) assert(claim.open > 0 && busy.has(row), 'a picked job is locked')
+    for (const { claim, slot } of this.#picked) assert(claim.open > 0 && busy.has(slot), 'a picked job is locked')
   }
 }
 
@@ -609,22 +611,22 @@ function respond (
   out.tell<JobsClaimed>(replyTo, { kind: 'jobs-claimed', correlation, errorCode, jobs })
 }
 
-export function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob, 'body'> {
-  const jobs = rows.jobs!
+export function describe (slot: number, { slots }: PendingStore): Omit<ClaimedJob, 'body'> {
+  const jobs = slots.jobs!
   const job = {
-    id: rows.id(row),
-    tube: jobs.tube(row),
-    priority: jobs.priority(row),
-    ttrMs: jobs.ttrMs(row),
-    attempts: jobs.attempts(row),
-    crashes: jobs.crashes(row)
+    id: slots.id(slot),
+    tube: jobs.tube(slot),
+    priority: jobs.priority(slot),
+    ttrMs: jobs.ttrMs(slot),
+    attempts: jobs.attempts(slot),
+    crashes: jobs.crashes(slot)
   }
-  if (!rows.optional.has(row)) return job
-  const key = rows.optional.text(row, 'key')
-  const trace = rows.optional.text(row, 'trace')
-  const run = runOf(rows, row)
-  const postponements = rows.optional.number(row, 'postponements')
+  if (!slots.optional.has(slot)) return job
+  const key = slots.optional.text(slot, 'key')
+  const trace = slots.optional.text(slot, 'trace')
+  const run = runOf(slots, slot)
+  const postponements = slots.optional.number(slot, 'postponements')
   if (postponements > 0) Object.assign(job, { postponements })
   if (trace !== '') Object.assign(job, { trace })
-  return Object.assign(job, key !== '' && { key }, keepsResult(rows, row) && { keepsResult: true }, run)
+  return Object.assign(job, key !== '' && { key }, keepsResult(slots, slot) && { keepsResult: true }, run)
 }

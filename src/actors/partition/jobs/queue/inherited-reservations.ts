@@ -10,7 +10,7 @@
  */
 import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
-import type { JobParts } from '../job-parts.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
 import type { Reservation } from './reservations.ts'
 
 /**
@@ -23,7 +23,7 @@ const recordsPerTurn = 8192
 /** A change that resets a reservation's elapsed time, so that the next leader grants the full time to run (TTR). */
 export const unusedTtr = { optional: { usedTtrMs: 0 } } as const
 
-type InheritedOptions = JobParts<
+type InheritedOptions = JobDependencies<
   'replica' | 'busy' | 'tables' | 'time' | 'deadlineOf' | 'featureLevel' | 'entries' | 'reservations' | 'isDiskLow'
 >
 
@@ -44,9 +44,9 @@ export class InheritedReservations {
   }
 
   /** Returns how much of the job's TTR has passed according to the log. */
-  usedMs (row: number): number {
-    const { optional } = this.#options.tables.rows
-    return optional.has(row) ? optional.number(row, 'usedTtrMs') : 0
+  usedMs (slot: number): number {
+    const { optional } = this.#options.tables.slots
+    return optional.has(slot) ? optional.number(slot, 'usedTtrMs') : 0
   }
 
   add (reservation: Reservation): void {
@@ -62,8 +62,8 @@ export class InheritedReservations {
   renew (reservation: Reservation, out: Outbox): boolean {
     const { replica, entries } = this.#options
     this.#untouched.delete(reservation)
-    if (this.usedMs(reservation.row) === 0) return true
-    if (replica.canAppend) entries.change(reservation.row, unusedTtr, () => {})
+    if (this.usedMs(reservation.slot) === 0) return true
+    if (replica.canAppend) entries.change(reservation.slot, unusedTtr, () => {})
     out.turnEnd()
     return false
   }
@@ -80,7 +80,7 @@ export class InheritedReservations {
         this.#roundAt = time.now + Math.max(intervalMsMin, (time.now - this.#inheritedAt) / 2)
         return
       }
-      if (this.#options.reservations.of(reservation.row) !== reservation) this.#untouched.delete(reservation)
+      if (this.#options.reservations.of(reservation.slot) !== reservation) this.#untouched.delete(reservation)
       else if (mayWrite) this.#record(reservation)
     }
   }
@@ -90,10 +90,10 @@ export class InheritedReservations {
     this.#round = undefined
   }
 
-  #record ({ row, rank: deadlineMs, abandoned }: Reservation): void {
+  #record ({ slot, rank: deadlineMs, abandoned }: Reservation): void {
     const { busy, entries, deadlineOf } = this.#options
-    const usedTtrMs = Math.floor(deadlineOf(row) - deadlineMs)
-    if (busy.has(row) || abandoned !== undefined || usedTtrMs <= 0) return
-    entries.change(row, { optional: { usedTtrMs } }, () => {})
+    const usedTtrMs = Math.floor(deadlineOf(slot) - deadlineMs)
+    if (busy.has(slot) || abandoned !== undefined || usedTtrMs <= 0) return
+    entries.change(slot, { optional: { usedTtrMs } }, () => {})
   }
 }

@@ -2,9 +2,9 @@
  * Decides which puts the queue accepts while a replica is short of memory. Workers must be able to put follow-up jobs,
  * or they could not finish the jobs that fill the broker. All tubes share one table, but each is judged by its size.
  */
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import { type MemoryRefusal, type ReplicaMemory, stateLimits } from '../../../common/state-memory.ts'
-import type { JobTables } from '../job-parts.ts'
+import type { JobTables } from '../job-dependencies.ts'
 import type { NewJob, PutJobs } from '../messages.ts'
 
 export type JobsByTube = ReadonlyMap<string, number>
@@ -32,7 +32,7 @@ export class JobAdmission {
 
   /** @param unapplied  the number of all new jobs that the store has not applied yet */
   refusal (jobs: JobsByTube, origin: PutJobs['origin'], unapplied: number): MemoryRefusal | undefined {
-    const { rows, tubes } = this.#tables
+    const { slots, tubes } = this.#tables
     let [added, largest, haveWorkers] = [0, 0, true]
     for (const [name, count] of jobs) {
       const tube = tubes.find(name)
@@ -41,9 +41,9 @@ export class JobAdmission {
       haveWorkers &&= tube !== undefined && tube.running + tube.waiting.size > 0
     }
     const isSmall = Math.max(added, largest) <= stateLimits.smallTableMax
-    const mayBeWorker = origin === undefined && rows.countIn(RowState.reserved) > 0
+    const mayBeWorker = origin === undefined && slots.countIn(SlotState.reserved) > 0
     const drains = origin === 'worker' || (isSmall && haveWorkers) || (mayBeWorker && 'perhaps')
-    const held = rows.count - rows.countIn(RowState.receipt) + unapplied
+    const held = slots.count - slots.countIn(SlotState.receipt) + unapplied
     return this.#memory.refusal('jobs', { table: this, held, added, isSmall, drains })
   }
 

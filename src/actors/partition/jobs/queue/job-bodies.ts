@@ -6,9 +6,9 @@ import type { Message } from '../../../../base/effect.ts'
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import type { PendingStore } from '../../../../storage/pending/store.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
-import type { PendingReplica } from '../../pending/ports.ts'
+import type { PendingReplica } from '../../pending/io.ts'
 import type { PendingReads } from '../../pending/reads.ts'
-import { readBodies, type RowBodies } from '../../pending/row-bodies.ts'
+import { readBodies, type SlotBodies } from '../../pending/slot-bodies.ts'
 import { NewestBodies } from './newest-bodies.ts'
 
 const newestBytesMax = 16 << 20
@@ -16,7 +16,7 @@ const pieceBytes = 256 * 1024
 
 /** Receives the stored bodies in request order, with headers (see pending/body.ts), or undefined if unreadable. */
 type Read = (bodies: ReadonlyArray<Uint8Array | undefined>) => void
-interface Reading extends RowBodies {
+interface Reading extends SlotBodies {
   readonly done: Read
 }
 
@@ -56,8 +56,8 @@ export class JobBodies {
   }
 
   /** Reads the jobs' bodies from the log and calls `done` once, unless this replica loses leadership first. */
-  read (rows: readonly number[], store: PendingStore, out: Outbox, done: Read): void {
-    const reading: Reading = { rows, bodies: [], done }
+  read (slots: readonly number[], store: PendingStore, out: Outbox, done: Read): void {
+    const reading: Reading = { slots, bodies: [], done }
     this.#readings.add(reading)
     const finished: JobBodiesRead = { kind: 'job-bodies-read', reading }
     out.effect(readBodies(reading, store, this.#replica, this.#reads, finished))

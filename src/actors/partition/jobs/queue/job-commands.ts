@@ -6,19 +6,19 @@ import { cancelledReleasesLevel, keyLimitsLevelProblem } from '../../../../proto
 import { Operation } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { jobBounds } from '../../../../protocol/domain/job-bounds.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { Claims } from './claims.ts'
 import { finishOperation } from '../job-access.ts'
 import type { JobChanges } from './job-changes.ts'
 import type { InheritedReservations } from './inherited-reservations.ts'
-import type { JobParts } from '../job-parts.ts'
-import { findJob, outcomeOf, wasDebounced } from '../job-rows.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
+import { findJob, outcomeOf, wasDebounced } from '../job-slots.ts'
 import type { AbandonJobs, ClaimJob, ExtendJob, FinishJob } from '../messages.ts'
 import type { Receipts } from './receipts.ts'
 import type { Statuses } from '../flows/statuses.ts'
 
-type Parts = JobParts<
+type Dependencies = JobDependencies<
   'replica' |
   'busy' |
   'access' |
@@ -32,7 +32,7 @@ type Parts = JobParts<
   'reservations' |
   'progress'
 >
-export interface JobCommandsOptions extends Parts {
+export interface JobCommandsOptions extends Dependencies {
   readonly inherited: InheritedReservations
   readonly claims: Claims
   readonly changes: JobChanges
@@ -59,21 +59,21 @@ export class JobCommands {
 
   claim (request: ClaimJob, out: Outbox): void {
     const { replica, busy, claims, responses } = this.#options
-    const rows = this.#options.tables.rows
-    const row = this.#rowOf(request, 'jobReserve', Operation.Read)
-    if (busy.has(row)) return busy.wait(row, () => this.claim(request, out))
-    const isFree = row !== -1 && (rows.state(row) === RowState.job || rows.state(row) === RowState.buried)
+    const slots = this.#options.tables.slots
+    const slot = this.#slotOf(request, 'jobReserve', Operation.Read)
+    if (busy.has(slot)) return busy.wait(slot, () => this.claim(request, out))
+    const isFree = slot !== -1 && (slots.state(slot) === SlotState.job || slots.state(slot) === SlotState.buried)
     if (isFree && !replica.canAppend) return responses.fail(request, out)
     responses.open.delete(request)
-    claims.takeOne(request, isFree && this.#mayTake(request, row) ? row : -1, out)
+    claims.takeOne(request, isFree && this.#mayTake(request, slot) ? slot : -1, out)
   }
 
   /** Checks the ACLs. Reserving a buried, delayed or paused job forces it to run, which needs the Alter permission. */
-  #mayTake (request: ClaimJob, row: number): boolean {
+  #mayTake (request: ClaimJob, slot: number): boolean {
     const { tables, access } = this.#options
-    if (request.caller === undefined || !tables.tubes.canTake(row)) return true
-    const tube = tables.rows.jobs!.tube(row)
-    if (!tables.tubes.isKickable(row) && tables.tubes.find(tube)!.pause === -1) return true
+    if (request.caller === undefined || !tables.tubes.canTake(slot)) return true
+    const tube = tables.slots.jobs!.tube(slot)
+    if (!tables.tubes.isKickable(slot) && tables.tubes.find(tube)!.pause === -1) return true
     if (!access.allows(request, 'jobReserve', Operation.Alter, tube)) return false
     access.changed(request, 'jobReserve', tube, `reserve job ${request.id}, which is buried, delayed or paused`)
     return true
@@ -85,40 +85,40 @@ export class JobCommands {
     if (this.#isTooLarge(request, 'result', result, jobBounds.resultBytesMax, out)) return
     const problem = request.holdKey === true && keyLimitsLevelProblem('holdKey', this.#options.featureLevel())
     if (problem) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, problem)
-    const { rows, outcomes } = tables.store
-    const row = this.#rowOf(request, 'jobFinish', finishOperation(request))
+    const { slots, outcomes } = tables.store
+    const slot = this.#slotOf(request, 'jobFinish', finishOperation(request))
     // This may be the retry of a delete whose response was lost.
-    if (row === -1) {
+    if (slot === -1) {
       const isDone = to === 'deleted' && outcomes.of(id) !== undefined && outcomes.offsetOf(id) === token
       return this.#repeated(request, isDone, out)
     }
     // A debounced job replaces an older job with the same debounce id. Wait for any write to that older job, because it
     // would survive if this job ended first.
-    const busyRow = busy.has(row) ? row : tables.debounces.predecessorOf(row)
-    if (busyRow !== -1 && busy.has(busyRow)) {
+    const busySlot = busy.has(slot) ? slot : tables.debounces.predecessorOf(slot)
+    if (busySlot !== -1 && busy.has(busySlot)) {
       // Copy the result before waiting, because the request's buffer is valid only during this event loop turn.
       const own = { ...request, result: result && new Uint8Array(result) }
-      return busy.wait(busyRow, () => this.finish(own, out))
+      return busy.wait(busySlot, () => this.finish(own, out))
     }
-    const isOwn = rows.jobs!.token(row) === token
-    const state = rows.state(row)
-    if (state === RowState.done) {
-      const endedBy = outcomeOf(rows, row) === 'failed' ? 'buried' : 'deleted'
+    const isOwn = slots.jobs!.token(slot) === token
+    const state = slots.state(slot)
+    if (state === SlotState.done) {
+      const endedBy = outcomeOf(slots, slot) === 'failed' ? 'buried' : 'deleted'
       return this.#repeated(request, isOwn && to === endedBy, out)
     }
-    const isHeld = state === RowState.reserved
+    const isHeld = state === SlotState.reserved
     if (!isHeld && token !== 0) return this.#repeated(request, isOwn && to !== 'deleted', out)
     const isAllowed = isHeld
       ? isOwn
-      : tables.tubes.isHeld(row)
+      : tables.tubes.isHeld(slot)
       ? to === 'deleted' && request.isLate !== true
-      : to !== 'ready' || tables.tubes.isKickable(row)
-    if (!isAllowed || !this.#isIn(row, request.from)) return responses.done(request, false, out)
+      : to !== 'ready' || tables.tubes.isKickable(slot)
+    if (!isAllowed || !this.#isIn(slot, request.from)) return responses.done(request, false, out)
     if (!replica.canAppend) return responses.fail(request, out)
-    if (to === 'ready' && wasDebounced(rows, row)) this.#options.onDebouncedKick(rows.jobs!.tube(row), 1)
+    if (to === 'ready' && wasDebounced(slots, slot)) this.#options.onDebouncedKick(slots.jobs!.tube(slot), 1)
     // A worker's completions and releases are its ordinary work, which the audit log leaves out.
-    const auditedTube = token === 0 || to === 'buried' ? rows.jobs!.tube(row) : undefined
-    const isCancelled = to === 'ready' && this.#isOutdated(row)
+    const auditedTube = token === 0 || to === 'buried' ? slots.jobs!.tube(slot) : undefined
+    const isCancelled = to === 'ready' && this.#isOutdated(slot)
     const committed = (): void => {
       if (auditedTube !== undefined) {
         this.#options.access.changed(request, 'jobFinish', auditedTube, `${verbs[to]} job ${id}`)
@@ -127,23 +127,23 @@ export class JobCommands {
       else responses.done(request, true, out)
     }
     receipts.cover(request, () => {
-      if (to === 'deleted') changes.delete(row, request, committed)
-      else changes.move(row, request, committed)
+      if (to === 'deleted') changes.delete(slot, request, committed)
+      else changes.move(slot, request, committed)
     }, isCancelled ? wasCancelled : undefined)
     if (entries.isOverdue) entries.flush(time.dateMs, out)
     out.turnEnd()
   }
 
-  #isIn (row: number, wanted: FinishJob['from']): boolean {
+  #isIn (slot: number, wanted: FinishJob['from']): boolean {
     if (wanted === undefined) return true
-    const state = this.#options.statuses.stateOf(row)
+    const state = this.#options.statuses.stateOf(slot)
     return state === wanted || (state === 'failed' && wanted === 'blocked')
   }
 
   /** Whether a release cancels the job, and the response may say so. */
-  #isOutdated (row: number): boolean {
+  #isOutdated (slot: number): boolean {
     const { tables: { debounces, flows }, featureLevel } = this.#options
-    return featureLevel() >= cancelledReleasesLevel && (debounces.hasSuccessor(row) || flows.isDoomed(row))
+    return featureLevel() >= cancelledReleasesLevel && (debounces.hasSuccessor(slot) || flows.isDoomed(slot))
   }
 
   extend (request: ExtendJob, out: Outbox): void {
@@ -155,23 +155,23 @@ export class JobCommands {
   /** @param report  a copy of the request's progress */
   #extend (request: ExtendJob, report: Uint8Array | undefined, out: Outbox): void {
     const { busy, reservations, inherited, progress, responses, deadlineOf } = this.#options
-    const row = this.#rowOf(request, 'jobFinish', Operation.Read)
-    if (busy.has(row)) return busy.wait(row, () => this.#extend(request, report, out))
-    const reservation = reservations.of(row)
+    const slot = this.#slotOf(request, 'jobFinish', Operation.Read)
+    if (busy.has(slot)) return busy.wait(slot, () => this.#extend(request, report, out))
+    const reservation = reservations.of(slot)
     if (reservation?.token !== request.token || reservation.abandoned !== undefined) {
       return responses.done(request, false, out)
     }
-    reservations.extend(reservation, deadlineOf(row))
-    if (report !== undefined) progress.set(row, report)
+    reservations.extend(reservation, deadlineOf(slot))
+    if (report !== undefined) progress.set(slot, report)
     if (!inherited.renew(reservation, out)) {
-      return busy.has(row) ? this.#extend(request, undefined, out) : responses.fail(request, out)
+      return busy.has(slot) ? this.#extend(request, undefined, out) : responses.fail(request, out)
     }
     // Before replying, confirm that this replica still leads. A new leader would not know the extended deadline.
     responses.confirm(out, () => {
-      const isHeld = reservations.of(row) === reservation && reservation.abandoned === undefined
-      if (!isHeld || busy.has(row)) return this.#extend(request, undefined, out)
+      const isHeld = reservations.of(slot) === reservation && reservation.abandoned === undefined
+      if (!isHeld || busy.has(slot)) return this.#extend(request, undefined, out)
       // Confirming leadership took time. Extend again, because the worker counts its time to run from the response.
-      reservations.extend(reservation, deadlineOf(row))
+      reservations.extend(reservation, deadlineOf(slot))
       responses.done(request, true, out)
     })
   }
@@ -192,11 +192,11 @@ export class JobCommands {
     // The worker has no jobs left here. Confirm leadership before reporting success, because if there is a newer
     // leader, the request must be sent there to release the jobs.
     if (held.length === 0) return responses.confirm(out, () => responses.done(request, true, out))
-    const inFlight = held.filter(({ row }) => busy.has(row))
+    const inFlight = held.filter(({ slot }) => busy.has(slot))
     let open = inFlight.length
     if (open === 0) responses.fail(request, out)
-    for (const { row } of inFlight) {
-      busy.wait(row, () => {
+    for (const { slot } of inFlight) {
+      busy.wait(slot, () => {
         if (--open === 0) this.abandon(request, out)
       })
     }
@@ -217,12 +217,12 @@ export class JobCommands {
   }
 
   /** Looks up the job that the request names. Returns -1 if there is no such job or the client lacks permission. */
-  #rowOf (request: ClaimJob | FinishJob | ExtendJob, api: string, operation: Operation): number {
-    const rows = this.#options.tables.rows
-    const row = findJob(rows, request.id)
-    if (row === -1 || this.#options.tables.debounces.isReplaced(row)) return -1
-    if (request.caller === undefined) return row
-    return this.#options.access.allows(request, api, operation, rows.jobs!.tube(row)) ? row : -1
+  #slotOf (request: ClaimJob | FinishJob | ExtendJob, api: string, operation: Operation): number {
+    const slots = this.#options.tables.slots
+    const slot = findJob(slots, request.id)
+    if (slot === -1 || this.#options.tables.debounces.isReplaced(slot)) return -1
+    if (request.caller === undefined) return slot
+    return this.#options.access.allows(request, api, operation, slots.jobs!.tube(slot)) ? slot : -1
   }
 
   /**

@@ -6,11 +6,11 @@ import type { Offset } from '../../../../base/ids.ts'
 import { PendingStatus } from '../../../../protocol/domain/pending-status.ts'
 import { bodyHeadBytes, finishBody } from '../../../../storage/pending/body.ts'
 import { Changed, EntryWriter, type JobColumns } from '../../../../storage/pending/entries.ts'
-import type { Rows } from '../../../../storage/pending/rows.ts'
+import type { PendingSlots } from '../../../../storage/pending/slots.ts'
 import { ControlType } from '../../../../protocol/record/control-types.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
-import type { BusyRows, RowFree } from '../../pending/busy-rows.ts'
-import type { PendingReplica } from '../../pending/ports.ts'
+import type { BusySlots, SlotFree } from '../../pending/busy-slots.ts'
+import type { PendingReplica } from '../../pending/io.ts'
 import type { Due } from '../../../../storage/pending/deadlines.ts'
 
 /** The maximum total size of the bodies in a batch of new jobs. A message between brokers is limited to 32 MiB. */
@@ -18,8 +18,8 @@ export const putBytesMax = 24 << 20
 
 export class JobEntries {
   readonly #replica: PendingReplica
-  readonly #rows: () => Rows
-  readonly #busy: BusyRows
+  readonly #slots: () => PendingSlots
+  readonly #busy: BusySlots
   readonly #puts = new EntryWriter(true)
   readonly #changes = new EntryWriter(true)
   readonly #overwrites = new EntryWriter(true)
@@ -28,10 +28,10 @@ export class JobEntries {
   /** While {@link together} runs, all log entries go to this writer, so that they end up in one batch. */
   #step: EntryWriter | undefined
 
-  constructor (replica: PendingReplica, busy: BusyRows, rows: () => Rows) {
+  constructor (replica: PendingReplica, busy: BusySlots, slots: () => PendingSlots) {
     this.#replica = replica
     this.#busy = busy
-    this.#rows = rows
+    this.#slots = slots
   }
 
   /** Whether log entries are waiting to be appended at the end of the event loop turn. */
@@ -61,13 +61,13 @@ export class JobEntries {
   }
 
   /** Replaces all columns and the body of an existing job. */
-  overwrite (row: number, columns: JobColumns & Due, body: Uint8Array, createdMs: number, taken: RowFree): void {
-    writeJob(this.#step ?? this.#overwrites, this.#rows().id(row), columns, body, createdMs)
-    this.#busy.wait(row, taken)
+  overwrite (slot: number, columns: JobColumns & Due, body: Uint8Array, createdMs: number, taken: SlotFree): void {
+    writeJob(this.#step ?? this.#overwrites, this.#slots().id(slot), columns, body, createdMs)
+    this.#busy.wait(slot, taken)
   }
 
   /** @param taken  called when the change is committed */
-  change (row: number, columns: Partial<JobColumns & Due>, taken: RowFree): void {
+  change (slot: number, columns: Partial<JobColumns & Due>, taken: SlotFree): void {
     let which = 0
     if (columns.due !== undefined) which |= Changed.due
     if (columns.state !== undefined) which |= Changed.state
@@ -76,21 +76,21 @@ export class JobEntries {
     if (columns.token !== undefined) which |= Changed.token
     if (columns.crashes !== undefined) which |= Changed.crashes
     const changes = this.#step ?? this.#changes
-    changes.change(this.#rows().id(row), which, columns)
-    this.#busy.wait(row, taken)
+    changes.change(this.#slots().id(slot), which, columns)
+    this.#busy.wait(slot, taken)
   }
 
   /** @param token the request's reservation token, or 0. It is remembered, so that a retry also reports success. */
-  end (row: number, token: number, taken: RowFree): void {
+  end (slot: number, token: number, taken: SlotFree): void {
     const ends = this.#step ?? this.#ends
-    ends.finish(this.#rows().id(row), PendingStatus.ended, token)
-    this.#busy.wait(row, taken)
+    ends.finish(this.#slots().id(slot), PendingStatus.ended, token)
+    this.#busy.wait(slot, taken)
   }
 
   /** Removes an internal record. Nothing is added to the history of outcomes, whose limited space is for real jobs. */
-  discard (row: number): void {
-    this.#ends.finish(this.#rows().id(row), PendingStatus.unknown, 0)
-    this.#busy.add(row)
+  discard (slot: number): void {
+    this.#ends.finish(this.#slots().id(slot), PendingStatus.unknown, 0)
+    this.#busy.add(slot)
   }
 
   /** Appends the new jobs. Returns the batch's end offset: the jobs are committed once the store reaches it. */

@@ -2,7 +2,7 @@
  * Decides which jobs of a put request are new, and assigns their ids. All ids are assigned before any job is written,
  * because a child job stores the id of its parent, which comes later in the request.
  */
-import type { Rows } from '../../../../storage/pending/rows.ts'
+import type { PendingSlots } from '../../../../storage/pending/slots.ts'
 import type { NewJob } from '../messages.ts'
 
 export interface JobNumbers {
@@ -21,7 +21,7 @@ const nothing: readonly never[] = []
 /** Combines a tube and an idempotency key, which is unique only within its tube. */
 export const scopedKey = (tube: string, idempotencyKey: string): string => `${tube.length} ${tube}${idempotencyKey}`
 
-export function numberJobs (jobs: readonly NewJob[], rows: Rows, highestJob: number): JobNumbers {
+export function numberJobs (jobs: readonly NewJob[], slots: PendingSlots, highestJob: number): JobNumbers {
   /**
    * Maps each duplicate job's index in the request to the id of the stored original. If the original is in this same
    * request, the value is the bitwise NOT (`~`) of the original's index instead.
@@ -31,11 +31,11 @@ export function numberJobs (jobs: readonly NewJob[], rows: Rows, highestJob: num
   for (let index = 0; index < jobs.length; index++) {
     const { tube, ownId } = jobs[index]!
     if (ownId === '') continue
-    const row = rows.jobs!.findByKey(tube, ownId)
+    const slot = slots.jobs!.findByKey(tube, ownId)
     const key = scopedKey(tube, ownId)
     const first = firsts?.get(key)
-    if (row === -1 && first === undefined) (firsts ??= new Map()).set(key, index)
-    else (duplicates ??= new Map()).set(index, first === undefined ? rows.id(row) : ~first)
+    if (slot === -1 && first === undefined) (firsts ??= new Map()).set(key, index)
+    else (duplicates ??= new Map()).set(index, first === undefined ? slots.id(slot) : ~first)
   }
   const roots = rootsOf(jobs)
   const ids: number[] = []

@@ -9,7 +9,7 @@ import { problemOfJobs } from '../../../../protocol/domain/job-options.ts'
 import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../../../protocol/domain/scheduled-jobs.ts'
 import { runKey } from '../../../../protocol/domain/schedules/timing.ts'
 import type { EntryWriter } from '../../../../storage/pending/entries.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { RunTemplate, SetSchedule, TemplateJob } from '../../messages.ts'
 import {
@@ -21,8 +21,8 @@ import {
   writeBody
 } from '../../pending/schedules/runs.ts'
 import type { JobAccess } from '../job-access.ts'
-import type { JobParts } from '../job-parts.ts'
-import { atOnce, optionalColumnsOf, StoredPolicy } from '../job-rows.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
+import { atOnce, optionalColumnsOf, StoredPolicy } from '../job-slots.ts'
 import { type NewJob, ttrMsMax } from '../messages.ts'
 import type { NewJobs } from './new-jobs.ts'
 
@@ -30,7 +30,7 @@ const { tubeBytesMax, priorityMax, bodyBytesMax } = jobBounds
 /** The longest delay of a job equals the longest time to run (TTR), as in beanstalkd. */
 const delayMsMax = ttrMsMax
 
-export interface JobRunsOptions extends JobParts<'replica' | 'access' | 'tables' | 'time' | 'bodies'> {
+export interface JobRunsOptions extends JobDependencies<'replica' | 'access' | 'tables' | 'time' | 'bodies'> {
   readonly state: { highestJob: number }
   readonly newJobs: NewJobs
 }
@@ -61,8 +61,8 @@ export class JobRuns implements Runs {
     return needsPacking(template) ? packJobs(jobsOfTemplate(template)) : new Uint8Array(template.value!)
   }
 
-  templateOf (row: number, payload: Uint8Array): RunTemplate {
-    const { jobs, onChildFailure } = this.#jobsOf(row, payload)
+  templateOf (slot: number, payload: Uint8Array): RunTemplate {
+    const { jobs, onChildFailure } = this.#jobsOf(slot, payload)
     const { tube, priority, ttrMs, body: value, key: jobKey = '', keepMs = 0, keepFailedMs = 0 } = jobs.at(-1)!
     const flow = onChildFailure && { onChildFailure: StoredPolicy[onChildFailure], descendants: jobs.slice(0, -1) }
     return { value, key: null, headers: [], tube, priority, ttrMs, jobKey, keepMs, keepFailedMs, ...flow }
@@ -72,15 +72,15 @@ export class JobRuns implements Runs {
    * Whether a job of the schedule's last run can still run. If the schedule has since moved to another tube, that run
    * is ignored, because the old tube may have no workers left.
    */
-  isRunning (row: number): boolean {
-    const [rows, flows] = [this.#options.tables.rows, this.#options.tables.flows]
-    const run = rows.find(rows.optional.number(row, 'lastRun'))
-    return run !== -1 && flows.canRun(run) && rows.jobs!.tube(run) === rows.jobs!.tube(row)
+  isRunning (slot: number): boolean {
+    const [slots, flows] = [this.#options.tables.slots, this.#options.tables.flows]
+    const run = slots.find(slots.optional.number(slot, 'lastRun'))
+    return run !== -1 && flows.canRun(run) && slots.jobs!.tube(run) === slots.jobs!.tube(slot)
   }
 
-  fits (row: number, payload: Uint8Array): boolean {
+  fits (slot: number, payload: Uint8Array): boolean {
     const { newJobs } = this.#options
-    const jobs = newJobsOf(this.#jobsOf(row, payload))
+    const jobs = newJobsOf(this.#jobsOf(slot, payload))
     return newJobs.hasCapacity && (jobs.length === 1 || newJobs.hasCapacityFor(jobs)) && newJobs.hasMemoryFor(jobs)
   }
 
@@ -88,9 +88,9 @@ export class JobRuns implements Runs {
     this.#options.newJobs.scheduleReceipts = count
   }
 
-  start ({ row, name, tickMs, payload }: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined {
+  start ({ slot, name, tickMs, payload }: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined {
     const { state, newJobs, bodies } = this.#options
-    const [jobs, key] = [newJobsOf(this.#jobsOf(row, payload)), runKey(name, tickMs)]
+    const [jobs, key] = [newJobsOf(this.#jobsOf(slot, payload)), runKey(name, tickMs)]
     const applied = newJobs.admit(jobs.at(-1)!.tube, key, jobs.length)
     if (applied === undefined) return undefined
     const firstId = state.highestJob + 1
@@ -100,7 +100,7 @@ export class JobRuns implements Runs {
       const optional = { ...optionalColumnsOf(job, isRoot ? 0 : firstId + parent, false), isRun: Number(isRoot) }
       const id = ++state.highestJob
       const end = delayMs > 0 ? this.#options.time.after(delayMs, optional) : { due: atOnce, optional } as const
-      const columns = { ...end, state: RowState.job, priority, attempts: 0, token: 0, ttrMs, tube }
+      const columns = { ...end, state: SlotState.job, priority, attempts: 0, token: 0, ttrMs, tube }
       entries.putJob(id, { ...columns, idempotencyKey: isRoot ? key : '' }, writeBody(entries, body, dateMs))
       bodies.keep(id, body)
     }
@@ -113,11 +113,11 @@ export class JobRuns implements Runs {
     return replica.append(entries.frame(0, frame, state.highestJob), out)
   }
 
-  #jobsOf (row: number, body: Uint8Array): ScheduledJobs<TemplateJob> {
-    const rows = this.#options.tables.rows
-    const { isPacked, key, keepMs } = rows.optional.of(row)!
+  #jobsOf (slot: number, body: Uint8Array): ScheduledJobs<TemplateJob> {
+    const slots = this.#options.tables.slots
+    const { isPacked, key, keepMs } = slots.optional.of(slot)!
     if (isPacked === 1) return unpackJobs(body)
-    const { tube, priority, ttrMs } = rows.jobs!.get(row)
+    const { tube, priority, ttrMs } = slots.jobs!.get(slot)
     return { jobs: [{ tube, priority, delayMs: 0, ttrMs, body, key, keepMs }] }
   }
 }

@@ -11,8 +11,8 @@ import { describe } from './claims.ts'
 import { jobBytes } from './job-bodies.ts'
 import { noHistory } from './job-histories.ts'
 import { allTubesMax } from '../job-limits.ts'
-import type { JobParts } from '../job-parts.ts'
-import { findJob, isResultDropped, outcomeOf, StoredPolicy, wasDebounced } from '../job-rows.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
+import { findJob, isResultDropped, outcomeOf, StoredPolicy, wasDebounced } from '../job-slots.ts'
 import type { FindJob, JobState, ListTubes, SeenJob, TubeCounts, UseTubes } from '../messages.ts'
 import { earlierState, emptyReply } from '../messages.ts'
 import { limitsView } from '../limits/limits-view.ts'
@@ -39,7 +39,7 @@ const reservationsMax = 100_000
 const agesMax = 65_536
 const tubeAgesMax = 4096
 
-type Parts = JobParts<
+type Dependencies = JobDependencies<
   'replica' |
   'busy' |
   'access' |
@@ -53,7 +53,7 @@ type Parts = JobParts<
   'histories' |
   'progress'
 >
-export interface JobViewsOptions extends Parts {
+export interface JobViewsOptions extends Dependencies {
   readonly results: Results
   readonly statuses: Statuses
   readonly usableBytes: () => number
@@ -92,7 +92,7 @@ export class JobViews {
    */
   use ({ from, tubes: reported }: UseTubes, now: number): void {
     const known = this.#options.tables.tubes
-    let room = allTubesMax(this.#options.jobLimits, this.#options.tables.rows.jobs!.tubeCount) - known.count
+    let room = allTubesMax(this.#options.jobLimits, this.#options.tables.slots.jobs!.tubeCount) - known.count
     const tubes = reported.filter(([name]) => known.find(name) !== undefined || --room >= 0)
     this.#count(tubes, 1)
     this.#forget(from)
@@ -129,8 +129,8 @@ export class JobViews {
     // for that commit, so that the response does not reveal an uncommitted change.
     const state = request.kind === 'find-job' && request.id === 0 ? request.state : undefined
     const isInHeap = state === 'ready' || state === 'delayed' || state === 'buried'
-    const row = isInHeap ? tables.tubes.find(request.tube)?.lastPicked(state) ?? -1 : -1
-    if (busy.has(row)) busy.wait(row, read)
+    const slot = isInHeap ? tables.tubes.find(request.tube)?.lastPicked(state) ?? -1 : -1
+    if (busy.has(slot)) busy.wait(slot, read)
     else read()
   }
 
@@ -155,12 +155,12 @@ export class JobViews {
   #find (request: FindJob, now: number, dateMs: number, out: Outbox): void {
     const { id, withBody, search } = request
     const { tables, bodies, histories, responses } = this.#options
-    const { rows } = tables
+    const { slots } = tables
     const { found, ...next } = this.#select(request)
     if (found.length === 0) return responses.succeed(request, { jobs: [], ...next }, out)
-    const isLarge = rows.bodyBytes(found[0]!) > foundBytesMax
+    const isLarge = slots.bodyBytes(found[0]!) > foundBytesMax
     // Replies are copied on their way, and pile up before a slow thread although their requests have timed out.
-    if (isLarge && (withBody ? 3 : 1) * rows.bodyBytes(found[0]!) > this.#options.usableBytes()) {
+    if (isLarge && (withBody ? 3 : 1) * slots.bodyBytes(found[0]!) > this.#options.usableBytes()) {
       return responses.reject(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
     }
     if (isLarge && this.#isReadingLarge) {
@@ -169,13 +169,13 @@ export class JobViews {
       return
     }
     if (isLarge) this.#isReadingLarge = true
-    const stack = id === 0 ? '' : rows.optional.text(found[0]!, 'stack')
-    const jobs = found.map(row => ({
-      ...this.#describe(row, now, dateMs),
-      ...request.withOwnId === true && { ownId: rows.jobs!.idempotencyKey(row) },
-      dueMs: rows.due(row)
+    const stack = id === 0 ? '' : slots.optional.text(found[0]!, 'stack')
+    const jobs = found.map(slot => ({
+      ...this.#describe(slot, now, dateMs),
+      ...request.withOwnId === true && { ownId: slots.jobs!.idempotencyKey(slot) },
+      dueMs: slots.due(slot)
     }))
-    const segments = found.map(row => rows.place(row).segment)
+    const segments = found.map(slot => slots.place(slot).segment)
     this.#readings++
     // Read the bodies even if the client did not ask for them, because they hold the jobs' creation times.
     bodies.read(found, tables.store, out, read => {
@@ -183,8 +183,8 @@ export class JobViews {
       if (isLarge) this.#resumeWaiting(out)
       const isRead = found.every((_, index) => read[index] !== undefined)
       // A file may have been deleted because its jobs have ended or were relocated meanwhile.
-      const hasLeft = (row: number, index: number): boolean =>
-        rows.find(jobs[index]!.id) !== row || rows.place(row).segment !== segments[index]
+      const hasLeft = (slot: number, index: number): boolean =>
+        slots.find(jobs[index]!.id) !== slot || slots.place(slot).segment !== segments[index]
       if (!isRead && found.some(hasLeft)) return this.#find(request, now, dateMs, out)
       const seen = (isRead ? jobs : []).map(({ dueMs, lastError, progress, trace, ...job }, index) => {
         const whole = read[index]!
@@ -209,55 +209,55 @@ export class JobViews {
   #select (request: FindJob): Selection {
     const { id, tube, state, limit, withBody, ownId, search } = request
     const { replica, tables, access, results, statuses } = this.#options
-    const rows = tables.rows
+    const slots = tables.slots
     if (id !== 0 || ownId !== undefined) {
-      const row = id === 0 ? rows.jobs!.findByKey(tube, ownId!) : findJob(rows, id)
-      const isShown = row !== -1 && !results.isExpired(row) && !tables.debounces.isReplaced(row) &&
-        access.allows(request, 'jobFind', withBody ? Operation.Read : Operation.Describe, rows.jobs!.tube(row))
-      return { found: isShown ? [row] : [] }
+      const slot = id === 0 ? slots.jobs!.findByKey(tube, ownId!) : findJob(slots, id)
+      const isShown = slot !== -1 && !results.isExpired(slot) && !tables.debounces.isReplaced(slot) &&
+        access.allows(request, 'jobFind', withBody ? Operation.Read : Operation.Describe, slots.jobs!.tube(slot))
+      return { found: isShown ? [slot] : [] }
     }
     if (search === undefined || tables.tubes.find(tube) === undefined) return { found: this.#first(tube, state, limit) }
-    return searchStep(rows, replica.term, search.cursor, row => {
-      if (rows.jobs!.tube(row) !== tube) return false
-      const actual = statuses.stateOf(row)
+    return searchStep(slots, replica.term, search.cursor, slot => {
+      if (slots.jobs!.tube(slot) !== tube) return false
+      const actual = statuses.stateOf(slot)
       return actual !== 'done' && (search.inAnyState || state === actual || state === earlierState(actual))
     })
   }
 
   /** Returns a tube's jobs in the given state, starting with the next in line, until one response is full. */
   #first (name: string, state: JobState, limit: number): number[] {
-    const { rows } = this.#options.tables
+    const { slots } = this.#options.tables
     const tube = this.#options.tables.tubes.find(name)
     const found: number[] = []
     if (tube === undefined) return found
     let bytes = 0
-    for (const row of state === 'reserved' ? this.#reservedIn(name) : tube[state].inOrder()) {
-      bytes += rows.bodyBytes(row)
+    for (const slot of state === 'reserved' ? this.#reservedIn(name) : tube[state].inOrder()) {
+      bytes += slots.bodyBytes(slot)
       if (found.length > 0 && bytes > foundBytesMax) break
-      found.push(row)
+      found.push(slot)
       if (found.length >= Math.min(limit, foundMax)) break
     }
     return found
   }
 
   *#reservedIn (tube: string): Generator<number> {
-    const jobs = this.#options.tables.rows.jobs!
+    const jobs = this.#options.tables.slots.jobs!
     let left = reservationsMax
-    for (const { row } of this.#options.reservations.inOrder()) {
-      if (jobs.tube(row) === tube) yield row
+    for (const { slot } of this.#options.reservations.inOrder()) {
+      if (jobs.tube(slot) === tube) yield slot
       if (--left === 0) return
     }
   }
 
-  #describe (row: number, now: number, dateMs: number): Omit<SeenJob, 'createdMs' | 'body'> {
+  #describe (slot: number, now: number, dateMs: number): Omit<SeenJob, 'createdMs' | 'body'> {
     const { tables, reservations, histories, progress, statuses } = this.#options
-    const { rows } = tables
-    const job = describe(row, tables.store)
-    const state = statuses.stateOf(row)
+    const { slots } = tables
+    const job = describe(slot, tables.store)
+    const state = statuses.stateOf(slot)
     const leftMs = state === 'delayed' || state === 'done'
-      ? rows.due(row) - dateMs
+      ? slots.due(slot) - dateMs
       : state === 'reserved'
-      ? (reservations.of(row)?.rank ?? now) - now
+      ? (reservations.of(slot)?.rank ?? now) - now
       : 0
     const { earlierAttempts, ...history } = histories.find(job.id) ?? noHistory
     return {
@@ -266,38 +266,38 @@ export class JobViews {
       state,
       remainingMs: Math.max(0, leftMs),
       ...history,
-      ...this.#optionsOf(row),
-      ...state === 'delayed' && rows.optional.number(row, 'holdsKey') === 1 && { holdsKey: true },
-      lastError: statuses.lastErrorOf(row),
-      progress: progress.of(row)
+      ...this.#optionsOf(slot),
+      ...state === 'delayed' && slots.optional.number(slot, 'holdsKey') === 1 && { holdsKey: true },
+      lastError: statuses.lastErrorOf(slot),
+      progress: progress.of(slot)
     }
   }
 
   /** Describes the job's optional fields: retention, debounce id, parent and children, and outcome. */
-  #optionsOf (row: number): Partial<SeenJob> {
-    const rows = this.#options.tables.rows
+  #optionsOf (slot: number): Partial<SeenJob> {
+    const slots = this.#options.tables.slots
     const flows = this.#options.tables.flows
-    const { keepMs, keepFailedMs, debounceId, parent, onChildFailure } = rows.optional.of(row) ?? {}
-    const outcome = outcomeOf(rows, row)
+    const { keepMs, keepFailedMs, debounceId, parent, onChildFailure } = slots.optional.of(slot) ?? {}
+    const outcome = outcomeOf(slots, slot)
     return {
       ...keepMs !== undefined && { keepMs },
       ...keepFailedMs !== undefined && { keepFailedMs },
       ...debounceId !== undefined && { debounceId },
-      ...wasDebounced(rows, row) && { wasDebounced: true },
+      ...wasDebounced(slots, slot) && { wasDebounced: true },
       ...parent !== undefined && { parent },
       ...onChildFailure !== undefined && {
         onChildFailure: onChildFailure === StoredPolicy.run ? 'run' : 'fail',
-        children: flows.children(row).length,
-        unfinishedChildren: flows.unfinishedChildren(row)
+        children: flows.children(slot).length,
+        unfinishedChildren: flows.unfinishedChildren(slot)
       },
-      ...outcome !== undefined && { outcome, resultDropped: isResultDropped(rows, row) }
+      ...outcome !== undefined && { outcome, resultDropped: isResultDropped(slots, slot) }
     }
   }
 
   #countsOf (tube: Tube, ages: number, isAlone: boolean, dateMs: number): TubeCounts {
     const { tables, featureLevel } = this.#options
     const { name, counts, waiting, using, watching, totals, pause } = tube
-    const pauseEndMs = pause === -1 ? 0 : tables.rows.due(pause)
+    const pauseEndMs = pause === -1 ? 0 : tables.slots.due(pause)
     const pauseLeftMs = pauseEndMs === never ? endlessPauseMs : Math.max(0, pauseEndMs - dateMs)
     return {
       name,

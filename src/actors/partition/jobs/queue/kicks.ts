@@ -1,8 +1,8 @@
 /** Kicks (makes ready) a tube's buried or delayed jobs. There may be millions, so each event loop turn does a batch. */
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { JobChanges } from './job-changes.ts'
-import type { JobParts } from '../job-parts.ts'
-import { wasDebounced } from '../job-rows.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
+import { wasDebounced } from '../job-slots.ts'
 import type { KickJobs } from '../messages.ts'
 import type { Placement } from './placement.ts'
 
@@ -16,7 +16,7 @@ interface Kick {
   readonly from: 'buried' | 'delayed'
 }
 
-export interface KicksOptions extends JobParts<'replica' | 'busy' | 'tables' | 'responses' | 'onDebouncedKick'> {
+export interface KicksOptions extends JobDependencies<'replica' | 'busy' | 'tables' | 'responses' | 'onDebouncedKick'> {
   readonly changes: JobChanges
   readonly placement: Placement
 }
@@ -34,9 +34,9 @@ export class Kicks {
     const tube = tables.tubes.find(request.tube)
     // A kick applies to delayed jobs only if the tube has no buried job. So if the last buried job has an uncommitted
     // change, wait for that change before choosing which kind to kick.
-    const row = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
+    const slot = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
     const from = tube?.counts.buried === 0 && request.buriedOnly !== true ? 'delayed' : 'buried'
-    if (busy.has(row)) busy.wait(row, () => this.handle(request, out))
+    if (busy.has(slot)) busy.wait(slot, () => this.handle(request, out))
     else this.#kick({ request, count: 0, debounced: 0, from }, out)
   }
 
@@ -47,22 +47,22 @@ export class Kicks {
     const heap = tables.tubes.find(request.tube)?.[kick.from]
     if (kick.count === 0 && !replica.canAppend) return responses.fail(request, out)
     let open = 0
-    let busyRow = -1
-    for (let row = heap?.first ?? -1; row !== -1 && open < wanted && replica.canAppend; row = heap!.first) {
-      if (busy.has(row)) {
-        placement.setAside(row)
-        busyRow = row
+    let busySlot = -1
+    for (let slot = heap?.first ?? -1; slot !== -1 && open < wanted && replica.canAppend; slot = heap!.first) {
+      if (busy.has(slot)) {
+        placement.setAside(slot)
+        busySlot = slot
         continue
       }
       open++
-      if (wasDebounced(tables.rows, row)) kick.debounced++
-      changes.kick(row, () => {
+      if (wasDebounced(tables.slots, slot)) kick.debounced++
+      changes.kick(slot, () => {
         kick.count++
         if (--open === 0) this.#kick(kick, out)
       })
     }
     if (open > 0) return out.turnEnd()
-    if (busyRow !== -1) return busy.wait(busyRow, () => this.#kick(kick, out))
+    if (busySlot !== -1) return busy.wait(busySlot, () => this.#kick(kick, out))
     const { count, debounced } = kick
     if (debounced > 0) this.#options.onDebouncedKick(request.tube, debounced)
     responses.confirm(out, () => responses.succeed(request, { count, ...debounced > 0 && { debounced } }, out))

@@ -9,21 +9,21 @@ import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../../base/ids.ts'
 import type { Columns } from '../../../../storage/pending/entries.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { putBytesMax } from './job-entries.ts'
 import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
-import type { JobParts } from '../job-parts.ts'
-import { atOnce, optionalColumnsOf, StoredOutcome } from '../job-rows.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
+import { atOnce, optionalColumnsOf, StoredOutcome } from '../job-slots.ts'
 import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messages.ts'
 import { type Receipts, wasDone } from './receipts.ts'
 import type { FlowCancels } from '../flows/flow-cancels.ts'
 import type { Results } from '../flows/results.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../../common/state-memory.ts'
 import { countByTube, JobAdmission, type JobsByTube } from './job-admission.ts'
-import type { NoteLimit } from '../../../../runtime/metrics/shared-limits.ts'
+import type { ReportLimit } from '../../../../runtime/metrics/shared-limits.ts'
 import type { Due } from '../../../../storage/pending/deadlines.ts'
-import { beganInDoubt } from '../../pending/doubted-delays.ts'
+import { beganDuringJump } from '../../pending/jump-delays.ts'
 
 /** The approximate size of a job in the log, not counting its body, tube name and idempotency key. */
 const entryBytes = 64
@@ -59,11 +59,13 @@ interface PutInFlight extends Put {
   readonly keys: readonly string[]
 }
 
-type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries' | 'bodies'>
-export interface NewJobsOptions extends Parts {
+type Dependencies = JobDependencies<
+  'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries' | 'bodies'
+>
+export interface NewJobsOptions extends Dependencies {
   /** The partition's state, which every replica derives from the log. `highestJob` is the highest job id so far. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
-  readonly limits: () => { readonly pendingRowsMax: number }
+  readonly limits: () => { readonly pendingMax: number }
   readonly stateMemory?: ReplicaMemory | undefined
   readonly results: Results
   readonly flowCancels: FlowCancels
@@ -105,7 +107,7 @@ export class NewJobs {
    */
   put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
     const { replica, tables, entries, responses, state, respond, receipts } = this.#options
-    const { rows } = tables
+    const { slots } = tables
     const bytes = jobs.reduce((sum, job) => sum + job.body.length + debounceBytes(job), 0)
     if (bytes > putBytesMax) return responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
     const newTubes = this.#newTubesOf(jobs)
@@ -135,7 +137,7 @@ export class NewJobs {
         this.put(request, hasSpace, dateMs, out, own)
       })
     }
-    if (this.#hasDoubtedKey(jobs)) {
+    if (this.#isKeyFreedByJump(jobs)) {
       // The client repeats the put. Held here, it would stall the other requests on its connection for a minute.
       const text = "the broker's clock has jumped, so an idempotency key may have expired; try again in a minute"
       return responses.reject(request, ErrorCode.LEADER_NOT_AVAILABLE, out, text)
@@ -145,7 +147,7 @@ export class NewJobs {
     if (refusal !== undefined) return responses.reject(request, refusal.errorCode, out, refusal.text)
     // A put of duplicates gets here even if the log accepts no appends. It then adds nothing to the batch.
     if (entries.isFull(allBytes) && replica.canAppend) this.flush(dateMs, out)
-    const numbers = numberJobs(jobs, rows, state.highestJob)
+    const numbers = numberJobs(jobs, slots, state.highestJob)
     const { ids, known, keys } = numbers
     const newJobs = this.#write(jobs, numbers, request.retry, dateMs)
     for (const key of keys) this.#waiting.set(key, [])
@@ -181,7 +183,7 @@ export class NewJobs {
       }
       entries.put(
         id,
-        { due, state: RowState.job, priority, attempts: 0, token: 0, idempotencyKey: ownId, ttrMs, tube, optional },
+        { due, state: SlotState.job, priority, attempts: 0, token: 0, idempotencyKey: ownId, ttrMs, tube, optional },
         body,
         dateMs
       )
@@ -199,14 +201,14 @@ export class NewJobs {
     if (keepMs === undefined) return
     const done = {
       ...this.#options.time.after(keepMs, { keepMs, outcome: StoredOutcome.cancelled }),
-      state: RowState.done
+      state: SlotState.done
     }
     entries.put(id, { ...done, priority, attempts: 0, token: 0, idempotencyKey: '', ttrMs, tube }, noBody, dateMs)
   }
 
   #storesTrace (bytesLeft: number): boolean {
     const { tables, jobLimits } = this.#options
-    return bytesLeft >= 0 && tables.rows.optional.textMemory('trace') < jobLimits.tracesBytesMax
+    return bytesLeft >= 0 && tables.slots.optional.textMemory('trace') < jobLimits.tracesBytesMax
   }
 
   /** Explains why there is no capacity for the jobs' fairness keys or debounce ids, or returns undefined. */
@@ -226,7 +228,7 @@ export class NewJobs {
   }
 
   #exists ({ tube, ownId }: NewJob): boolean {
-    return ownId !== '' && this.#options.tables.rows.jobs!.findByKey(tube, ownId) !== -1
+    return ownId !== '' && this.#options.tables.slots.jobs!.findByKey(tube, ownId) !== -1
   }
 
   /** Whether a schedule may put one more job. It assumes that the job's tube and fairness key already exist. */
@@ -253,7 +255,7 @@ export class NewJobs {
    */
   admit (tube: string, idempotencyKey: string, count: number): (() => void) | undefined {
     const key = scopedKey(tube, idempotencyKey)
-    if (this.#waiting.has(key) || this.#options.tables.rows.jobs!.findByKey(tube, idempotencyKey) !== -1) {
+    if (this.#waiting.has(key) || this.#options.tables.slots.jobs!.findByKey(tube, idempotencyKey) !== -1) {
       return undefined
     }
     const waiting: Array<() => void> = []
@@ -268,7 +270,7 @@ export class NewJobs {
 
   /** Counts the tubes that the jobs would create. A tube counts repeatedly if its jobs are not adjacent. */
   #newTubesOf (jobs: readonly NewJob[]): number {
-    const table = this.#options.tables.rows.jobs!
+    const table = this.#options.tables.slots.jobs!
     let count = 0
     for (let i = 0; i < jobs.length; i++) {
       const { tube } = jobs[i]!
@@ -288,27 +290,27 @@ export class NewJobs {
     return keys?.size ?? 0
   }
 
-  measureLimits (note: NoteLimit): void {
-    const { tables: { rows, tubes, debounces }, limits, jobLimits } = this.#options
+  measureLimits (report: ReportLimit): void {
+    const { tables: { slots, tubes, debounces }, limits, jobLimits } = this.#options
     const byJobs = () => tubes.all.map(tube => [tube.name, tube.unfinishedCount] as const)
-    note('jobs', this.#limitedCount, limits().pendingRowsMax, byJobs)
-    note('tubes', rows.jobs!.tubeCount, jobLimits.tubesMax, () => tubes.all.map(({ name }) => [name, 1] as const))
-    note('job_key_bytes', rows.jobs!.idempotencyKeysBytes, jobLimits.idempotencyKeysBytesMax)
-    note('fairness_keys', tubes.keyCount, jobLimits.keysMax)
-    note('debounce_ids', debounces.count, jobLimits.debounceIdsMax)
-    note('paused_tubes', rows.countIn(RowState.pause), jobLimits.pausedTubesMax)
+    report('jobs', this.#limitedCount, limits().pendingMax, byJobs)
+    report('tubes', slots.jobs!.tubeCount, jobLimits.tubesMax, () => tubes.all.map(({ name }) => [name, 1] as const))
+    report('job_key_bytes', slots.jobs!.idempotencyKeysBytes, jobLimits.idempotencyKeysBytesMax)
+    report('fairness_keys', tubes.keyCount, jobLimits.keysMax)
+    report('debounce_ids', debounces.count, jobLimits.debounceIdsMax)
+    report('paused_tubes', slots.countIn(SlotState.pause), jobLimits.pausedTubesMax)
   }
 
-  /** The rows that count against the limit on jobs. */
+  /** The slots that count against the limit on jobs. */
   get #limitedCount (): number {
-    const { tables: { rows }, results } = this.#options
-    return rows.count - rows.countIn(RowState.receipt) - this.scheduleReceipts - results.expiringCount + this.#count
+    const { tables: { slots }, results } = this.#options
+    return slots.count - slots.countIn(SlotState.receipt) - this.scheduleReceipts - results.expiringCount + this.#count
   }
 
   #limitError (jobs: readonly NewJob[], newTubes: number): number {
     const { tables, limits, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
-    const { tubeCount, idempotencyKeysBytes } = tables.rows.jobs!
-    const isFull = this.#limitedCount + jobs.length > limits().pendingRowsMax ||
+    const { tubeCount, idempotencyKeysBytes } = tables.slots.jobs!
+    const isFull = this.#limitedCount + jobs.length > limits().pendingMax ||
       (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) ||
       (idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== ''))
     if (isFull) return ErrorCode.POLICY_VIOLATION
@@ -349,34 +351,34 @@ export class NewJobs {
           waiting.push(again)
         }
       }
-      const row = tables.rows.jobs!.findByKey(tube, ownId)
-      if (row === -1) continue
+      const slot = tables.slots.jobs!.findByKey(tube, ownId)
+      if (slot === -1) continue
       // The loop goes on, so that one commit frees all expired keys of the put.
-      const changing = busy.has(row) ? row : this.#freeKey(row, out)
+      const changing = busy.has(slot) ? slot : this.#freeKey(slot, out)
       awaited ??= changing
     }
     return awaited === undefined ? undefined : again => busy.wait(awaited, again)
   }
 
   /** Whether an idempotency key that is still taken would be free by a date that jobs do not follow yet. */
-  #hasDoubtedKey (jobs: readonly NewJob[]): boolean {
-    const { tables: { rows }, time, results, flowCancels } = this.#options
-    const latestMs: number = time.doubt?.latestMs ?? time.dueMs
+  #isKeyFreedByJump (jobs: readonly NewJob[]): boolean {
+    const { tables: { slots }, time, results, flowCancels } = this.#options
+    const latestMs: number = time.jump?.latestMs ?? time.dueMs
     return latestMs > time.dateMs && jobs.some(({ tube, ownId }) => {
-      const row = ownId === '' ? -1 : rows.jobs!.findByKey(tube, ownId)
-      if (row === -1) return false
-      const expired = results.isOver(row, latestMs) ? row : flowCancels.findOver(row, latestMs)
-      return expired !== undefined && !beganInDoubt(rows, expired)
+      const slot = ownId === '' ? -1 : slots.jobs!.findByKey(tube, ownId)
+      if (slot === -1) return false
+      const expired = results.isOver(slot, latestMs) ? slot : flowCancels.findOver(slot, latestMs)
+      return expired !== undefined && !beganDuringJump(slots, expired)
     })
   }
 
   /** Ends a job that has expired, so that its idempotency key can be reused. Returns the job to wait for, if any. */
-  #freeKey (row: number, out: Outbox): number | undefined {
+  #freeKey (slot: number, out: Outbox): number | undefined {
     const { results, flowCancels } = this.#options
-    if (!results.isOver(row)) return flowCancels.cancelIfOver(row, out)
-    results.remove(row)
+    if (!results.isOver(slot)) return flowCancels.cancelIfOver(slot, out)
+    results.remove(slot)
     out.turnEnd()
-    return row
+    return slot
   }
 
   /** Appends the new jobs to the log. It is called at the end of the event loop turn, or when the batch is full. */

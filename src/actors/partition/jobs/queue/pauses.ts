@@ -1,8 +1,8 @@
 /** Pauses tubes. A pause is stored and replicated like a job, and each request is answered once its change commits. */
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
-import type { JobParts } from '../job-parts.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
 import type { PauseTube } from '../messages.ts'
 import type { NewJobs } from './new-jobs.ts'
 import type { Receipts } from './receipts.ts'
@@ -14,8 +14,8 @@ const firstId = 2 ** 52
 /** The due time of a pause without end. */
 export const never = fixedDeadline(2 ** 52)
 
-type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries'>
-export interface PausesOptions extends Parts {
+type Dependencies = JobDependencies<'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries'>
+export interface PausesOptions extends Dependencies {
   readonly newJobs: NewJobs
   readonly receipts: Receipts
 }
@@ -39,18 +39,18 @@ export class Pauses {
       waiting.push(request)
       return
     }
-    const row = tables.tubes.find(name)?.pause ?? (isEndless ? -1 : undefined)
-    if (row === undefined) return responses.done(request, false, out)
-    if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
+    const slot = tables.tubes.find(name)?.pause ?? (isEndless ? -1 : undefined)
+    if (slot === undefined) return responses.done(request, false, out)
+    if (busy.has(slot)) return busy.wait(slot, () => this.handle(request, out))
     if (!replica.canAppend) return responses.fail(request, out)
     const committed = (): void => this.#respond(request, out)
     // The tube is not paused, so there is nothing to write. Confirm leadership before replying, because a newer leader
     // may have paused the tube.
-    if (row === -1 && pauseMs <= 0) return responses.confirm(out, committed)
+    if (slot === -1 && pauseMs <= 0) return responses.confirm(out, committed)
     const end = isEndless ? { due: never } : time.after(pauseMs)
-    if (row === -1) this.#create(request, end, out)
-    else if (pauseMs > 0) receipts.cover(request, () => entries.change(row, end, committed))
-    else receipts.cover(request, () => entries.end(row, 0, committed))
+    if (slot === -1) this.#create(request, end, out)
+    else if (pauseMs > 0) receipts.cover(request, () => entries.change(slot, end, committed))
+    else receipts.cover(request, () => entries.end(slot, 0, committed))
     out.turnEnd()
   }
 
@@ -75,7 +75,7 @@ export class Pauses {
   endIfDue (tube: Tube): void {
     const { busy, tables, entries, time } = this.#options
     const { pause } = tube
-    if (pause === -1 || tables.rows.due(pause) > time.dateMs) return
+    if (pause === -1 || tables.slots.due(pause) > time.dateMs) return
     if (busy.has(pause)) busy.wait(pause, () => tables.tubes.time(tube))
     else entries.end(pause, 0, () => {})
   }
@@ -86,11 +86,11 @@ export class Pauses {
 
   #create (request: PauseTube, end: Due, out: Outbox): void {
     const { tables, newJobs, responses, time, jobLimits: { pausedTubesMax } } = this.#options
-    if (end.due === never && tables.rows.countIn(RowState.pause) + this.#waiting.size >= pausedTubesMax) {
+    if (end.due === never && tables.slots.countIn(SlotState.pause) + this.#waiting.size >= pausedTubesMax) {
       const text = `at most ${pausedTubesMax} tubes may be paused: resume those that are no longer used`
       return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
     }
-    newJobs.putSetting(this.#nextId++, request, { state: RowState.pause, ...end }, time.dateMs)
+    newJobs.putSetting(this.#nextId++, request, { state: SlotState.pause, ...end }, time.dateMs)
     this.#waiting.set(request.tube, [])
   }
 

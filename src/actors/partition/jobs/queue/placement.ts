@@ -1,17 +1,17 @@
 /**
- * Keeps the leader's in-memory indexes (tubes, reservations, flows) consistent with the job store. A *row* is one
+ * Keeps the leader's in-memory indexes (tubes, reservations, flows) consistent with the job store. A *slot* holds one
  * stored record, usually a job, and to *place* it is to index it by its state. A record is placed whenever it changes,
  * and a new leader places all records.
  */
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { Cancellations } from '../flows/cancellations.ts'
 import type { Claims } from './claims.ts'
 import type { FlowCancels } from '../flows/flow-cancels.ts'
 import type { InheritedReservations } from './inherited-reservations.ts'
-import type { JobParts } from '../job-parts.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
 import type { JobViews } from './job-views.ts'
-import type { LimitRows } from '../limits/limit-rows.ts'
+import type { LimitSlots } from '../limits/limit-slots.ts'
 import type { Pauses } from './pauses.ts'
 import type { Receipts } from './receipts.ts'
 import type { Results } from '../flows/results.ts'
@@ -19,10 +19,10 @@ import type { Tube } from './tubes.ts'
 import type { Waiters } from '../flows/waiters.ts'
 
 /** The most jobs and other records that a new leader indexes per event loop turn. A job in a flow takes about 1 µs. */
-const rowsPerTurn = 16_384
+const slotsPerTurn = 16_384
 
-type Parts = JobParts<'busy' | 'tables' | 'time' | 'deadlineOf' | 'reservations' | 'progress'>
-export interface PlacementOptions extends Parts {
+type Dependencies = JobDependencies<'busy' | 'tables' | 'time' | 'deadlineOf' | 'reservations' | 'progress'>
+export interface PlacementOptions extends Dependencies {
   readonly inherited: InheritedReservations
   readonly claims: Claims
   readonly views: JobViews
@@ -32,7 +32,7 @@ export interface PlacementOptions extends Parts {
   readonly cancellations: Cancellations
   readonly flowCancels: FlowCancels
   readonly receipts: Receipts
-  readonly limitRows: LimitRows
+  readonly limitSlots: LimitSlots
 }
 
 export class Placement {
@@ -58,11 +58,11 @@ export class Placement {
 
   /** Indexes the next batch of stored records after an election. Repeat until {@link isComplete} is true. */
   step (out: Outbox): void {
-    const rows = this.#options.tables.rows
-    const end = Math.min(rows.end, this.#placedEnd + rowsPerTurn)
-    for (let row = this.#placedEnd; row < end; row++) if (rows.state(row) !== 0) this.place(row, out)
+    const slots = this.#options.tables.slots
+    const end = Math.min(slots.end, this.#placedEnd + slotsPerTurn)
+    for (let slot = this.#placedEnd; slot < end; slot++) if (slots.state(slot) !== 0) this.place(slot, out)
     this.#placedEnd = end
-    this.#isComplete = end === rows.end
+    this.#isComplete = end === slots.end
   }
 
   stop (): void {
@@ -71,130 +71,132 @@ export class Placement {
   }
 
   /** Indexes a new or changed record. This runs before any request that was waiting for the change resumes. */
-  set (row: number, out: Outbox): void {
+  set (slot: number, out: Outbox): void {
     // Skip a record that the new leader's initial scan has not reached. The scan will index it later.
-    if (!this.#isComplete && row >= this.#placedEnd) return
-    const isNew = this.#options.tables.tubes.isNew(row)
-    const tube = this.place(row, out)
+    if (!this.#isComplete && slot >= this.#placedEnd) return
+    const isNew = this.#options.tables.tubes.isNew(slot)
+    const tube = this.place(slot, out)
     if (isNew && tube !== undefined) tube.totals.put++
   }
 
   /** Indexes a stored record according to its state. If the record is an unfinished job, returns the job's tube. */
-  place (row: number, out: Outbox): Tube | undefined {
+  place (slot: number, out: Outbox): Tube | undefined {
     const { reservations, progress, tables, claims, pauses, results, cancellations, time, deadlineOf } = this.#options
-    const rows = tables.rows
-    const state = rows.state(row)
+    const slots = tables.slots
+    const state = slots.state(slot)
     this.#out = out
-    if (state !== RowState.reserved) {
-      reservations.end(row)
-      progress.delete(row)
+    if (state !== SlotState.reserved) {
+      reservations.end(slot)
+      progress.delete(slot)
     }
     switch (state) {
-      case RowState.job: {
-        const tube = this.#placeJob(row)
-        cancellations.placed(row)
+      case SlotState.job: {
+        const tube = this.#placeJob(slot)
+        cancellations.placed(slot)
         claims.markReady(tube, out)
         return tube
       }
-      case RowState.reserved:
+      case SlotState.reserved:
         reservations.set(
-          row,
-          rows.id(row),
-          rows.jobs!.token(row),
-          deadlineOf(row) - this.#options.inherited.usedMs(row)
+          slot,
+          slots.id(slot),
+          slots.jobs!.token(slot),
+          deadlineOf(slot) - this.#options.inherited.usedMs(slot)
         )
-        if (!this.#isComplete) this.#options.inherited.add(reservations.of(row)!)
-        return this.#placeJob(row)
-      case RowState.buried: {
-        const tube = this.#placeJob(row)
-        cancellations.placed(row)
+        if (!this.#isComplete) this.#options.inherited.add(reservations.of(slot)!)
+        return this.#placeJob(slot)
+      case SlotState.buried: {
+        const tube = this.#placeJob(slot)
+        cancellations.placed(slot)
         return tube
       }
-      case RowState.done:
-        this.#placeJob(row)
-        results.place(row)
+      case SlotState.done:
+        this.#placeJob(slot)
+        results.place(slot)
         return undefined
-      case RowState.limits:
-        this.#options.limitRows.place(row, !this.#isComplete, out)
+      case SlotState.limits:
+        this.#options.limitSlots.place(slot, !this.#isComplete, out)
         return undefined
-      case RowState.receipt:
-        this.#options.receipts.place(row)
+      case SlotState.receipt:
+        this.#options.receipts.place(slot)
         return undefined
-      case RowState.pause:
-        tables.tubes.put(row, time.dateMs)
-        pauses.seen(rows.id(row))
+      case SlotState.pause:
+        tables.tubes.put(slot, time.dateMs)
+        pauses.seen(slots.id(slot))
         return undefined
       // Schedules are indexed by the scheduler, so there is nothing to do here.
-      case RowState.schedule:
+      case SlotState.schedule:
         return undefined
-      // A job queue never has rows in these states.
+      // A job queue never has slots in these states.
       case 0:
-      case RowState.waiting:
-      case RowState.prepared:
-      case RowState.inDoubt:
-      case RowState.open:
-      case RowState.held:
-      case RowState.signal:
+      case SlotState.waiting:
+      case SlotState.prepared:
+      case SlotState.inDoubt:
+      case SlotState.open:
+      case SlotState.held:
+      case SlotState.signal:
         return undefined
       default:
         return state satisfies never
     }
   }
 
-  #placeJob (row: number): Tube {
+  #placeJob (slot: number): Tube {
     const { tables, flowCancels, waiters, time } = this.#options
-    tables.flows.update(row)
-    tables.debounces.update(row)
-    flowCancels.placed(row)
-    waiters.placed(row)
-    return tables.tubes.put(row, time.dateMs)
+    tables.flows.update(slot)
+    tables.debounces.update(slot)
+    flowCancels.placed(slot)
+    waiters.placed(slot)
+    return tables.tubes.put(slot, time.dateMs)
   }
 
   /** Re-indexes a job that has not changed itself, because a job that it depends on has changed. */
-  refresh (row: number): void {
+  refresh (slot: number): void {
     const { tables, busy, results, time } = this.#options
-    if (tables.rows.state(row) === RowState.done) return results.place(row)
-    if (busy.has(row)) {
+    if (tables.slots.state(slot) === SlotState.done) return results.place(slot)
+    if (busy.has(slot)) {
       // The job has a write in flight. Update its tube's counts anyway, or the job would still show as blocked after
       // its children have finished.
-      if (tables.rows.state(row) === RowState.job && tables.tubes.isHeldBack(row)) tables.tubes.put(row, time.dateMs)
-      this.setAside(row)
+      if (tables.slots.state(slot) === SlotState.job && tables.tubes.isHeldBack(slot)) {
+        tables.tubes.put(slot, time.dateMs)
+      }
+      this.setAside(slot)
     } else {
-      this.place(row, this.#out)
+      this.place(slot, this.#out)
     }
   }
 
-  /** Called after {@link set} if a row's due time was corrected. */
-  corrected (row: number): void {
-    this.#options.results.reorder(row)
+  /** Called after {@link set} if a slot's due time was corrected. */
+  corrected (slot: number): void {
+    this.#options.results.reorder(slot)
   }
 
   /** Keeps a job from being picked while a change to it is being committed, and re-indexes it afterwards. */
-  setAside (row: number): void {
+  setAside (slot: number): void {
     const { tables, busy } = this.#options
-    tables.tubes.pick(row)
-    busy.wait(row, (outcome, out) => {
+    tables.tubes.pick(slot)
+    busy.wait(slot, (outcome, out) => {
       if (outcome !== undefined) return
       // Another operation that waited for this job may have resumed first and begun a new write. If so, wait again.
-      if (busy.has(row)) this.setAside(row)
-      else this.place(row, out)
+      if (busy.has(slot)) this.setAside(slot)
+      else this.place(slot, out)
     })
   }
 
-  /** Removes a row from the in-memory indexes after the store has deleted it. */
-  ended (row: number, id: number, out: Outbox): void {
+  /** Removes a slot from the in-memory indexes after the store has deleted it. */
+  ended (slot: number, id: number, out: Outbox): void {
     const { reservations, progress, claims, tables, flowCancels, results } = this.#options
     const tubes = tables.tubes
     this.#out = out
-    reservations.end(row)
-    progress.delete(row)
-    results.end(row)
-    tables.flows.end(row)
+    reservations.end(slot)
+    progress.delete(slot)
+    results.end(slot)
+    tables.flows.end(slot)
     tables.debounces.end(id)
-    flowCancels.expiring.delete(row)
-    const tube = tubes.end(row)
-    if (tube === undefined) return this.#options.limitRows.ended(id, out)
-    if (tube.pause === row) {
+    flowCancels.expiring.delete(slot)
+    const tube = tubes.end(slot)
+    if (tube === undefined) return this.#options.limitSlots.ended(id, out)
+    if (tube.pause === slot) {
       tube.pause = -1
       tube.pauseMs = 0
       tubes.time(tube)
@@ -204,14 +206,14 @@ export class Placement {
   }
 
   /** Whether the store may move this record to free memory. That is safe if nothing but a heap holds its position. */
-  canMove (row: number): boolean {
+  canMove (slot: number): boolean {
     if (!this.#isComplete) return this.#placedEnd === 0
-    const state = this.#options.tables.rows.state(row)
-    if (state === RowState.limits || state === RowState.schedule || state === RowState.receipt) return true
-    return this.#options.tables.tubes.isInOrder(row) && !this.#options.views.isReading
+    const state = this.#options.tables.slots.state(slot)
+    if (state === SlotState.limits || state === SlotState.schedule || state === SlotState.receipt) return true
+    return this.#options.tables.tubes.isInOrder(slot) && !this.#options.views.isReading
   }
 
-  /** Called when the store has moved a row to another number. `from` is now free. */
+  /** Called when the store has moved a slot to another number. `from` is now free. */
   moved (from: number, to: number): void {
     if (!this.#isComplete) return
     const { tables, results, flowCancels, receipts } = this.#options
@@ -228,7 +230,7 @@ export class Placement {
     const { tables, results, flowCancels, receipts } = this.#options
     tables.tubes.resize()
     results.shrink()
-    flowCancels.expiring.shrink(tables.rows.end)
-    receipts.shrink(tables.rows.end)
+    flowCancels.expiring.shrink(tables.slots.end)
+    receipts.shrink(tables.slots.end)
   }
 }

@@ -12,12 +12,12 @@ import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { decode, encodeInPlace } from '../../../../base/encoding/msgpack.ts'
 import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
 import type { JobColumns } from '../../../../storage/pending/entries.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import { LateCopies } from '../../pending/late-copies.ts'
-import { DueRows } from './due-rows.ts'
+import { DueSlots } from './due-slots.ts'
 import { jobBytes } from './job-bodies.ts'
-import type { JobParts } from '../job-parts.ts'
+import type { JobDependencies } from '../job-dependencies.ts'
 import { callOf } from '../job-responses.ts'
 import { type JobRequest, reject, type Retried, type RetryToken } from '../messages.ts'
 import { fixedDeadline } from '../../../../storage/pending/deadlines.ts'
@@ -39,18 +39,18 @@ const clamp = (value: number, min: number, max: number): number => Math.min(max,
 /** The success response that is saved for a request without a result, so that a retry is answered the same way. */
 export const wasDone = { isDone: true } as const
 
-export type ReceiptsOptions = JobParts<
+export type ReceiptsOptions = JobDependencies<
   'busy' | 'jobLimits' | 'tables' | 'time' | 'featureLevel' | 'responses' | 'entries' | 'bodies' | 'isDiskFull'
 >
 
 export class Receipts {
   /** The receipts (stored responses) by expiry time. It is monotonic, so a clock change cannot expire them early. */
-  #expiring = new DueRows()
+  #expiring = new DueSlots()
   /**
    * The stored responses, ordered by monotonic write time. {@link keepMsMax} is added to keep that time positive. They
    * are evicted by age and not by expiry, so that a client with a long timeout cannot crowd out all other clients.
    */
-  #byAge = new DueRows()
+  #byAge = new DueSlots()
   readonly #options: ReceiptsOptions
   /** The latest debounced put per sender, tube and debounce id, to detect outdated puts. `id` is its record's id. */
   readonly #newestOfSender = new Map<string, { readonly id: number, readonly sequence: number }>()
@@ -89,8 +89,8 @@ export class Receipts {
     responses.open.add(request)
     if (call === undefined) return true
     responses.calls.add(call)
-    const row = tables.rows.jobs!.findByKey(noTube, call)
-    if (row === -1) {
+    const slot = tables.slots.jobs!.findByKey(noTube, call)
+    if (slot === -1) {
       if (this.#wouldOvertake(request)) {
         responses.reject(request, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, out)
         return false
@@ -101,7 +101,7 @@ export class Receipts {
       responses.reject(request, ErrorCode.REQUEST_TIMED_OUT, out, text)
       return false
     }
-    bodies.read([row], tables.store, out, ([body]) => {
+    bodies.read([slot], tables.store, out, ([body]) => {
       // The read can fail if the stored response has just moved in the log. Report a timeout, because a storage error
       // would wrongly tell the client that its request had no effect.
       if (body === undefined) return responses.reject(request, ErrorCode.REQUEST_TIMED_OUT, out)
@@ -118,7 +118,7 @@ export class Receipts {
 
   #isAccepted (call: string): boolean {
     const { responses, tables } = this.#options
-    return responses.calls.has(call) || tables.rows.jobs!.findByKey(noTube, call) !== -1
+    return responses.calls.has(call) || tables.slots.jobs!.findByKey(noTube, call) !== -1
   }
 
   /**
@@ -157,15 +157,15 @@ export class Receipts {
     return true
   }
 
-  place (row: number): void {
-    if (this.#expiring.has(row)) return
-    const rows = this.#options.tables.rows
-    const [id, mark, sequence] = [rows.id(row), rows.optional.text(row, 'mark'), rows.jobs!.token(row)]
+  place (slot: number): void {
+    if (this.#expiring.has(slot)) return
+    const slots = this.#options.tables.slots
+    const [id, mark, sequence] = [slots.id(slot), slots.optional.text(slot, 'mark'), slots.jobs!.token(slot)]
     this.#nextId = Math.max(this.#nextId, id + 1)
-    const [now, leftMs] = [this.#options.time.now, rows.due(row) - this.#options.time.wallMs]
+    const [now, leftMs] = [this.#options.time.now, slots.due(slot) - this.#options.time.wallMs]
     // Clamp the remaining lifetime, because the leader that wrote the expiry time may have had a different clock.
-    this.#expiring.set(row, now + clamp(leftMs, lateMsMax, keepMsMax))
-    this.#byAge.set(row, now + clamp(keepMsMax + leftMs - rows.jobs!.ttrMs(row), 1, keepMsMax))
+    this.#expiring.set(slot, now + clamp(leftMs, lateMsMax, keepMsMax))
+    this.#byAge.set(slot, now + clamp(keepMsMax + leftMs - slots.jobs!.ttrMs(slot), 1, keepMsMax))
     if (this.#byAge.count === this.#options.jobLimits.receiptsMax) this.#forgetOldest()
     if (mark !== '' && sequence > (this.#newestOfSender.get(mark)?.sequence ?? 0)) {
       this.#newestOfSender.set(mark, { id, sequence })
@@ -189,8 +189,8 @@ export class Receipts {
   }
 
   stop (): void {
-    this.#expiring = new DueRows()
-    this.#byAge = new DueRows()
+    this.#expiring = new DueSlots()
+    this.#byAge = new DueSlots()
     this.#newestOfSender.clear()
     this.#newest.clear()
   }
@@ -202,12 +202,12 @@ export class Receipts {
   }
 
   #put ({ sequence, timeoutMs }: RetryToken, columns: Partial<JobColumns>, body: Uint8Array): number {
-    // The later date is safe however a doubt ends, because `place` bounds what is left.
+    // The later date is safe however a clock jump ends, because `place` bounds what is left.
     const { wallMs } = this.#options.time
     const keepMs = Math.min(timeoutMs + lateMsMax, keepMsMax)
     const { idempotencyKey = '', optional } = columns
-    const state = RowState.receipt
-    const row = {
+    const state = SlotState.receipt
+    const slot = {
       due: fixedDeadline(wallMs + keepMs),
       state,
       priority: 0,
@@ -218,35 +218,35 @@ export class Receipts {
       tube: noTube,
       optional
     }
-    this.#options.entries.put(this.#nextId, row, body, wallMs)
+    this.#options.entries.put(this.#nextId, slot, body, wallMs)
     return this.#nextId++
   }
 
-  #remove (row: number): void {
+  #remove (slot: number): void {
     const { busy, tables, entries } = this.#options
-    this.#expiring.delete(row)
-    this.#byAge.delete(row)
-    if (busy.has(row)) return busy.wait(row, () => this.#remove(row))
-    const [id, mark] = [tables.rows.id(row), tables.rows.optional.text(row, 'mark')]
+    this.#expiring.delete(slot)
+    this.#byAge.delete(slot)
+    if (busy.has(slot)) return busy.wait(slot, () => this.#remove(slot))
+    const [id, mark] = [tables.slots.id(slot), tables.slots.optional.text(slot, 'mark')]
     const key = mark.slice(mark.indexOf(' ') + 1)
     if (this.#newestOfSender.get(mark)?.id === id) this.#newestOfSender.delete(mark)
     if (this.#newest.get(key)?.id === id) this.#newest.delete(key)
-    entries.discard(row)
+    entries.discard(slot)
   }
 
   checkInvariants (): void {
-    const { tables: { rows }, busy, responses } = this.#options
-    this.#expiring.checkInvariants(row => rows.state(row) === RowState.receipt)
-    this.#byAge.checkInvariants(row => this.#expiring.has(row))
+    const { tables: { slots }, busy, responses } = this.#options
+    this.#expiring.checkInvariants(slot => slots.state(slot) === SlotState.receipt)
+    this.#byAge.checkInvariants(slot => this.#expiring.has(slot))
     assert(this.#byAge.count === this.#expiring.count, 'both orders hold the same receipts')
-    for (let row = 0; row < rows.end; row++) {
-      if (rows.state(row) !== RowState.receipt) continue
-      assert(this.#expiring.has(row) || busy.has(row), 'a receipt expires, or is being removed')
-      assert(rows.id(row) >= firstId && rows.id(row) < this.#nextId, 'the id of a receipt is not given again')
+    for (let slot = 0; slot < slots.end; slot++) {
+      if (slots.state(slot) !== SlotState.receipt) continue
+      assert(this.#expiring.has(slot) || busy.has(slot), 'a receipt expires, or is being removed')
+      assert(slots.id(slot) >= firstId && slots.id(slot) < this.#nextId, 'the id of a receipt is not given again')
     }
     if (responses.open.size > 0) return
     for (const { id } of [...this.#newestOfSender.values(), ...this.#newest.values()]) {
-      assert(rows.find(id) !== -1, 'a debounced put is remembered only as long as its mark is stored')
+      assert(slots.find(id) !== -1, 'a debounced put is remembered only as long as its mark is stored')
     }
   }
 }

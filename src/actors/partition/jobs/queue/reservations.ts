@@ -5,7 +5,7 @@
 import { assert } from '../../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import { NumberMap } from '../../../../base/collections/number-map.ts'
-import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
+import { type PendingSlots, SlotState } from '../../../../storage/pending/slots.ts'
 
 /**
  * Why a worker no longer holds a job: its connection was `lost`, it never received the job (`postponed`), or its broker
@@ -14,7 +14,7 @@ import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
 export type Abandonment = 'lost' | 'postponed' | 'interrupted'
 
 export interface Reservation extends HeapItem {
-  readonly row: number
+  readonly slot: number
   readonly token: number
   abandoned: Abandonment | undefined
   /** When this leader counted the job against its tube's rate limit, if it did. */
@@ -26,13 +26,13 @@ export interface Reservation extends HeapItem {
 const none: readonly Reservation[] = []
 
 export class Reservations {
-  readonly #byRow = new NumberMap<Reservation>()
+  readonly #bySlot = new NumberMap<Reservation>()
   readonly #byToken = new NumberMap<Reservation[]>()
   /** The reservations ordered by deadline, in monotonic milliseconds. */
   readonly #deadlines = new Heap<Reservation>()
 
   get count (): number {
-    return this.#byRow.size
+    return this.#bySlot.size
   }
   get next (): Reservation | undefined {
     return this.#deadlines.first
@@ -43,8 +43,8 @@ export class Reservations {
     return this.#deadlines.inOrder()
   }
 
-  of (row: number): Reservation | undefined {
-    return this.#byRow.get(row)
+  of (slot: number): Reservation | undefined {
+    return this.#bySlot.get(slot)
   }
 
   /** Returns the reservations with this token, which all come from one worker's request for jobs. */
@@ -53,12 +53,12 @@ export class Reservations {
   }
 
   /** Records a reservation. An existing reservation with the same token keeps its deadline. */
-  set (row: number, id: number, token: number, deadlineMs: number): void {
-    const known = this.#byRow.get(row)
+  set (slot: number, id: number, token: number, deadlineMs: number): void {
+    const known = this.#bySlot.get(slot)
     if (known?.token === token) return
-    if (known !== undefined) this.end(row)
-    const reservation: Reservation = { id, rank: deadlineMs, place: 0, row, token, abandoned: undefined }
-    this.#byRow.set(row, reservation)
+    if (known !== undefined) this.end(slot)
+    const reservation: Reservation = { id, rank: deadlineMs, place: 0, slot, token, abandoned: undefined }
+    this.#bySlot.set(slot, reservation)
     const same = this.#byToken.get(token)
     if (same === undefined) this.#byToken.set(token, [reservation])
     else same.push(reservation)
@@ -80,33 +80,33 @@ export class Reservations {
   }
 
   /** Restarts the time to run (TTR) of the jobs reserved with this token, just before their worker receives them. */
-  restart (token: number, deadlineOf: (row: number) => number): void {
+  restart (token: number, deadlineOf: (slot: number) => number): void {
     for (const reservation of this.with(token)) {
-      const deadlineMs = deadlineOf(reservation.row)
+      const deadlineMs = deadlineOf(reservation.slot)
       reservation.abandoned = undefined
       if (reservation.rank < deadlineMs) this.extend(reservation, deadlineMs)
     }
   }
 
-  end (row: number): void {
-    const reservation = this.#byRow.get(row)
+  end (slot: number): void {
+    const reservation = this.#bySlot.get(slot)
     if (reservation === undefined) return
-    this.#byRow.delete(row)
+    this.#bySlot.delete(slot)
     this.#deadlines.remove(reservation)
     const same = this.#byToken.get(reservation.token)!
     if (same.length === 1) this.#byToken.delete(reservation.token)
     else same.splice(same.indexOf(reservation), 1)
   }
 
-  checkInvariants (rows: Rows): void {
-    for (const { row, id, token } of this.#byRow.values()) {
-      assert(rows.state(row) === RowState.reserved && rows.id(row) === id, 'only a reserved job has a holder')
-      assert(rows.jobs!.token(row) === token, 'the holder of a job is the one in the log')
+  checkInvariants (slots: PendingSlots): void {
+    for (const { slot, id, token } of this.#bySlot.values()) {
+      assert(slots.state(slot) === SlotState.reserved && slots.id(slot) === id, 'only a reserved job has a holder')
+      assert(slots.jobs!.token(slot) === token, 'the holder of a job is the one in the log')
     }
-    assert(this.count === rows.countIn(RowState.reserved), 'every reserved job has a holder')
+    assert(this.count === slots.countIn(SlotState.reserved), 'every reserved job has a holder')
     const held = this.#byToken.values()
     for (const same of held) {
-      const isCurrent = (one: Reservation): boolean => this.of(one.row) === one && this.with(one.token) === same
+      const isCurrent = (one: Reservation): boolean => this.of(one.slot) === one && this.with(one.token) === same
       assert(same.length > 0 && same.every(isCurrent), 'a token lists only its own reservations')
     }
     assert(held.flat().length === this.count, 'a reservation is listed under one token')

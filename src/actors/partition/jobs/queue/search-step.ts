@@ -4,10 +4,10 @@
  * leader's term, and the search restarts if the term has changed.
  */
 import { searchBounds } from '../../../../protocol/domain/job-search.ts'
-import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
+import { type PendingSlots, SlotState } from '../../../../storage/pending/slots.ts'
 
 /** The most records that one search step scans, whichever tube they belong to. That takes about a millisecond. */
-const rowsMax = 65_536
+const slotsMax = 65_536
 /** Limits the job bodies per search page, because searching blocks the thread and every body may be in the response. */
 const bytesMax = 1 << 20
 
@@ -17,16 +17,23 @@ export interface Selection {
 }
 
 /** @param isWanted decides whether to search an unfinished job, before the job's body is read */
-export function searchStep (rows: Rows, term: number, cursor: string, isWanted: (row: number) => boolean): Selection {
+export function searchStep (
+  slots: PendingSlots,
+  term: number,
+  cursor: string,
+  isWanted: (slot: number) => boolean
+): Selection {
   const [, cursorTerm, cursorEnd] = /^(\d+)-(\d+)$/.exec(cursor) ?? []
-  let end = Number(cursorTerm) === term ? Math.min(Number(cursorEnd), rows.end) : rows.end
-  const start = Math.max(0, end - rowsMax)
+  let end = Number(cursorTerm) === term ? Math.min(Number(cursorEnd), slots.end) : slots.end
+  const start = Math.max(0, end - slotsMax)
   const found: number[] = []
   for (let bytes = 0; end > start && found.length < searchBounds.stepJobsMax && bytes < bytesMax;) {
-    const state = rows.state(--end)
-    if ((state !== RowState.job && state !== RowState.reserved && state !== RowState.buried) || !isWanted(end)) continue
+    const state = slots.state(--end)
+    if ((state !== SlotState.job && state !== SlotState.reserved && state !== SlotState.buried) || !isWanted(end)) {
+      continue
+    }
     found.push(end)
-    bytes += rows.bodyBytes(end)
+    bytes += slots.bodyBytes(end)
   }
   return end === 0 ? { found } : { found, cursor: `${term}-${end}` }
 }

@@ -21,11 +21,11 @@ import { Numbered } from '../../../../base/collections/numbered.ts'
 import { keyRateOf } from '../../../../protocol/domain/key-rate.ts'
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import type { JobTable } from '../../../../storage/pending/job-table.ts'
-import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
+import { type PendingSlots, SlotState } from '../../../../storage/pending/slots.ts'
 import type { TimerId } from '../../../../runtime/actor.ts'
-import type { BusyRows } from '../../pending/busy-rows.ts'
-import { isJob } from '../job-rows.ts'
-import { Keys, type KeysOptions, type KeyTimer, RowKeys } from '../limits/keys.ts'
+import type { BusySlots } from '../../pending/busy-slots.ts'
+import { isJob } from '../job-slots.ts'
+import { Keys, type KeysOptions, type KeyTimer, SlotKeys } from '../limits/keys.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, JobState, TubeCounts } from '../messages.ts'
 import type { DueMs } from '../../../../base/timing/dates.ts'
@@ -46,7 +46,7 @@ export interface Claim {
   /** Whether the worker is gone, so that any jobs reserved for this claim are released again. */
   isAbandoned: boolean
   /** The job that this request is waiting for, because the job's body is being copied out of an old log segment. */
-  awaitedRow?: number
+  awaitedSlot?: number
   timer: TimerId | undefined
 }
 
@@ -170,15 +170,15 @@ export class Tube implements HeapItem {
 
   /**
    * Returns the limit that keeps a job from starting now, if any.
-   * @param row the job, or -1 if all fairness keys with ready jobs are at a limit
+   * @param slot the job, or -1 if all fairness keys with ready jobs are at a limit
    */
-  limitOn (row: number): TubeCounts['heldBy'] {
+  limitOn (slot: number): TubeCounts['heldBy'] {
     const { limiter, keys, running } = this
-    if (limiter === undefined) return keys?.limitOn(row)
+    if (limiter === undefined) return keys?.limitOn(slot)
     const { concurrency, keyConcurrency } = limiter.limits
     if (concurrency > 0 && running >= concurrency) return 'concurrency'
     if (keys === undefined && keyConcurrency > 0 && running >= keyConcurrency) return 'keyConcurrency'
-    return keys?.limitOn(row) ?? (limiter.waitMs > 0 ? 'rate' : undefined)
+    return keys?.limitOn(slot) ?? (limiter.waitMs > 0 ? 'rate' : undefined)
   }
 
   limit (limiter: Limiter | undefined): void {
@@ -198,9 +198,9 @@ export class Tube implements HeapItem {
     return keys
   }
 
-  countRunning (row: number, change: 1 | -1): void {
+  countRunning (slot: number, change: 1 | -1): void {
     this.running += change
-    this.keys?.countRunning(row, change)
+    this.keys?.countRunning(slot, change)
     if (change === -1) this.limiter?.freed()
   }
 
@@ -213,29 +213,29 @@ export class Tube implements HeapItem {
   }
 
   /**
-   * @param rows  the tube's jobs and its pause
-   * @param statuses  the status of each row
+   * @param slots  the tube's jobs and its pause
+   * @param statuses  the status of each slot
    */
-  checkInvariants (rows: readonly number[], statuses: Uint8Array, holders: ReadonlySet<number>): void {
+  checkInvariants (slots: readonly number[], statuses: Uint8Array, holders: ReadonlySet<number>): void {
     const counts = noCounts()
-    const isRunning = (row: number): boolean =>
-      statuses[row]! >= taken || statuses[row]! % picked === StatusInTube.reserved
-    for (const row of rows) counts[statuses[row]! % picked]!++
+    const isRunning = (slot: number): boolean =>
+      statuses[slot]! >= taken || statuses[slot]! % picked === StatusInTube.reserved
+    for (const slot of slots) counts[statuses[slot]! % picked]!++
     assert(counts.every((count, status) => count === this.#counts[status]), 'a tube counts its jobs by status')
     assert(counts[StatusInTube.pause] === Number(this.pause !== -1), 'a tube has at most one pause, and knows it')
     assert(this.pause !== -1 || this.pauseMs === 0, 'only a paused tube has a length of its pause')
-    assert(this.running === rows.filter(isRunning).length, 'the running jobs are those that are taken or reserved')
-    const members = new Set(rows)
+    assert(this.running === slots.filter(isRunning).length, 'the running jobs are those that are taken or reserved')
+    const members = new Set(slots)
     for (const state of ['ready', 'delayed', 'buried', 'blocked', 'failed', 'done'] as const) {
-      const belongs = (row: number): boolean =>
-        statuses[row] === StatusInTube[state] || (state === 'ready' && statuses[row] === StatusInTube.urgent)
-      assert(this[state].count === rows.filter(belongs).length, 'every job that is not picked is in its heap')
-      this[state].checkInvariants(row => members.has(row) && belongs(row))
+      const belongs = (slot: number): boolean =>
+        statuses[slot] === StatusInTube[state] || (state === 'ready' && statuses[slot] === StatusInTube.urgent)
+      assert(this[state].count === slots.filter(belongs).length, 'every job that is not picked is in its heap')
+      this[state].checkInvariants(slot => members.has(slot) && belongs(slot))
     }
-    const unfinished = rows.filter(row => row !== this.pause && statuses[row]! % picked !== StatusInTube.done)
+    const unfinished = slots.filter(slot => slot !== this.pause && statuses[slot]! % picked !== StatusInTube.done)
     this.keys?.checkKeyInvariants(
       unfinished,
-      { running: isRunning, starting: row => statuses[row]! >= taken, holds: row => holders.has(row) },
+      { running: isRunning, starting: slot => statuses[slot]! >= taken, holds: slot => holders.has(slot) },
       this.limiter?.limits.keyConcurrency
     )
   }
@@ -243,7 +243,7 @@ export class Tube implements HeapItem {
 
 export interface TubesOptions {
   /** Returns a job's status if other jobs keep it from running. When the result changes, call `Tubes.put` again. */
-  readonly heldAs?: (row: number) => 'blocked' | 'failed' | 'replaced' | undefined
+  readonly heldAs?: (slot: number) => 'blocked' | 'failed' | 'replaced' | undefined
   /** Returns the time by which the rates of fairness keys go. */
   readonly now?: () => number
   /** Called when a fairness key of the tube is no longer held or throttled. */
@@ -252,17 +252,17 @@ export interface TubesOptions {
 
 export class Tubes {
   readonly #heldAs: TubesOptions['heldAs']
-  readonly #rows: Rows
+  readonly #slots: PendingSlots
   readonly #jobs: JobTable
   readonly #places = new Places()
   /** These two arrays hold each job's {@link StatusInTube} and tube number. They use the same indexes as the store. */
   #statuses = new Uint8Array(0)
   #tubeOf = new Uint32Array(0)
-  /** When each row became ready, in seconds since 1970. */
+  /** When each slot became ready, in seconds since 1970. */
   #readySince = new Uint32Array(0)
-  /** What each row adds to its tube's `bytes`. The store has already forgotten it when a job ends. */
+  /** What each slot adds to its tube's `bytes`. The store has already forgotten it when a job ends. */
   #sizes = new Uint32Array(0)
-  readonly #rowKeys = new RowKeys()
+  readonly #slotKeys = new SlotKeys()
   readonly #keysOptions: (tube: Tube) => KeysOptions
   readonly #keyTimers = new Heap<KeyTimer>()
   /** The delayed jobs that hold their fairness keys. The store has already forgotten that when such a job ends. */
@@ -276,22 +276,22 @@ export class Tubes {
   readonly #byPriority: IndexOrder
   readonly #byDue: IndexOrder
 
-  constructor (rows: Rows, { heldAs, now = () => 0, keyOpened }: TubesOptions = {}) {
+  constructor (slots: PendingSlots, { heldAs, now = () => 0, keyOpened }: TubesOptions = {}) {
     this.#now = now
     this.#heldAs = heldAs
-    this.#rows = rows
-    const jobs = this.#jobs = rows.jobs!
+    this.#slots = slots
+    const jobs = this.#jobs = slots.jobs!
     this.#byPriority = (a, b) => {
       const [first, second] = [jobs.priority(a), jobs.priority(b)]
-      return first !== second ? first < second : rows.id(a) < rows.id(b)
+      return first !== second ? first < second : slots.id(a) < slots.id(b)
     }
-    this.#byDue = (a, b) => rows.due(a) !== rows.due(b) ? rows.due(a) < rows.due(b) : rows.id(a) < rows.id(b)
+    this.#byDue = (a, b) => slots.due(a) !== slots.due(b) ? slots.due(a) < slots.due(b) : slots.id(a) < slots.id(b)
     this.#keysOptions = tube => ({
       now,
       timers: this.#keyTimers,
       opened: () => keyOpened?.(tube),
-      rowKeys: this.#rowKeys,
-      priorityOf: row => jobs.priority(row),
+      slotKeys: this.#slotKeys,
+      priorityOf: slot => jobs.priority(slot),
       newHeap: () => new IndexHeap(this.#byPriority, this.#places)
     })
   }
@@ -305,7 +305,7 @@ export class Tubes {
   }
   /** The number of fairness keys with unfinished jobs or a used allowance. A key counts once in each tube. */
   get keyCount (): number {
-    return this.#rowKeys.count
+    return this.#slotKeys.count
   }
   get all (): MapIterator<Tube> {
     return this.#byName.values()
@@ -353,113 +353,113 @@ export class Tubes {
   }
 
   /** Whether an unreserved job may be reserved by its id. A pause does not prevent that, as in beanstalkd. */
-  canTake (row: number): boolean {
-    return !this.isHeld(row) && this.#tube(row).limitOn(row) === undefined
+  canTake (slot: number): boolean {
+    return !this.isHeld(slot) && this.#tube(slot).limitOn(slot) === undefined
   }
 
   /** Whether an unreserved job has to wait for other jobs, such as its children, before it may run. */
-  isHeld (row: number): boolean {
-    return this.#heldAs?.(row) !== undefined
+  isHeld (slot: number): boolean {
+    return this.#heldAs?.(slot) !== undefined
   }
 
-  limiterOf (row: number): Limiter | undefined {
-    return this.#tube(row).limiter
+  limiterOf (slot: number): Limiter | undefined {
+    return this.#tube(slot).limiter
   }
 
-  keyRefundOf (row: number): (() => void) | undefined {
-    return this.#tube(row).keys?.refundOf(row)
+  keyRefundOf (slot: number): (() => void) | undefined {
+    return this.#tube(slot).keys?.refundOf(slot)
   }
 
   /** Sets a job aside for a worker that is reserving it. It counts against the tube's limits from now on. */
-  take (row: number): void {
-    const tube = this.pick(row)!
+  take (slot: number): void {
+    const tube = this.pick(slot)!
     tube.limiter?.charge()
-    tube.keys?.served(row)
+    tube.keys?.served(slot)
     // A job whose body could not be read still counts as running, but a client can reserve it again by its id. Do not
     // count it a second time.
-    if (this.#statuses[row]! >= taken) return
-    this.#statuses[row]! += taken
-    tube.keys?.beginStart(row)
-    tube.countRunning(row, 1)
+    if (this.#statuses[slot]! >= taken) return
+    this.#statuses[slot]! += taken
+    tube.keys?.beginStart(slot)
+    tube.countRunning(slot, 1)
   }
 
   /** Whether the job has had as many attempts as its tube allows. */
-  isExhausted (row: number): boolean {
-    const attemptsMax = this.#tube(row).limiter?.limits.attemptsMax ?? 0
-    return attemptsMax > 0 && this.#jobs.attempts(row) >= attemptsMax
+  isExhausted (slot: number): boolean {
+    const attemptsMax = this.#tube(slot).limiter?.limits.attemptsMax ?? 0
+    return attemptsMax > 0 && this.#jobs.attempts(slot) >= attemptsMax
   }
 
   /** Whether {@link put} has yet to add the job to its tube's heaps and counts. */
-  isNew (row: number): boolean {
-    return (this.#statuses[row] ?? 0) === 0
+  isNew (slot: number): boolean {
+    return (this.#statuses[slot] ?? 0) === 0
   }
 
   /** Updates a tube's heaps and counters to match the stored state of a job or pause, and returns the tube. */
-  put (row: number, dateMs: DueMs): Tube {
-    const wasReady = isReady(this.#statuses[row]!)
-    const status = this.#statusOf(row, dateMs)
-    const tube = this.#uncount(row, status === StatusInTube.reserved) ?? this.#enter(row)
-    this.#statuses[row] = status
-    if (isReady(status) && !wasReady) this.#readySince[row] = dateMs / 1000
+  put (slot: number, dateMs: DueMs): Tube {
+    const wasReady = isReady(this.#statuses[slot]!)
+    const status = this.#statusOf(slot, dateMs)
+    const tube = this.#uncount(slot, status === StatusInTube.reserved) ?? this.#enter(slot)
+    this.#statuses[slot] = status
+    if (isReady(status) && !wasReady) this.#readySince[slot] = dateMs / 1000
     this.#count(tube, status, 1)
-    tube.bytes += this.#sizes[row] = this.#sizeOf(row)
-    this.#heapOf(tube, status)?.add(row)
-    if (status === StatusInTube.reserved) tube.countRunning(row, 1)
-    if (this.#holdsKey(row, status)) {
-      this.#holders.add(row)
-      tube.withKeys().countHolds(row, 1)
+    tube.bytes += this.#sizes[slot] = this.#sizeOf(slot)
+    this.#heapOf(tube, status)?.add(slot)
+    if (status === StatusInTube.reserved) tube.countRunning(slot, 1)
+    if (this.#holdsKey(slot, status)) {
+      this.#holders.add(slot)
+      tube.withKeys().countHolds(slot, 1)
     }
-    if (status === StatusInTube.done) tube.keys?.leave(row)
-    if (status === StatusInTube.pause) tube.pause = row
+    if (status === StatusInTube.done) tube.keys?.leave(slot)
+    if (status === StatusInTube.pause) tube.pause = slot
     if (status === StatusInTube.pause || status === StatusInTube.delayed) this.time(tube)
     return tube
   }
 
   /** Makes a job unavailable while a change commits. Returns the job's tube, or undefined if the job has none yet. */
-  pick (row: number): Tube | undefined {
-    const tube = this.#takeOut(row)
+  pick (slot: number): Tube | undefined {
+    const tube = this.#takeOut(slot)
     if (tube === undefined) return undefined
-    const status = this.#statuses[row]! % picked
-    if (isReady(status)) tube.picks.ready = row
-    else if (status === StatusInTube.delayed) tube.picks.delayed = row
-    else if (status === StatusInTube.buried) tube.picks.buried = row
+    const status = this.#statuses[slot]! % picked
+    if (isReady(status)) tube.picks.ready = slot
+    else if (status === StatusInTube.delayed) tube.picks.delayed = slot
+    else if (status === StatusInTube.buried) tube.picks.buried = slot
     return tube
   }
 
-  #takeOut (row: number): Tube | undefined {
-    const status = this.#statuses[row] ?? 0
+  #takeOut (slot: number): Tube | undefined {
+    const status = this.#statuses[slot] ?? 0
     if (status === 0) return undefined
-    const tube = this.#tube(row)
+    const tube = this.#tube(slot)
     if (status >= picked) return tube
-    this.#statuses[row] = status + picked
-    this.#heapOf(tube, status)?.remove(row)
+    this.#statuses[slot] = status + picked
+    this.#heapOf(tube, status)?.remove(slot)
     if (status === StatusInTube.delayed) this.time(tube)
     return tube
   }
 
-  /** Removes a job from its tube. Its row number may be reused afterwards. */
-  end (row: number): Tube | undefined {
-    const tube = this.#uncount(row)
-    tube?.keys?.leave(row)
+  /** Removes a job from its tube. Its slot number may be reused afterwards. */
+  end (slot: number): Tube | undefined {
+    const tube = this.#uncount(slot)
+    tube?.keys?.leave(slot)
     return tube
   }
 
-  #uncount (row: number, isReserved = false): Tube | undefined {
-    const tube = this.#takeOut(row)
+  #uncount (slot: number, isReserved = false): Tube | undefined {
+    const tube = this.#takeOut(slot)
     if (tube === undefined) return undefined
-    const status = this.#statuses[row]!
+    const status = this.#statuses[slot]!
     this.#count(tube, status % picked, -1)
-    tube.bytes -= this.#sizes[row]!
-    if (status >= taken || status % picked === StatusInTube.reserved) tube.countRunning(row, -1)
-    if (status >= taken) tube.keys?.endStart(row, isReserved)
-    if (status % picked === StatusInTube.delayed && this.#holders.delete(row)) tube.keys!.countHolds(row, -1)
-    this.#statuses[row] = 0
+    tube.bytes -= this.#sizes[slot]!
+    if (status >= taken || status % picked === StatusInTube.reserved) tube.countRunning(slot, -1)
+    if (status >= taken) tube.keys?.endStart(slot, isReserved)
+    if (status % picked === StatusInTube.delayed && this.#holders.delete(slot)) tube.keys!.countHolds(slot, -1)
+    this.#statuses[slot] = 0
     return tube
   }
 
   /** Whether the job is in one of its tube's heaps, which means that it is neither reserved nor being changed. */
-  isInOrder (row: number): boolean {
-    const status = this.#statuses[row] ?? 0
+  isInOrder (slot: number): boolean {
+    const status = this.#statuses[slot] ?? 0
     return status >= StatusInTube.ready && status <= StatusInTube.done
   }
 
@@ -467,28 +467,28 @@ export class Tubes {
   move (from: number, to: number): void {
     if (this.isNew(from)) return
     this.#heapOf(this.#tube(from), this.#statuses[from]!)!.replace(from, to)
-    this.#rowKeys.move(from, to)
+    this.#slotKeys.move(from, to)
     if (this.#holders.delete(from)) this.#holders.add(to)
     this.#sizes[to] = this.#sizes[from]!
     for (const column of [this.#statuses, this.#tubeOf, this.#readySince]) column[to] = column[from]!
     this.#statuses[from] = 0
   }
 
-  /** Returns how long the oldest ready job has been ready. Only `rowsMax` jobs near the front are examined. */
-  oldestReadyMs ({ ready }: Tube, rowsMax: number, dateMs: DueMs): number {
+  /** Returns how long the oldest ready job has been ready. Only `slotsMax` jobs near the front are examined. */
+  oldestReadyMs ({ ready }: Tube, slotsMax: number, dateMs: DueMs): number {
     let since = Infinity
-    for (const row of ready.some(rowsMax)) since = Math.min(since, this.#readySince[row]!)
+    for (const slot of ready.some(slotsMax)) since = Math.min(since, this.#readySince[slot]!)
     return since === Infinity ? 0 : Math.max(0, dateMs - 1000 * since)
   }
 
-  isKickable (row: number): boolean {
-    const status = this.#statuses[row]! % picked
+  isKickable (slot: number): boolean {
+    const status = this.#statuses[slot]! % picked
     return status === StatusInTube.delayed || status === StatusInTube.buried
   }
 
   /** Whether the job waits for other jobs (blocked), or cannot run because a descendant is buried (failed). */
-  isHeldBack (row: number): boolean {
-    const status = this.#statuses[row]! % picked
+  isHeldBack (slot: number): boolean {
+    const status = this.#statuses[slot]! % picked
     return status === StatusInTube.blocked || status === StatusInTube.failed
   }
 
@@ -507,9 +507,9 @@ export class Tubes {
     let left = duePerTurn
     for (let tube = this.#timed.first; tube !== undefined && tube.rank <= dateMs; tube = this.#timed.first) {
       tubes.push(tube)
-      for (let row = tube.delayed.first; row !== -1 && this.#rows.due(row) <= dateMs; row = tube.delayed.first) {
+      for (let slot = tube.delayed.first; slot !== -1 && this.#slots.due(slot) <= dateMs; slot = tube.delayed.first) {
         if (left-- === 0) return tubes
-        this.put(row, dateMs)
+        this.put(slot, dateMs)
       }
       // No delayed job is due any more, so if the tube is still due, its pause has expired. Take the tube off the timer
       // heap, and leave it to the caller to end the pause.
@@ -529,16 +529,16 @@ export class Tubes {
     }
   }
 
-  #holdsKey (row: number, status: number): boolean {
-    return status === StatusInTube.delayed && this.#rows.optional.number(row, 'holdsKey') === 1
+  #holdsKey (slot: number, status: number): boolean {
+    return status === StatusInTube.delayed && this.#slots.optional.number(slot, 'holdsKey') === 1
   }
 
   #dueOf ({ delayed: { first }, pause }: Tube): number {
-    return Math.min(first === -1 ? Infinity : this.#rows.due(first), pause === -1 ? Infinity : this.#rows.due(pause))
+    return Math.min(first === -1 ? Infinity : this.#slots.due(first), pause === -1 ? Infinity : this.#slots.due(pause))
   }
 
-  #tube (row: number): Tube {
-    return this.#byNumber.get(this.#tubeOf[row]!)!
+  #tube (slot: number): Tube {
+    return this.#byNumber.get(this.#tubeOf[slot]!)!
   }
 
   #count (tube: Tube, status: number, change: number): void {
@@ -546,20 +546,20 @@ export class Tubes {
     this.#counts[status]! += change
   }
 
-  #sizeOf (row: number): number {
-    return this.#rows.state(row) === RowState.pause ? 0 : Math.max(0, this.#rows.bodyBytes(row) - bodyHeadBytes)
+  #sizeOf (slot: number): number {
+    return this.#slots.state(slot) === SlotState.pause ? 0 : Math.max(0, this.#slots.bodyBytes(slot) - bodyHeadBytes)
   }
 
-  #statusOf (row: number, dateMs: DueMs): number {
-    const state = this.#rows.state(row)
-    if (state === RowState.pause) return StatusInTube.pause
-    if (state === RowState.reserved) return StatusInTube.reserved
-    if (state === RowState.buried) return StatusInTube.buried
-    if (state === RowState.done) return StatusInTube.done
-    const held = this.#heldAs?.(row)
+  #statusOf (slot: number, dateMs: DueMs): number {
+    const state = this.#slots.state(slot)
+    if (state === SlotState.pause) return StatusInTube.pause
+    if (state === SlotState.reserved) return StatusInTube.reserved
+    if (state === SlotState.buried) return StatusInTube.buried
+    if (state === SlotState.done) return StatusInTube.done
+    const held = this.#heldAs?.(slot)
     if (held !== undefined) return StatusInTube[held]
-    if (this.#rows.due(row) > dateMs) return StatusInTube.delayed
-    return this.#jobs.priority(row) < urgentBelow ? StatusInTube.urgent : StatusInTube.ready
+    if (this.#slots.due(slot) > dateMs) return StatusInTube.delayed
+    return this.#jobs.priority(slot) < urgentBelow ? StatusInTube.urgent : StatusInTube.ready
   }
 
   #heapOf (tube: Tube, status: number): IndexHeap | Keys | undefined {
@@ -582,54 +582,54 @@ export class Tubes {
     }
   }
 
-  #enter (row: number): Tube {
-    if (row >= this.#statuses.length) this.resize()
-    const tube = this.get(this.#jobs.tube(row))
-    this.#tubeOf[row] = tube.id
-    const key = this.#rows.optional.text(row, 'key')
-    if (key !== '') tube.withKeys().enter(row, key)
+  #enter (slot: number): Tube {
+    if (slot >= this.#statuses.length) this.resize()
+    const tube = this.get(this.#jobs.tube(slot))
+    this.#tubeOf[slot] = tube.id
+    const key = this.#slots.optional.text(slot, 'key')
+    if (key !== '') tube.withKeys().enter(slot, key)
     return tube
   }
 
   /** Grows or shrinks the per-job arrays to fit the store's current size. */
   resize (): void {
-    const size = 2 ** Math.ceil(Math.log2(Math.max(sizeMin, this.#rows.end)))
+    const size = 2 ** Math.ceil(Math.log2(Math.max(sizeMin, this.#slots.end)))
     if (size === this.#statuses.length) return
     this.#statuses = resized(this.#statuses, size)
     this.#tubeOf = resized(this.#tubeOf, size)
     this.#readySince = resized(this.#readySince, size)
     this.#sizes = resized(this.#sizes, size)
     this.#places.resize(size)
-    this.#rowKeys.resize(size)
+    this.#slotKeys.resize(size)
   }
 
-  checkInvariants (busy: Pick<BusyRows, 'has'>): void {
-    const rows = this.#rows
+  checkInvariants (busy: Pick<BusySlots, 'has'>): void {
+    const slots = this.#slots
     const counts = noCounts()
     const members = new Map([...this.all].map(tube => [tube, [] as number[]]))
-    for (let row = 0; row < rows.end; row++) {
-      const isPause = rows.state(row) === RowState.pause
-      assert(this.isNew(row) !== (isPause || isJob(rows, row)), 'the tubes hold exactly the jobs and pauses')
+    for (let slot = 0; slot < slots.end; slot++) {
+      const isPause = slots.state(slot) === SlotState.pause
+      assert(this.isNew(slot) !== (isPause || isJob(slots, slot)), 'the tubes hold exactly the jobs and pauses')
       assert(
-        (this.#rowKeys.of(row)?.name ?? '') === (isJob(rows, row) ? rows.optional.text(row, 'key') : ''),
+        (this.#slotKeys.of(slot)?.name ?? '') === (isJob(slots, slot) ? slots.optional.text(slot, 'key') : ''),
         'a job is under its own key'
       )
-      if (this.isNew(row)) continue
-      const [status, tube] = [this.#statuses[row]!, this.#tube(row)]
-      assert(tube === this.find(this.#jobs.tube(row)), 'a job is in its own tube')
-      assert(isPause === (tube.pause === row), 'a tube knows its pause')
+      if (this.isNew(slot)) continue
+      const [status, tube] = [this.#statuses[slot]!, this.#tube(slot)]
+      assert(tube === this.find(this.#jobs.tube(slot)), 'a job is in its own tube')
+      assert(isPause === (tube.pause === slot), 'a tube knows its pause')
       // A picked job learns of changes to other jobs when it is placed again. A delayed one may be overdue.
-      const expected = this.#statusOf(row, status % picked === StatusInTube.delayed ? 0 : Infinity)
-      const mayLag = status >= picked && rows.state(row) === RowState.job
+      const expected = this.#statusOf(slot, status % picked === StatusInTube.delayed ? 0 : Infinity)
+      const mayLag = status >= picked && slots.state(slot) === SlotState.job
       assert(mayLag || status % picked === expected, 'the status of a job follows from its stored state')
       // A job whose body could not be read stays taken until its timer returns it.
-      assert(status < picked || status >= taken || busy.has(row), 'a job is picked only while it is locked')
-      assert(this.#holders.has(row) === this.#holdsKey(row, status % picked), 'a job holds its key as it is stored')
+      assert(status < picked || status >= taken || busy.has(slot), 'a job is picked only while it is locked')
+      assert(this.#holders.has(slot) === this.#holdsKey(slot, status % picked), 'a job holds its key as it is stored')
       counts[status % picked]!++
-      members.get(tube)!.push(row)
+      members.get(tube)!.push(slot)
     }
     for (const [tube, own] of members) {
-      assert(tube.bytes === own.reduce((sum, row) => sum + this.#sizeOf(row), 0), 'a tube knows the size of its jobs')
+      assert(tube.bytes === own.reduce((sum, slot) => sum + this.#sizeOf(slot), 0), 'a tube knows the size of its jobs')
     }
     assert(counts.every((count, status) => count === this.#counts[status]), 'the totals count the jobs of all tubes')
     let [timed, keyCount] = [0, 0]

@@ -9,7 +9,7 @@ import { batchHeaderBytes, setLogAppendTime } from '../../../../protocol/record/
 import { buildBatch, encodeRecords, readRecords, type RecordInput } from '../../../../protocol/record/records.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { PartitionConfig, RunTemplate, SetSchedule } from '../../messages.ts'
-import type { PendingReplica, PendingState } from '../ports.ts'
+import type { PendingReplica, PendingState } from '../io.ts'
 import { needsPacking, type Rejection, type Run, type Runs, type StartedRun } from './runs.ts'
 
 /** The headers added to each message of a schedule: its name, and the scheduled time in decimal ms since 1970. */
@@ -71,7 +71,7 @@ export class MessageRuns implements Runs {
     return encodeRecords([{ key, value, headers }])
   }
 
-  templateOf (_row: number, payload: Uint8Array): RunTemplate {
+  templateOf (_slot: number, payload: Uint8Array): RunTemplate {
     const [record] = readRecords(payload, 1)
     const { key, value, headers } = record!
     return { key, value, headers, tube: '', priority: 0, ttrMs: 0, jobKey: '', keepMs: 0 }

@@ -10,7 +10,7 @@
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Owner } from '../../../../protocol/domain/owner.ts'
 import type { RunTemplate } from '../../messages.ts'
-import type { OwnerRights, ScheduleParts } from './parts.ts'
+import type { OwnerRights, ScheduleDependencies } from './dependencies.ts'
 import { flowTubesOf, type Rejection } from './runs.ts'
 
 export interface StoredOwner extends Owner {
@@ -50,14 +50,14 @@ export const ownershipOf = (text: string): Ownership | undefined =>
 
 /** Checks the ACLs and quota of a schedule's owner. The checks always pass if there is no owner or security is off. */
 export class Owners {
-  readonly #parts: ScheduleParts
+  readonly #dependencies: ScheduleDependencies
   readonly #rights: OwnerRights | undefined
   /** For each schedule that is due but suspended for lack of rights, the reason that was last logged. */
   readonly #reported = new Map<Owned, string>()
 
-  constructor (parts: ScheduleParts) {
-    this.#parts = parts
-    this.#rights = parts.ownerRights
+  constructor (dependencies: ScheduleDependencies) {
+    this.#dependencies = dependencies
+    this.#rights = dependencies.ownerRights
   }
 
   get suspendedCount (): number {
@@ -86,13 +86,13 @@ export class Owners {
    * Whether the schedule's owner has the rights to run it now. If not, it is suspended, which is logged once.
    * @param payload  the schedule's payload, for the last check before the run is written
    */
-  allows (schedule: Owned, row: number, payload?: Uint8Array): boolean {
+  allows (schedule: Owned, slot: number, payload?: Uint8Array): boolean {
     const [rights, { tube, ownership }] = [this.#rights, schedule]
     if (rights === undefined || ownership === undefined) return true
     const { owner } = ownership
     if (!rights.canDecide(owner)) return false
     if (payload !== undefined && owner.tubes.length === storedTubesMax) {
-      const tubes = flowTubesOf(this.#parts.runs.templateOf(row, payload))
+      const tubes = flowTubesOf(this.#dependencies.runs.templateOf(slot, payload))
       ownership.deniedTube = tubes.find(one => !rights.mayWrite(owner, one))
     }
     const suspension = this.suspensionOf(schedule)
@@ -102,35 +102,35 @@ export class Owners {
     if (begins || payload !== undefined) knownTubes(tube, ownership).forEach(one => rights.audit(owner, one))
     if (begins) {
       ownership.paid = undefined
-      this.#parts.events.warn(schedule, `it is suspended, because ${suspension}`)
+      this.#dependencies.events.warn(schedule, `it is suspended, because ${suspension}`)
     }
     return suspension === undefined
   }
 
   /** Returns the time to use as "now" when checking if a run is too late. It excludes any wait for the quota. */
-  judgedAt (schedule: Owned, row: number, dateMs: number): number {
-    return Math.min(dateMs, this.#paymentOf(schedule, row)?.atMs ?? dateMs)
+  judgedAt (schedule: Owned, slot: number, dateMs: number): number {
+    return Math.min(dateMs, this.#paymentOf(schedule, slot)?.atMs ?? dateMs)
   }
 
   /** Charges a schedule's due run once to its owner's produce quota. Returns how long the quota still delays it. */
-  payTick (schedule: Owned, row: number, dateMs: number): number {
+  payTick (schedule: Owned, slot: number, dateMs: number): number {
     const [rights, { ownership }] = [this.#rights, schedule]
     if (rights === undefined || ownership === undefined) return 0
     const debtMs = Math.ceil(rights.charge(ownership.owner, 0))
-    const paid = this.#paymentOf(schedule, row)
+    const paid = this.#paymentOf(schedule, slot)
     // The run was already charged. It waits out the delay computed then, or less if the quota was raised since.
     if (paid !== undefined) return Math.min(debtMs, paid.turnMs - dateMs)
-    const bytes = this.#bytesOf(schedule, row)
+    const bytes = this.#bytesOf(schedule, slot)
     rights.charge(ownership.owner, bytes)
-    ownership.paid = { dueMs: this.#parts.store().rows.due(row), bytes, atMs: dateMs, turnMs: dateMs + debtMs }
+    ownership.paid = { dueMs: this.#dependencies.store().slots.due(slot), bytes, atMs: dateMs, turnMs: dateMs + debtMs }
     return debtMs
   }
 
   /** Authorizes a manual run, and charges both owner and caller, so nobody evades a quota via others' schedules. */
-  admitTrigger (schedule: Owned, row: number, payload: Uint8Array, sender?: Owner): Rejection | undefined {
+  admitTrigger (schedule: Owned, slot: number, payload: Uint8Array, sender?: Owner): Rejection | undefined {
     const [rights, owner] = [this.#rights, schedule.ownership?.owner]
     if (rights === undefined) return undefined
-    if (!this.allows(schedule, row, payload)) {
+    if (!this.allows(schedule, slot, payload)) {
       const suspension = this.suspensionOf(schedule)
       if (suspension === undefined) return [ErrorCode.NOT_LEADER_OR_FOLLOWER]
       return [ErrorCode.POLICY_VIOLATION, `the schedule is suspended, because ${suspension}; set it again to own it`]
@@ -140,19 +140,20 @@ export class Owners {
     if (debtor !== undefined) {
       return [ErrorCode.THROTTLING_QUOTA_EXCEEDED, `${debtor.principal} is over its producer_byte_rate`]
     }
-    for (const payer of payers) rights.charge(payer, this.#bytesOf(schedule, row))
+    for (const payer of payers) rights.charge(payer, this.#bytesOf(schedule, slot))
     return undefined
   }
 
-  #paymentOf (schedule: Owned, row: number): Ownership['paid'] {
+  #paymentOf (schedule: Owned, slot: number): Ownership['paid'] {
     const paid = schedule.ownership?.paid
-    const isCurrent = paid?.dueMs === this.#parts.store().rows.due(row) && paid.bytes === this.#bytesOf(schedule, row)
+    const isCurrent = paid?.dueMs === this.#dependencies.store().slots.due(slot) &&
+      paid.bytes === this.#bytesOf(schedule, slot)
     return isCurrent ? paid : undefined
   }
 
   /** Returns the bytes that one run costs in quota: the body, plus the schedule's name, which each run carries. */
-  #bytesOf ({ name }: Owned, row: number): number {
-    return this.#parts.store().rows.bodyBytes(row) + Buffer.byteLength(name)
+  #bytesOf ({ name }: Owned, slot: number): number {
+    return this.#dependencies.store().slots.bodyBytes(slot) + Buffer.byteLength(name)
   }
 }
 

@@ -5,10 +5,10 @@
  */
 import { PendingStatus } from '../../../../protocol/domain/pending-status.ts'
 import { isAhead } from '../../../../protocol/domain/schedules/timetable.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { ScheduleRetry } from '../../messages.ts'
-import type { ScheduleParts } from './parts.ts'
+import type { ScheduleDependencies } from './dependencies.ts'
 import { writeBody } from './runs.ts'
 import type { DueMs, WallMs } from '../../../../base/timing/dates.ts'
 import { fixedDeadline } from '../../../../storage/pending/deadlines.ts'
@@ -22,12 +22,12 @@ const noBytes = new Uint8Array(0)
 const keyOf = ({ sender, sequence }: ScheduleRetry): string => `${sender.slice(0, 48)} ${sequence}`
 
 export class Receipts {
-  readonly #parts: ScheduleParts
+  readonly #dependencies: ScheduleDependencies
   /** The ids of the stored receipts, oldest first. The key is the call's sender and sequence number. */
   readonly #ids = new Map<string, number>()
 
-  constructor (parts: ScheduleParts) {
-    this.#parts = parts
+  constructor (dependencies: ScheduleDependencies) {
+    this.#dependencies = dependencies
   }
 
   get count (): number {
@@ -35,31 +35,31 @@ export class Receipts {
   }
 
   load (found: readonly number[]): void {
-    const { rows } = this.#parts.store()
-    for (const row of found.toSorted((a, b) => rows.id(a) - rows.id(b))) {
-      this.#ids.set(rows.optional.text(row, 'name'), rows.id(row))
+    const { slots } = this.#dependencies.store()
+    for (const slot of found.toSorted((a, b) => slots.id(a) - slots.id(b))) {
+      this.#ids.set(slots.optional.text(slot, 'name'), slots.id(slot))
     }
   }
 
   /** Checks whether a call has already taken effect. If so, returns the id of the run it triggered, or 0 if none. */
   find (retry: ScheduleRetry, dateMs: WallMs): number | 'new' | 'in-flight' | 'forgotten' {
-    const { rows } = this.#parts.store()
+    const { slots } = this.#dependencies.store()
     const id = this.#ids.get(keyOf(retry))
-    if (id !== undefined) return rows.find(id) === -1 ? 'in-flight' : rows.optional.number(rows.find(id), 'lastRun')
+    if (id !== undefined) return slots.find(id) === -1 ? 'in-flight' : slots.optional.number(slots.find(id), 'lastRun')
     if (retry.ageMs === 0 || this.count < receiptsMax) return 'new'
-    const oldest = rows.find(this.#ids.values().next().value!)
-    return rows.optional.number(oldest, 'sinceMs') < dateMs - retry.ageMs ? 'new' : 'forgotten'
+    const oldest = slots.find(this.#ids.values().next().value!)
+    return slots.optional.number(oldest, 'sinceMs') < dateMs - retry.ageMs ? 'new' : 'forgotten'
   }
 
   /** Adds a call's receipt to the batch that is being built, so that retries of the call are recognized. */
   write (retry: ScheduleRetry, { id, tube, run }: { id: number, tube: string, run: number }, dateMs: WallMs): void {
-    const { entries } = this.#parts
+    const { entries } = this.#dependencies
     for (const key of this.#ids.keys()) if (this.count < receiptsMax || this.#remove(key)) break
     const due = fixedDeadline(dateMs + Math.max(0, Math.min(retry.timeoutMs, timeoutMsMax)) + marginMs)
     const optional = { name: keyOf(retry), lastRun: run, sinceMs: dateMs }
     const columns = {
       due,
-      state: RowState.schedule,
+      state: SlotState.schedule,
       priority: 0,
       attempts: 0,
       token: 0,
@@ -73,12 +73,12 @@ export class Receipts {
   }
 
   expire (dueMs: DueMs, wallMs: WallMs, out: Outbox): void {
-    const { store, replica, runs, entries, whenApplied } = this.#parts
-    const [{ rows }, before] = [store(), this.count]
+    const { store, replica, runs, entries, whenApplied } = this.#dependencies
+    const [{ slots }, before] = [store(), this.count]
     for (const [key, id] of replica.canAppend ? this.#ids : []) {
-      const row = rows.find(id)
-      if (row === -1) continue
-      if (rows.due(row) < dueMs || isAhead({ sinceMs: rows.optional.number(row, 'sinceMs') }, wallMs)) {
+      const slot = slots.find(id)
+      if (slot === -1) continue
+      if (slots.due(slot) < dueMs || isAhead({ sinceMs: slots.optional.number(slot, 'sinceMs') }, wallMs)) {
         this.#remove(key)
       }
     }
@@ -87,11 +87,11 @@ export class Receipts {
 
   /** Deletes the receipt that identifies a call's retries. Returns false if a write to it is still in flight. */
   #remove (key: string): boolean {
-    const { store, busy, entries } = this.#parts
+    const { store, busy, entries } = this.#dependencies
     const id = this.#ids.get(key)!
-    const row = store().rows.find(id)
-    if (row === -1 || busy.has(row)) return false
-    busy.add(row)
+    const slot = store().slots.find(id)
+    if (slot === -1 || busy.has(slot)) return false
+    busy.add(slot)
     entries.finish(id, PendingStatus.unknown, 0)
     return this.#ids.delete(key)
   }

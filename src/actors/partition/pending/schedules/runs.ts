@@ -10,8 +10,8 @@ export type Rejection = readonly [errorCode: number, errorMessage?: string]
 
 /** One occurrence of a schedule that is about to run. `tickMs` is the time for which it was scheduled. */
 export interface Run {
-  /** The schedule's row in the store. */
-  readonly row: number
+  /** The schedule's slot in the store. */
+  readonly slot: number
   readonly name: string
   readonly tickMs: number
   readonly payload: Uint8Array
@@ -42,11 +42,11 @@ export interface Runs {
   /** Encodes the job or message that each run will send. The returned bytes are a copy, so the caller may keep them. */
   payloadOf(template: RunTemplate): Uint8Array
   /** Decodes a schedule's stored payload into the job or message that it sends. The reverse of {@link payloadOf}. */
-  templateOf(row: number, payload: Uint8Array): RunTemplate
+  templateOf(slot: number, payload: Uint8Array): RunTemplate
   /** Whether a job of the schedule's last run can still run. */
-  isRunning(row: number): boolean
+  isRunning(slot: number): boolean
   /** Whether the queue's limits have room for one run of this schedule, which may create a whole tree of jobs. */
-  fits(row: number, payload: Uint8Array): boolean
+  fits(slot: number, payload: Uint8Array): boolean
   /** Reports how many stored items are receipts, which only detect retried calls and are exempt from the job limit. */
   countReceipts?(count: number): void
   /** Adds a run's job or message to the batch being built. Returns undefined if its idempotency key is in use. */

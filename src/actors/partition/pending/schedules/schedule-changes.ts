@@ -15,11 +15,11 @@ import {
 import { Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
 import { hasSameTicks, ruleOf, schedulesMax } from '../../../../protocol/domain/schedules/timing.ts'
 import type { JobColumns } from '../../../../storage/pending/entries.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { ControlSchedule, DeleteSchedule, SchedulesFound, SetSchedule } from '../../messages.ts'
 import { ownerColumn } from './owners.ts'
-import { levelRejection, type ScheduleParts } from './parts.ts'
+import { levelRejection, type ScheduleDependencies } from './dependencies.ts'
 import type { Receipts } from './receipts.ts'
 import { needsPacking, type Rejection, writeBody } from './runs.ts'
 import type { Schedule, ScheduleTable } from './schedule-table.ts'
@@ -37,23 +37,23 @@ export interface Call<Request extends NamedRequest = NamedRequest> {
 }
 
 export class ScheduleChanges {
-  readonly #parts: ScheduleParts
+  readonly #dependencies: ScheduleDependencies
   readonly #table: ScheduleTable
   readonly #receipts: Receipts
 
-  constructor (parts: ScheduleParts, table: ScheduleTable, receipts: Receipts) {
-    this.#parts = parts
+  constructor (dependencies: ScheduleDependencies, table: ScheduleTable, receipts: Receipts) {
+    this.#dependencies = dependencies
     this.#table = table
     this.#receipts = receipts
   }
 
   set (call: Call<SetSchedule>, existing: Schedule | undefined, payload: Uint8Array): Rejection | undefined {
-    const { entries, zones, time } = this.#parts
+    const { entries, zones, time } = this.#dependencies
     const { request: { name, timing, template, sender }, dateMs } = call
     const { tube, priority, ttrMs, jobKey: key, keepMs } = template
     const rejection = this.#setProblem(call.request, existing)
     if (rejection !== undefined) return rejection
-    if (sender !== undefined) this.#parts.ownerRights?.charge(sender, payload.length)
+    if (sender !== undefined) this.#dependencies.ownerRights?.charge(sender, payload.length)
     const previous = existing && { table: existing.timetable!, before: this.#table.progressionOf(existing) }
     const droppedBefore = previous?.before.droppedTicks ?? 0
     const isNewTiming = previous === undefined || !hasSameTicks(previous.table.timing, timing)
@@ -63,7 +63,7 @@ export class ScheduleChanges {
       previous.before = dropUntil(previous.table, previous.before, dateMs)
     }
     // A new timing goes by the machine's clock, so it must not wait for a date that the estimate has reached.
-    const mark = isNewTiming ? machineColumns(time.doubt) : undefined
+    const mark = isNewTiming ? machineColumns(time.jump) : undefined
     const nowMs = mark === undefined ? dateMs : time.dueMs - time.leadMs
     if (previous !== undefined && mark !== undefined) {
       const { position } = previous.before
@@ -77,7 +77,7 @@ export class ScheduleChanges {
     this.#table.owners.forget(schedule)
     const columns: JobColumns & Due = {
       due: fixedDeadline(after.position.dueMs),
-      state: RowState.schedule,
+      state: SlotState.schedule,
       priority,
       attempts: 0,
       token: 0,
@@ -91,7 +91,7 @@ export class ScheduleChanges {
         keepMs,
         ...packing,
         ...owning,
-        ...this.#table.columnsOf(schedule, after, mark ?? this.#table.doubtOf(schedule, after))
+        ...this.#table.columnsOf(schedule, after, mark ?? this.#table.jumpColumnsOf(schedule, after))
       }
     }
     // Despite the name, `relocated` moves nothing here. It creates or overwrites the stored schedule with this id.
@@ -102,40 +102,40 @@ export class ScheduleChanges {
   delete (call: Call, schedule: Schedule): undefined {
     const schedules = [this.#table.describe(schedule, call.dateMs)]
     this.hold(schedule)
-    this.#parts.entries.finish(schedule.id, PendingStatus.unknown, 0)
+    this.#dependencies.entries.finish(schedule.id, PendingStatus.unknown, 0)
     return this.#commit({ ...call, respond: (_, out) => call.respond({ schedules }, out) }, schedule, 0, () => {})
   }
 
   setPaused (call: Call, schedule: Schedule, isPaused: boolean): undefined {
     // A pause drops only the runs that are overdue for certain.
-    const dateMs = this.#table.dateFor(schedule, isPaused ? this.#parts.time.dueMs : call.dateMs)
+    const dateMs = this.#table.dateFor(schedule, isPaused ? this.#dependencies.time.dueMs : call.dateMs)
     const before = this.#table.progressionOf(schedule)
     const after = afterPause(schedule.timetable!, before, dateMs, isPaused)
     const startsNow = before.isPaused && schedule.timetable!.timing.overlap !== 'wait'
     this.hold(schedule)
-    const droppedTicks = this.#table.change(schedule, after, this.#table.doubtOf(schedule, after, startsNow))
+    const droppedTicks = this.#table.change(schedule, after, this.#table.jumpColumnsOf(schedule, after, startsNow))
     return this.#commit(call, schedule, 0, () => this.#dropped(schedule, droppedTicks, call.dateMs))
   }
 
   /** Runs a schedule now, at a client's request. The caller has already locked the schedule to read its payload. */
   trigger (call: Call, schedule: Schedule, payload: Uint8Array): Rejection | undefined {
-    const { runs, space, memory, entries, events, time } = this.#parts
+    const { runs, space, memory, entries, events, time } = this.#dependencies
     const { dateMs } = call
-    const row = this.#table.rowOf(schedule)
+    const slot = this.#table.slotOf(schedule)
     if (space.isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a run']
-    const problem = runs.fits(row, payload) ? runs.pauseReason : memory.shortage()?.text ?? 'the job queue is full'
+    const problem = runs.fits(slot, payload) ? runs.pauseReason : memory.shortage()?.text ?? 'the job queue is full'
     if (problem !== undefined) return [ErrorCode.POLICY_VIOLATION, problem]
-    const rejection = this.#table.owners.admitTrigger(schedule, row, payload, call.request.sender)
+    const rejection = this.#table.owners.admitTrigger(schedule, slot, payload, call.request.sender)
     if (rejection !== undefined) return rejection
-    const [before, isRunning] = [this.#table.progressionOf(schedule), runs.isRunning(row)]
+    const [before, isRunning] = [this.#table.progressionOf(schedule), runs.isRunning(slot)]
     // A scheduled job's idempotency key contains its due time. If that key is taken, try again with a later time.
     const nowMs = this.#table.dateFor(schedule, time.dueMs)
     for (let notBeforeMs = this.#table.dateFor(schedule, dateMs);;) {
       const plan = planTrigger(schedule.timetable!, before, { nowMs, isRunning, notBeforeMs })
-      const run = runs.start({ row, name: schedule.name, tickMs: plan.tickMs, payload }, entries, dateMs)
+      const run = runs.start({ slot, name: schedule.name, tickMs: plan.tickMs, payload }, entries, dateMs)
       notBeforeMs = plan.tickMs + 1
       if (run === undefined) continue
-      this.#table.change(schedule, afterRun(plan, run.id), this.#table.doubtOf(schedule, before))
+      this.#table.change(schedule, afterRun(plan, run.id), this.#table.jumpColumnsOf(schedule, before))
       return this.#commit(call, schedule, run.id, () => {
         run.applied?.()
         events.ticked(1, 0)
@@ -146,17 +146,17 @@ export class ScheduleChanges {
   hold (schedule: Schedule): void {
     schedule.hasTicked = false
     this.#table.hold(schedule)
-    this.#parts.busy.add(this.#table.rowOf(schedule))
+    this.#dependencies.busy.add(this.#table.slotOf(schedule))
   }
 
   #dropped (schedule: Schedule, ticks: number, dateMs: number): void {
-    this.#parts.events.ticked(0, ticks)
+    this.#dependencies.events.ticked(0, ticks)
     const loss = schedule.timetable && lossOfChange(schedule.timetable.timing, ticks)
     if (loss !== undefined) this.#table.reportLoss(schedule, loss, dateMs)
   }
 
   #setProblem ({ name }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
-    const { space, memory } = this.#parts
+    const { space, memory } = this.#dependencies
     // Updating a schedule requires less free disk space than creating one. Workers set their schedules at startup, and
     // must be able to start on a nearly full disk to clear the backlog.
     const isShort = existing === undefined ? space.isShort : space.isShortForClaims
@@ -171,7 +171,7 @@ export class ScheduleChanges {
     const refusal = memory.refusal('schedules', { table: this, held: this.#table.count, added: 1 })
     if (refusal !== undefined) return [refusal.errorCode, refusal.text]
     if (this.#table.named(name).size === 0) return undefined
-    return levelRejection(this.#parts, 'schedules with the same name in several tubes')
+    return levelRejection(this.#dependencies, 'schedules with the same name in several tubes')
   }
 
   #commit (
@@ -180,13 +180,13 @@ export class ScheduleChanges {
     run: number,
     applied: () => void
   ): undefined {
-    const { runs, entries, whenApplied } = this.#parts
+    const { runs, entries, whenApplied } = this.#dependencies
     const table = this.#table
     if (retry && table.hasControl) this.#receipts.write(retry, { id: table.takeId(), tube: schedule.tube, run }, dateMs)
     whenApplied(runs.append(entries, dateMs, out), out => {
       table.release(schedule)
       applied()
-      respond({ run, schedules: table.rowOf(schedule) === -1 ? [] : [table.describe(schedule, dateMs)] }, out)
+      respond({ run, schedules: table.slotOf(schedule) === -1 ? [] : [table.describe(schedule, dateMs)] }, out)
     })
     return undefined
   }

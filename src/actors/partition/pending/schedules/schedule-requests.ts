@@ -27,8 +27,8 @@ import type {
   SchedulesFound,
   SeenSchedule
 } from '../../messages.ts'
-import { readBodies, type RowBodies } from '../row-bodies.ts'
-import { cronTickWork, levelRejection, type ScheduleParts } from './parts.ts'
+import { readBodies, type SlotBodies } from '../slot-bodies.ts'
+import { cronTickWork, levelRejection, type ScheduleDependencies } from './dependencies.ts'
 import type { Receipts } from './receipts.ts'
 import { flowTubesOf, needsPacking, type Rejection } from './runs.ts'
 import { type Call, type NamedRequest, ScheduleChanges } from './schedule-changes.ts'
@@ -61,11 +61,11 @@ const operationOf = (request: NamedRequest): Operation =>
   operations[request.kind === 'control-schedule' ? request.action : request.kind]
 
 export class ScheduleRequests {
-  readonly #parts: ScheduleParts
+  readonly #dependencies: ScheduleDependencies
   readonly #table: ScheduleTable
   readonly #receipts: Receipts
   readonly #changes: ScheduleChanges
-  readonly #reads = new Map<RowBodies, { readonly request: ControlSchedule, readonly schedule: Schedule }>()
+  readonly #reads = new Map<SlotBodies, { readonly request: ControlSchedule, readonly schedule: Schedule }>()
   /** Maps each unanswered request to the payload that it wants to store. */
   readonly #open = new Map<ScheduleRequest, Uint8Array>()
   #openBytes = 0
@@ -73,12 +73,12 @@ export class ScheduleRequests {
   /** Requests for which leadership is confirmed, oldest first. They await a locked schedule or the event loop. */
   #waiting: ScheduleRequest[] = []
 
-  constructor (parts: ScheduleParts, table: ScheduleTable, receipts: Receipts) {
-    this.#parts = parts
+  constructor (dependencies: ScheduleDependencies, table: ScheduleTable, receipts: Receipts) {
+    this.#dependencies = dependencies
     this.#table = table
     this.#receipts = receipts
-    this.#changes = new ScheduleChanges(parts, table, receipts)
-    this.#unconfirmed = new ReadIndexQueue(parts.replica)
+    this.#changes = new ScheduleChanges(dependencies, table, receipts)
+    this.#unconfirmed = new ReadIndexQueue(dependencies.replica)
   }
 
   get count (): number {
@@ -96,7 +96,7 @@ export class ScheduleRequests {
       this.#reject(request, rejection, out)
       return false
     }
-    const payload = isSet ? this.#parts.runs.payloadOf(received.template) : noBytes
+    const payload = isSet ? this.#dependencies.runs.payloadOf(received.template) : noBytes
     this.#open.set(request, payload)
     this.#openBytes += payload.length
     this.#unconfirmed.add(request, out)
@@ -109,7 +109,7 @@ export class ScheduleRequests {
    * @param yields whether a request for a schedule that is due must wait until the schedule has run
    */
   advance (dateMs: WallMs, out: Outbox, yields: boolean): boolean {
-    const { store, share } = this.#parts
+    const { store, share } = this.#dependencies
     while (this.#unconfirmed.hasReady(store().end)) this.#waiting.push(this.#unconfirmed.take())
     if (this.#waiting.length === 0) return false
     this.#waiting = this.#waiting.filter(request => !this.#serve(request, dateMs, out, yields))
@@ -117,7 +117,7 @@ export class ScheduleRequests {
   }
 
   /** Resumes a request once its schedule's payload has been read from disk. Returns false if none was waiting. */
-  bodyRead (round: RowBodies, dateMs: WallMs, out: Outbox): boolean {
+  bodyRead (round: SlotBodies, dateMs: WallMs, out: Outbox): boolean {
     const read = this.#reads.get(round)
     if (read === undefined) return false
     this.#reads.delete(round)
@@ -126,7 +126,7 @@ export class ScheduleRequests {
     if (rejection !== undefined) this.#reject(request, rejection, out)
     // A request that is still unanswered has written a change. Keep the schedule locked until that change is applied.
     if (this.#open.has(request)) return true
-    this.#parts.busy.free(round.rows[0]!, out)
+    this.#dependencies.busy.free(round.slots[0]!, out)
     this.#table.release(schedule)
     return true
   }
@@ -145,24 +145,26 @@ export class ScheduleRequests {
   }
 
   #problem (request: ScheduleRequest): Rejection | undefined {
-    const { runs, zones } = this.#parts
+    const { runs, zones } = this.#dependencies
     if (runs.access?.canDecide(request) === false) return notLeader
     if (this.#open.size >= openMax || this.#openBytes >= openBytesMax) return [ErrorCode.THROTTLING_QUOTA_EXCEEDED]
     if (request.kind === 'control-schedule' && request.action !== 'show') {
-      return levelRejection(this.#parts, 'pauses and triggers of schedules')
+      return levelRejection(this.#dependencies, 'pauses and triggers of schedules')
     }
     if (request.kind !== 'set-schedule') return undefined
     const { name, timing, template } = request
     const problem = scheduleNameProblem(name) ?? timingProblem(timing, zones)
     if (problem !== undefined) return [ErrorCode.INVALID_REQUEST, problem]
     return runs.check(request) ?? this.#flowDenial(request, template) ??
-      (timing.overlap === 'wait' ? levelRejection(this.#parts, 'runs that wait', waitingRunsLevel) : undefined) ??
-      (needsPacking(template) ? levelRejection(this.#parts, 'schedules with flows or keepFailed') : undefined)
+      (timing.overlap === 'wait'
+        ? levelRejection(this.#dependencies, 'runs that wait', waitingRunsLevel)
+        : undefined) ??
+      (needsPacking(template) ? levelRejection(this.#dependencies, 'schedules with flows or keepFailed') : undefined)
   }
 
   /** Serves a request, or returns false if it has to wait. */
   #serve (request: ScheduleRequest, dateMs: WallMs, out: Outbox, yields: boolean): boolean {
-    const { busy, share } = this.#parts
+    const { busy, share } = this.#dependencies
     if (request.kind === 'list-schedules') {
       if (share.isSpent) return false
       this.#list(request, dateMs, out)
@@ -173,7 +175,7 @@ export class ScheduleRequests {
     if (earlier === 'in-flight' || this.#reads.size === readsMax) return false
     if (schedule !== undefined) {
       // A write in flight may record that the schedule has run. Wait, because overwriting it would repeat that run.
-      if (schedule.isHeld || busy.has(this.#table.rowOf(schedule))) return false
+      if (schedule.isHeld || busy.has(this.#table.slotOf(schedule))) return false
       if (yields && !schedule.hasTicked && schedule.rank <= dateMs) return false
     }
     const call = this.#callOf(request, dateMs, out)
@@ -214,7 +216,7 @@ export class ScheduleRequests {
 
   #start (call: Call, schedule: Schedule | undefined, other: Schedule | undefined): Rejection | undefined {
     const { request, out } = call
-    if (!this.#parts.replica.canAppend) return notLeader
+    if (!this.#dependencies.replica.canAppend) return notLeader
     if (request.kind === 'set-schedule') {
       const namesake = schedule
         ? undefined
@@ -234,8 +236,8 @@ export class ScheduleRequests {
     if (request.kind === 'delete-schedule') return this.#changes.delete(call, schedule)
     const { action } = request
     if (action === 'pause' || action === 'resume') return this.#changes.setPaused(call, schedule, action === 'pause')
-    const { store, replica, reads } = this.#parts
-    const round = { rows: [this.#table.rowOf(schedule)], bodies: [] }
+    const { store, replica, reads } = this.#dependencies
+    const round = { slots: [this.#table.slotOf(schedule)], bodies: [] }
     const finished: ScheduleBodiesRead = { kind: 'schedule-bodies-read', round }
     this.#changes.hold(schedule)
     this.#reads.set(round, { request, schedule })
@@ -244,11 +246,11 @@ export class ScheduleRequests {
   }
 
   #useBody (call: Call<ControlSchedule>, schedule: Schedule, body: Uint8Array | undefined): Rejection | undefined {
-    const { runs, replica } = this.#parts
+    const { runs, replica } = this.#dependencies
     const { request, dateMs, out } = call
     if (body === undefined) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the body of the schedule cannot be read']
     const payload = body.subarray(bodyHeadBytes)
-    const template = runs.templateOf(this.#table.rowOf(schedule), payload)
+    const template = runs.templateOf(this.#table.slotOf(schedule), payload)
     const rejection = replica.canAppend ? this.#flowDenial(request, template) : notLeader
     if (rejection !== undefined) return rejection
     if (request.action === 'trigger') return this.#changes.trigger(call, schedule, payload)
@@ -262,7 +264,7 @@ export class ScheduleRequests {
     if (schedule !== undefined && this.#shows(request, schedule, operationOf(request))) {
       schedules.push(this.#table.describe(schedule, dateMs))
     } else if (request.kind === 'set-schedule') {
-      const table = new Timetable(request.timing, this.#parts.zones)
+      const table = new Timetable(request.timing, this.#dependencies.zones)
       const ticks = describeTicks(table, afterSet(table, dateMs, undefined), dateMs)
       schedules.push({
         name: request.name,
@@ -287,14 +289,14 @@ export class ScheduleRequests {
       if (schedules.length >= pageMax && (afterTube !== null || name !== schedules.at(-1)!.name)) {
         return this.#respond(request, { schedules, hasMore: true }, out)
       }
-      this.#parts.share.spend(2 * cronTickWork, true)
+      this.#dependencies.share.spend(2 * cronTickWork, true)
       schedules.push(this.#table.describe(schedule, dateMs))
     }
     this.#respond(request, { schedules }, out)
   }
 
   #shows (request: ScheduleRequest, { tube }: Schedule, operation: Operation = Operation.Read): boolean {
-    return this.#parts.runs.access?.shows(request, operation, tube) !== false
+    return this.#dependencies.runs.access?.shows(request, operation, tube) !== false
   }
 
   #flowDenial (request: NamedRequest, template: RunTemplate): Rejection | undefined {
@@ -303,7 +305,7 @@ export class ScheduleRequests {
 
   /** Returns an error unless the ACLs allow the request on all `tubes`. The error reveals no tube names. */
   #denial (request: NamedRequest, tubes: readonly string[], which: string): Rejection | undefined {
-    const [{ access }, operation] = [this.#parts.runs, operationOf(request)]
+    const [{ access }, operation] = [this.#dependencies.runs, operationOf(request)]
     if (tubes.every(tube => access?.allows(request, apis[request.kind], operation, tube) !== false)) return undefined
     return [
       ErrorCode.TOPIC_AUTHORIZATION_FAILED,

@@ -20,12 +20,12 @@ import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import { Changed } from '../../../../storage/pending/entries.ts'
 import type { NumberColumn, OptionalColumns } from '../../../../storage/pending/optional-columns.ts'
-import { type Rows, RowState } from '../../../../storage/pending/rows.ts'
+import { type PendingSlots, SlotState } from '../../../../storage/pending/slots.ts'
 import type { SeenSchedule } from '../../messages.ts'
 import { Owners, type Ownership, ownershipOf } from './owners.ts'
-import type { ScheduleParts } from './parts.ts'
-import { doubtColumns, fixedDeadline, machineColumns, noDoubt } from '../../../../storage/pending/deadlines.ts'
-import { beganInDoubt } from '../doubted-delays.ts'
+import type { ScheduleDependencies } from './dependencies.ts'
+import { jumpColumns, fixedDeadline, machineColumns, noJump } from '../../../../storage/pending/deadlines.ts'
+import { beganDuringJump } from '../jump-delays.ts'
 import { followsMachine } from '../queue-time.ts'
 
 /** The lowest schedule id. Lower ids in the same store belong to messages, jobs, and tubes' pauses and limits. */
@@ -51,15 +51,15 @@ export interface Schedule extends HeapItem {
   warnedMs?: Partial<Record<Trouble, number>>
 }
 
-const positionOf = (rows: Rows, row: number): Position => ({
-  dueMs: rows.due(row),
-  utcOffsetMs: rows.optional.number(row, 'utcOffsetMs'),
-  sinceMs: rows.optional.number(row, 'sinceMs')
+const positionOf = (slots: PendingSlots, slot: number): Position => ({
+  dueMs: slots.due(slot),
+  utcOffsetMs: slots.optional.number(slot, 'utcOffsetMs'),
+  sinceMs: slots.optional.number(slot, 'sinceMs')
 })
 
 export class ScheduleTable {
   readonly owners: Owners
-  readonly #parts: ScheduleParts
+  readonly #dependencies: ScheduleDependencies
   readonly #byName = new Map<string, Map<string, Schedule>>()
   readonly #byDue = new Heap<Schedule>()
   #sorted: Schedule[] | undefined
@@ -71,16 +71,16 @@ export class ScheduleTable {
   /** How far the machine's clock was behind, if it has ended an estimate by being set. */
   #behindMs = 0
 
-  constructor (parts: ScheduleParts) {
-    this.owners = new Owners(parts)
-    this.#parts = parts
+  constructor (dependencies: ScheduleDependencies) {
+    this.owners = new Owners(dependencies)
+    this.#dependencies = dependencies
   }
 
   get count (): number {
     return this.#count
   }
   get hasControl (): boolean {
-    return this.#parts.featureLevel() >= jobControlLevel
+    return this.#dependencies.featureLevel() >= jobControlLevel
   }
   /** The schedule that is due first, except those that the leader is working on. Its `rank` is the due time. */
   get first (): Schedule | undefined {
@@ -95,13 +95,13 @@ export class ScheduleTable {
 
   /** Indexes the stored schedules. Returns the store indexes of the receipts, which serve to detect retried calls. */
   load (): number[] {
-    const { rows } = this.#parts.store()
+    const { slots } = this.#dependencies.store()
     const receipts: number[] = []
-    for (let row = 0; row < rows.end && this.count + receipts.length < rows.countIn(RowState.schedule); row++) {
-      if (rows.state(row) !== RowState.schedule) continue
-      this.#nextId = Math.max(this.#nextId, rows.id(row) + 1)
-      if (rows.optional.text(row, 'rule') === '') receipts.push(row)
-      else this.release(this.add(rows.optional.text(row, 'name'), rows.jobs?.tube(row) ?? '', rows.id(row)))
+    for (let slot = 0; slot < slots.end && this.count + receipts.length < slots.countIn(SlotState.schedule); slot++) {
+      if (slots.state(slot) !== SlotState.schedule) continue
+      this.#nextId = Math.max(this.#nextId, slots.id(slot) + 1)
+      if (slots.optional.text(slot, 'rule') === '') receipts.push(slot)
+      else this.release(this.add(slots.optional.text(slot, 'name'), slots.jobs?.tube(slot) ?? '', slots.id(slot)))
     }
     return receipts
   }
@@ -115,8 +115,8 @@ export class ScheduleTable {
     return this.#byName.get(name) ?? noSchedules
   }
   /** Returns the schedule's index in the store, or -1 if the schedule is not committed yet or was deleted. */
-  rowOf ({ id }: Schedule): number {
-    return this.#parts.store().rows.find(id)
+  slotOf ({ id }: Schedule): number {
+    return this.#dependencies.store().slots.find(id)
   }
 
   /** Adds a schedule to the index. It cannot become due until {@link release} is called. */
@@ -135,10 +135,10 @@ export class ScheduleTable {
 
   /** Unlocks a schedule and queues its next run. A schedule that is missing from the store is dropped instead. */
   release (schedule: Schedule, notBeforeMs = 0): void {
-    const { rows } = this.#parts.store()
-    const row = this.rowOf(schedule)
-    if (row === -1 || rows.optional.number(row, 'isPaused') === 1) this.owners.forget(schedule)
-    if (row === -1) {
+    const { slots } = this.#dependencies.store()
+    const slot = this.slotOf(schedule)
+    if (slot === -1 || slots.optional.number(slot, 'isPaused') === 1) this.owners.forget(schedule)
+    if (slot === -1) {
       const byTube = this.#byName.get(schedule.name)!
       byTube.delete(schedule.tube)
       if (byTube.size === 0) this.#byName.delete(schedule.name)
@@ -146,30 +146,30 @@ export class ScheduleTable {
       this.#sorted = undefined
       return
     }
-    const rule = rows.optional.text(row, 'rule')
+    const rule = slots.optional.text(slot, 'rule')
     if (rule !== schedule.rule) this.#follow(schedule, rule)
-    const owner = rows.optional.text(row, 'owner')
+    const owner = slots.optional.text(slot, 'owner')
     if (owner !== schedule.ownership?.text) schedule.ownership = ownershipOf(owner)
-    const dueMs = Math.max(rows.due(row) + this.leadOf(schedule), notBeforeMs)
-    this.#queue(schedule, rows.optional.number(row, 'isPaused') === 1 ? Infinity : dueMs)
+    const dueMs = Math.max(slots.due(slot) + this.leadOf(schedule), notBeforeMs)
+    this.#queue(schedule, slots.optional.number(slot, 'isPaused') === 1 ? Infinity : dueMs)
   }
 
   /** Returns how far the date for deliveries is ahead of the clock that the schedule goes by. */
   leadOf (schedule: Schedule): number {
-    const { store, time } = this.#parts
-    const row = time.leadMs > 0 ? this.rowOf(schedule) : -1
-    return row === -1 || this.#hasGoneBack(row) ? 0 : time.leadOf(store().rows, row)
+    const { store, time } = this.#dependencies
+    const slot = time.leadMs > 0 ? this.slotOf(schedule) : -1
+    return slot === -1 || this.#hasGoneBack(slot) ? 0 : time.leadOf(store().slots, slot)
   }
 
   /** Returns the machine's date if the schedule goes by that, and otherwise `dateMs`. */
   dateFor (schedule: Schedule, dateMs: number): number {
     const leadMs = this.leadOf(schedule)
-    return leadMs > 0 ? this.#parts.time.dueMs - leadMs : dateMs
+    return leadMs > 0 ? this.#dependencies.time.dueMs - leadMs : dateMs
   }
 
   /** Queues the schedules again if the estimate's lead has changed. Call it whenever the time has been read. */
   followLead (): void {
-    const { dueMs, leadMs, now } = this.#parts.time
+    const { dueMs, leadMs, now } = this.#dependencies.time
     const jumpMs = dueMs - leadMs - now - this.#machineOffsetMs
     this.#machineOffsetMs += jumpMs
     if (leadMs === this.#leadMs) return
@@ -182,12 +182,19 @@ export class ScheduleTable {
   }
 
   progressionOf (schedule: Schedule): Progression {
-    const [{ rows }, row] = [this.#parts.store(), this.rowOf(schedule)]
-    const { lastRun = 0, lastTickMs = 0, droppedTicks = 0, isPaused, backlogMs = 0, freshMs = 0 } = rows.optional.of(
-      row
+    const [{ slots }, slot] = [this.#dependencies.store(), this.slotOf(schedule)]
+    const { lastRun = 0, lastTickMs = 0, droppedTicks = 0, isPaused, backlogMs = 0, freshMs = 0 } = slots.optional.of(
+      slot
     )!
     const backlog = schedule.unstored ?? { backlogMs, freshMs }
-    return { position: positionOf(rows, row), lastRun, lastTickMs, droppedTicks, isPaused: isPaused === 1, ...backlog }
+    return {
+      position: positionOf(slots, slot),
+      lastRun,
+      lastTickMs,
+      droppedTicks,
+      isPaused: isPaused === 1,
+      ...backlog
+    }
   }
 
   /**
@@ -197,7 +204,7 @@ export class ScheduleTable {
   columnsOf (
     schedule: Schedule,
     after: Progression,
-    doubt: OptionalColumns,
+    mark: OptionalColumns,
     before: OptionalColumns = {}
   ): OptionalColumns {
     const { position: { utcOffsetMs, sinceMs }, isPaused, backlogMs, freshMs, ...history } = after
@@ -206,7 +213,7 @@ export class ScheduleTable {
       utcOffsetMs,
       sinceMs,
       ...history,
-      ...doubt,
+      ...mark,
       isPaused: Number(isPaused),
       ...this.hasControl && { backlogMs, freshMs }
     }
@@ -216,43 +223,43 @@ export class ScheduleTable {
   }
 
   /** Adds the schedule's new state to the batch of log entries. Returns how many runs this change skips. */
-  change (schedule: Schedule, after: Progression, doubt = this.#markOf(schedule) ?? noDoubt): number {
-    const { store, entries } = this.#parts
-    const before = store().rows.optional.of(this.rowOf(schedule))!
+  change (schedule: Schedule, after: Progression, mark = this.#markOf(schedule) ?? noJump): number {
+    const { store, entries } = this.#dependencies
+    const before = store().slots.optional.of(this.slotOf(schedule))!
     entries.change(schedule.id, Changed.due, {
       due: fixedDeadline(after.position.dueMs),
-      optional: this.columnsOf(schedule, after, doubt, before)
+      optional: this.columnsOf(schedule, after, mark, before)
     })
     return after.droppedTicks - (before.droppedTicks ?? 0)
   }
 
-  /** Returns the columns that say whether the next run counts from a doubted date after a client's request. */
-  doubtOf (schedule: Schedule, { position, isPaused }: Progression, startsNow = false): OptionalColumns {
-    const { store, time } = this.#parts
+  /** Returns the columns that say whether the next run counts from an unconfirmed date after a client's request. */
+  jumpColumnsOf (schedule: Schedule, { position, isPaused }: Progression, startsNow = false): OptionalColumns {
+    const { store, time } = this.#dependencies
     const mark = this.#markOf(schedule)
-    if (isPaused || mark !== undefined) return mark ?? noDoubt
-    if (startsNow || position.sinceMs === time.wallMs) return doubtColumns(time.wallMs, time.doubt) ?? noDoubt
-    const { beganMs = 0, otherBeganMs = 0 } = store().rows.optional.of(this.rowOf(schedule)) ?? {}
+    if (isPaused || mark !== undefined) return mark ?? noJump
+    if (startsNow || position.sinceMs === time.wallMs) return jumpColumns(time.wallMs, time.jump) ?? noJump
+    const { beganMs = 0, otherBeganMs = 0 } = store().slots.optional.of(this.slotOf(schedule)) ?? {}
     return { beganMs, otherBeganMs }
   }
 
-  /** Once that doubt has ended, plans the next run anew, from the right date of the request. */
+  /** Once that clock jump has ended, plans the next run anew, from the right date of the request. */
   correctionOf (schedule: Schedule): Plan | undefined {
-    const [{ store, time, shiftOf }, row] = [this.#parts, this.rowOf(schedule)]
-    const { rows } = store()
-    if (this.#hasGoneBack(row)) return this.#planFrom(schedule, time.dueMs)
+    const [{ store, time, shiftOf }, slot] = [this.#dependencies, this.slotOf(schedule)]
+    const { slots } = store()
+    if (this.#hasGoneBack(slot)) return this.#planFrom(schedule, time.dueMs)
     // The dates that a wrong machine's clock has skipped are no outage, so the runs in between were not missed.
-    const wasBehind = this.#behindMs > 0 && followsMachine(rows, row)
-    const beganMs = rows.optional.number(row, wasBehind ? 'sinceMs' : 'beganMs')
-    if (beganMs === 0 || (time.doubt !== undefined && !wasBehind)) return undefined
-    const shiftMs = wasBehind ? Math.round(this.#behindMs) : shiftOf(row)
+    const wasBehind = this.#behindMs > 0 && followsMachine(slots, slot)
+    const beganMs = slots.optional.number(slot, wasBehind ? 'sinceMs' : 'beganMs')
+    if (beganMs === 0 || (time.jump !== undefined && !wasBehind)) return undefined
+    const shiftMs = wasBehind ? Math.round(this.#behindMs) : shiftOf(slot)
     if (Math.abs(shiftMs) > skewMsMax) return this.#planFrom(schedule, beganMs + shiftMs)
     return { tickMs: undefined, missedTicks: 0, next: this.progressionOf(schedule) }
   }
 
   describe (schedule: Schedule, dateMs: number): SeenSchedule {
     const { name, tube, timetable } = schedule
-    const bytes = this.#parts.store().rows.bodyBytes(this.rowOf(schedule)) - bodyHeadBytes
+    const bytes = this.#dependencies.store().slots.bodyBytes(this.slotOf(schedule)) - bodyHeadBytes
     const [owner, suspension] = [schedule.ownership?.owner.principal ?? '', this.owners.suspensionOf(schedule) ?? '']
     const ticks = describeTicks(timetable!, this.progressionOf(schedule), this.dateFor(schedule, dateMs))
     return { name, tube, bytes, owner, suspension, ...ticks }
@@ -263,34 +270,34 @@ export class ScheduleTable {
     const warnedMs = schedule.warnedMs ??= {}
     if (Math.abs(dateMs - (warnedMs[trouble] ?? Infinity)) < warningPauseMs) return
     warnedMs[trouble] = dateMs
-    this.#parts.events.warn(schedule, problem)
+    this.#dependencies.events.warn(schedule, problem)
   }
 
   /** Raises the alert for lost runs, and logs the schedule's name. */
   reportLoss (schedule: Schedule, { ticks, problem }: Loss, dateMs: number): void {
-    this.#parts.events.missed(ticks)
+    this.#dependencies.events.missed(ticks)
     this.warn(schedule, 'missed', problem, dateMs)
   }
 
   /** Warns of schedules whose stored times are ahead of this broker's clock. Those far ahead become due now. */
   checkClock (dateMs: number): void {
-    const { rows } = this.#parts.store()
+    const { slots } = this.#dependencies.store()
     for (const schedule of this.sorted) {
       if (schedule.isHeld || schedule.rank === Infinity) continue
-      const position = positionOf(rows, this.rowOf(schedule))
-      const isDoubted = beganInDoubt(rows, this.rowOf(schedule))
-      if (isDoubted && this.#parts.time.doubt !== undefined) continue
+      const position = positionOf(slots, this.slotOf(schedule))
+      const isFromJump = beganDuringJump(slots, this.slotOf(schedule))
+      if (isFromJump && this.#dependencies.time.jump !== undefined) continue
       const nowMs = this.dateFor(schedule, dateMs)
-      const problem = isDoubted ? undefined : clockProblem(position, nowMs)
+      const problem = isFromJump ? undefined : clockProblem(position, nowMs)
       if (problem !== undefined) this.warn(schedule, 'clock', `${problem}: check the brokers' clocks`, dateMs)
-      if (!isDoubted && !isAhead(position, nowMs)) continue
+      if (!isFromJump && !isAhead(position, nowMs)) continue
       this.hold(schedule)
       this.#queue(schedule, dateMs)
     }
   }
 
   checkInvariants (): void {
-    const { rows } = this.#parts.store()
+    const { slots } = this.#dependencies.store()
     const schedules = [...this.#byName.values()].flatMap(byTube => [...byTube.values()])
     assert(this.#count === schedules.length, 'the schedules are counted')
     assert((this.#sorted ?? schedules).length === this.#count, 'the sorted list has all schedules')
@@ -298,9 +305,9 @@ export class ScheduleTable {
     const queued = schedules.filter(({ isHeld }) => !isHeld)
     assert(this.#byDue.count === queued.length, 'each schedule is either held or queued')
     for (const schedule of queued) {
-      const row = this.rowOf(schedule)
-      assert(schedule.id < this.#nextId && rows.state(row) === RowState.schedule, 'a queued schedule is stored')
-      assert(schedule.rule === rows.optional.text(row, 'rule'), 'a queued schedule follows its stored rule')
+      const slot = this.slotOf(schedule)
+      assert(schedule.id < this.#nextId && slots.state(slot) === SlotState.schedule, 'a queued schedule is stored')
+      assert(schedule.rule === slots.optional.text(slot, 'rule'), 'a queued schedule follows its stored rule')
       assert(schedule.rank >= this.first!.rank, 'the first schedule is due first')
     }
   }
@@ -312,14 +319,14 @@ export class ScheduleTable {
   }
 
   /** A machine without a battery boots with the same date again. Its schedules then return to the estimate. */
-  #hasGoneBack (row: number): boolean {
-    const [{ rows }, { time }] = [this.#parts.store(), this.#parts]
-    return time.leadOf(rows, row) > 0 && rows.optional.number(row, 'sinceMs') > time.dueMs - time.leadMs + skewMsMax
+  #hasGoneBack (slot: number): boolean {
+    const [{ slots }, { time }] = [this.#dependencies.store(), this.#dependencies]
+    return time.leadOf(slots, slot) > 0 && slots.optional.number(slot, 'sinceMs') > time.dueMs - time.leadMs + skewMsMax
   }
 
   /** A schedule that goes by the machine's clock keeps doing so until the estimate ends. */
   #markOf (schedule: Schedule): OptionalColumns | undefined {
-    return this.leadOf(schedule) > 0 ? machineColumns(this.#parts.time.doubt) : undefined
+    return this.leadOf(schedule) > 0 ? machineColumns(this.#dependencies.time.jump) : undefined
   }
 
   #queue (schedule: Schedule, dueMs: number): void {
@@ -329,7 +336,7 @@ export class ScheduleTable {
   }
 
   #follow (schedule: Schedule, rule: string): void {
-    const { zones, events } = this.#parts
+    const { zones, events } = this.#dependencies
     const { lacksZone, timing } = schedule.timetable = new Timetable(timingOfRule(rule), zones)
     schedule.rule = rule
     if (!lacksZone) return

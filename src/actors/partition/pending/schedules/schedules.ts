@@ -15,11 +15,11 @@ import type { Offset } from '../../../../base/ids.ts'
 import { skewMsMax } from '../../../../protocol/domain/schedules/timetable.ts'
 import { systemZones, type ZoneTable } from '../../../../base/timing/zones.ts'
 import { EntryWriter } from '../../../../storage/pending/entries.ts'
-import { RowState } from '../../../../storage/pending/rows.ts'
+import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox, TimerId } from '../../../../runtime/actor.ts'
 import type { ScheduleRequest } from '../../messages.ts'
 import { MessageRuns, type MessageRunsOptions } from './message-runs.ts'
-import type { ScheduleParts } from './parts.ts'
+import type { ScheduleDependencies } from './dependencies.ts'
 import { Receipts } from './receipts.ts'
 import type { Runs } from './runs.ts'
 import { ScheduleRequests } from './schedule-requests.ts'
@@ -37,7 +37,7 @@ interface SchedulesTime extends Message {
 }
 export type ScheduleEvent = SchedulesTime | ScheduleBodiesRead
 
-export interface SchedulesOptions extends Omit<ScheduleParts, 'zones' | 'runs' | 'entries' | 'whenApplied'> {
+export interface SchedulesOptions extends Omit<ScheduleDependencies, 'zones' | 'runs' | 'entries' | 'whenApplied'> {
   readonly zones?: ZoneTable | undefined
   /** Writes each run's job or message. The job queue passes a writer. Topics pass options for `MessageRuns`. */
   readonly runs: Runs | MessageRunsOptions
@@ -55,7 +55,7 @@ export interface ScheduleStatus {
 }
 
 export class Schedules {
-  readonly #parts: ScheduleParts
+  readonly #dependencies: ScheduleDependencies
   readonly #table: ScheduleTable
   readonly #receipts: Receipts
   readonly #requests: ScheduleRequests
@@ -64,23 +64,23 @@ export class Schedules {
   /** The monotonic time of the next check of the clock; undefined until the table is loaded. */
   #checkAt: number | undefined
   #lastDateMs = 0
-  #wasInDoubt = false
+  #hadJump = false
   #timer: { readonly id: TimerId, readonly at: number } | undefined
 
   constructor (options: SchedulesOptions) {
     const { runs, zones = systemZones } = options
     const holdsJobs = 'start' in runs
-    const parts = this.#parts = {
+    const dependencies = this.#dependencies = {
       ...options,
       zones,
       runs: holdsJobs ? runs : new MessageRuns(runs),
       entries: new EntryWriter(holdsJobs),
       whenApplied: (end, applied) => this.#inFlight.push({ end, applied })
     }
-    this.#table = new ScheduleTable(parts)
-    this.#receipts = new Receipts(parts)
-    this.#requests = new ScheduleRequests(parts, this.#table, this.#receipts)
-    this.#ticks = new Ticks(parts, this.#table)
+    this.#table = new ScheduleTable(dependencies)
+    this.#receipts = new Receipts(dependencies)
+    this.#requests = new ScheduleRequests(dependencies, this.#table, this.#receipts)
+    this.#ticks = new Ticks(dependencies, this.#table)
   }
 
   get isIdle (): boolean {
@@ -115,31 +115,31 @@ export class Schedules {
   }
 
   /** Serves waiting requests and runs due schedules. The store must have applied all log entries of earlier leaders. */
-  advance ({ wallMs, dueMs, now, doubt }: QueueTime, out: Outbox, mayRun = true): void {
+  advance ({ wallMs, dueMs, now, jump }: QueueTime, out: Outbox, mayRun = true): void {
     if (this.#checkAt === undefined) this.#receipts.load(this.#table.load())
-    const { end } = this.#parts.store()
+    const { end } = this.#dependencies.store()
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) this.#inFlight.shift()!.applied(out)
     this.#table.followLead()
-    const endsDoubt = this.#wasInDoubt && doubt === undefined
-    this.#wasInDoubt = doubt !== undefined
-    if (now >= (this.#checkAt ?? now) || endsDoubt || wallMs < this.#lastDateMs - skewMsMax) {
+    const endsJump = this.#hadJump && jump === undefined
+    this.#hadJump = jump !== undefined
+    if (now >= (this.#checkAt ?? now) || endsJump || wallMs < this.#lastDateMs - skewMsMax) {
       this.#checkAt = now + clockCheckMs
       this.#table.checkClock(wallMs)
       this.#receipts.expire(dueMs, wallMs, out)
-      this.#parts.entries.shrink()
+      this.#dependencies.entries.shrink()
     }
     this.#lastDateMs = wallMs
     // A due schedule takes turns between running and serving clients' requests, so that neither starves the other.
     this.#requests.advance(wallMs, out, true)
     const waitMs = mayRun ? this.#ticks.advance(dueMs, out) : Infinity
     const hasRequests = this.#requests.advance(wallMs, out, false)
-    this.#parts.runs.countReceipts?.(this.#receipts.count)
+    this.#dependencies.runs.countReceipts?.(this.#receipts.count)
     if (!this.isUnused) this.#wake(hasRequests ? 0 : Math.min(waitMs, sleepMsMax), now, out)
   }
 
   stop (out: Outbox): void {
     this.#requests.stop(out)
-    this.#parts.runs.countReceipts?.(0)
+    this.#dependencies.runs.countReceipts?.(0)
     this.close()
     if (this.#timer !== undefined) out.cancel(this.#timer.id)
   }
@@ -154,7 +154,7 @@ export class Schedules {
     this.#requests.checkInvariants()
     this.#ticks.checkInvariants()
     if (this.#checkAt === undefined || this.#inFlight.length > 0) return
-    const stored = this.#parts.store().rows.countIn(RowState.schedule)
+    const stored = this.#dependencies.store().slots.countIn(SlotState.schedule)
     assert(this.#table.count + this.#receipts.count === stored, 'the leader knows every stored schedule and receipt')
   }
 

@@ -12,9 +12,9 @@ import type { Message } from '../../../../base/effect.ts'
 import { afterRun, lossOfStep, type Plan, planStep } from '../../../../protocol/domain/schedules/progression.ts'
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
-import { readBodies, reportUnread, type RowBodies } from '../row-bodies.ts'
+import { readBodies, reportUnread, type SlotBodies } from '../slot-bodies.ts'
 import { WriteWindow } from '../write-window.ts'
-import { cronTickWork, type ScheduleParts } from './parts.ts'
+import { cronTickWork, type ScheduleDependencies } from './dependencies.ts'
 import type { Schedule, ScheduleTable } from './schedule-table.ts'
 import type { DueMs } from '../../../../base/timing/dates.ts'
 
@@ -29,24 +29,24 @@ const countingTicksMax = 32
 
 interface Picked {
   readonly schedule: Schedule
-  readonly row: number
+  readonly slot: number
   readonly plan: Plan
 }
 
-interface Round extends RowBodies {
+interface Round extends SlotBodies {
   readonly picked: readonly Picked[]
   bytes: number
 }
 
 export interface ScheduleBodiesRead extends Message {
   readonly kind: 'schedule-bodies-read'
-  readonly round: RowBodies
+  readonly round: SlotBodies
 }
 
 export class Ticks {
   /** Whether schedules are due, and wait only for the next event loop turn or for memory. */
   isBehind = false
-  readonly #parts: ScheduleParts
+  readonly #dependencies: ScheduleDependencies
   readonly #table: ScheduleTable
   readonly #window: WriteWindow
   /** The schedules that are due, but must wait until the job of their previous run has ended. */
@@ -56,15 +56,15 @@ export class Ticks {
   /** The time since which this leader could run schedules without a break. It is reset whenever it cannot write. */
   #ableFromMs = Infinity
 
-  constructor (parts: ScheduleParts, table: ScheduleTable) {
-    this.#parts = parts
+  constructor (dependencies: ScheduleDependencies, table: ScheduleTable) {
+    this.#dependencies = dependencies
     this.#table = table
-    this.#window = new WriteWindow(parts.replica.log, parts.share)
+    this.#window = new WriteWindow(dependencies.replica.log, dependencies.share)
   }
 
   /** Starts to run the due schedules. Returns the longest time in milliseconds until it must be called again. */
   advance (dateMs: DueMs, out: Outbox): number {
-    const { replica, share, space, runs } = this.#parts
+    const { replica, share, space, runs } = this.#dependencies
     this.#window.advance()
     this.isBehind = false
     this.#ableFromMs = Math.min(this.#ableFromMs, dateMs)
@@ -87,18 +87,18 @@ export class Ticks {
     const round = this.#reading
     if (round !== event.round) return
     this.#reading = undefined
-    const { replica, runs, entries, store, whenApplied } = this.#parts
+    const { replica, runs, entries, store, whenApplied } = this.#dependencies
     const written: Array<() => void> = []
     const unread: number[] = []
     for (const [index, picked] of round.picked.entries()) {
       const payload = round.bodies[index]?.subarray(bodyHeadBytes)
       if (payload === undefined) {
-        unread.push(picked.row)
+        unread.push(picked.slot)
         this.#putBack(picked, dateMs + retryMs, out)
       } else if (!replica.canAppend || !runs.hasCapacity) this.#putBack(picked, 0, out)
-      else if (!this.#table.owners.allows(picked.schedule, picked.row, payload)) {
+      else if (!this.#table.owners.allows(picked.schedule, picked.slot, payload)) {
         this.#putBack(picked, dateMs + retryMs, out)
-      } else if (runs.fits(picked.row, payload)) written.push(this.#write(picked, payload, dateMs))
+      } else if (runs.fits(picked.slot, payload)) written.push(this.#write(picked, payload, dateMs))
       else {
         this.#table.warn(picked.schedule, 'capacity', 'its run waits until the job queue has capacity for it', dateMs)
         this.#putBack(picked, dateMs + retryMs, out)
@@ -106,7 +106,7 @@ export class Ticks {
     }
     if (written.length > 0) whenApplied(runs.append(entries, dateMs, out), () => written.forEach(applied => applied()))
     this.#window.appended(round.bytes)
-    if (replica.canAppend) reportUnread(unread, store().rows, replica, out)
+    if (replica.canAppend) reportUnread(unread, store().slots, replica, out)
   }
 
   stop (): void {
@@ -116,14 +116,17 @@ export class Ticks {
 
   checkInvariants (): void {
     this.#window.checkInvariants(this.#reading?.bytes ?? 0)
-    for (const { schedule, row } of this.#reading?.picked ?? []) {
-      assert(schedule.isHeld && this.#parts.busy.has(row), 'a picked schedule is locked in the index and in the store')
+    for (const { schedule, slot } of this.#reading?.picked ?? []) {
+      assert(
+        schedule.isHeld && this.#dependencies.busy.has(slot),
+        'a picked schedule is locked in the index and in the store'
+      )
     }
   }
 
   /** Returns whether the running of all schedules is paused, and logs a warning when a pause begins. */
   #checkPaused (): boolean {
-    const { runs: { pauseReason }, events } = this.#parts
+    const { runs: { pauseReason }, events } = this.#dependencies
     if (pauseReason !== undefined && !this.#isPaused) events.warn(this.#table.first!, pauseReason)
     this.#isPaused = pauseReason !== undefined
     return this.#isPaused
@@ -136,7 +139,7 @@ export class Ticks {
       const schedule = this.#awaitingTurn.values().next().value!
       this.#awaitingTurn.delete(schedule)
       if (schedule.isHeld) continue
-      if (this.#parts.runs.isRunning(table.rowOf(schedule))) this.#awaitingTurn.add(schedule)
+      if (this.#dependencies.runs.isRunning(table.slotOf(schedule))) this.#awaitingTurn.add(schedule)
       else {
         table.hold(schedule)
         table.release(schedule)
@@ -145,27 +148,27 @@ export class Ticks {
   }
 
   #pick (dateMs: DueMs): Picked[] {
-    const { busy, share, runs } = this.#parts
-    const { rows } = this.#parts.store()
+    const { busy, share, runs } = this.#dependencies
+    const { slots } = this.#dependencies.store()
     const table = this.#table
     const picked: Picked[] = []
     while (table.first !== undefined && table.first.rank <= dateMs && !share.isSpent) {
       const schedule = table.first
-      const row = table.rowOf(schedule)
+      const slot = table.slotOf(schedule)
       table.hold(schedule)
       // The schedule is locked while its payload is copied out of an old log segment, so retry when that is done.
-      if (busy.has(row)) {
-        busy.wait(row, () => table.release(schedule))
+      if (busy.has(slot)) {
+        busy.wait(slot, () => table.release(schedule))
         continue
       }
-      if (!table.owners.allows(schedule, row)) {
+      if (!table.owners.allows(schedule, slot)) {
         this.#postpone(schedule, dateMs + retryMs)
         continue
       }
       const leadMs = table.leadOf(schedule)
-      const nowMs = table.owners.judgedAt(schedule, row, dateMs) - leadMs
+      const nowMs = table.owners.judgedAt(schedule, slot, dateMs) - leadMs
       const [timetable, before] = [schedule.timetable!, table.progressionOf(schedule)]
-      const situation = { nowMs, isRunning: runs.isRunning(row), ableFromMs: this.#ableFromMs - leadMs }
+      const situation = { nowMs, isRunning: runs.isRunning(slot), ableFromMs: this.#ableFromMs - leadMs }
       const plan = table.correctionOf(schedule) ?? planStep(timetable, before, situation)
       if (plan === undefined) {
         table.release(schedule, Math.max(dateMs + 1, Math.min(dateMs + retryMs, before.freshMs + leadMs)))
@@ -173,47 +176,47 @@ export class Ticks {
         continue
       }
       const work = timetable.timing.cron === '' ? 0 : cronTickWork * Math.min(1 + plan.missedTicks, countingTicksMax)
-      const quotaMs = plan.tickMs === undefined ? 0 : table.owners.payTick(schedule, row, dateMs)
+      const quotaMs = plan.tickMs === undefined ? 0 : table.owners.payTick(schedule, slot, dateMs)
       if (quotaMs > 0) {
         if (quotaMs > retryMs) table.warn(schedule, 'quota', "its ticks wait for its owner's produce quota", dateMs)
         this.#postpone(schedule, dateMs + Math.min(quotaMs, retryMs), work)
         continue
       }
-      share.spend(rows.bodyBytes(row) + work, false)
-      busy.add(row)
+      share.spend(slots.bodyBytes(slot) + work, false)
+      busy.add(slot)
       schedule.hasTicked = true
-      picked.push({ schedule, row, plan })
+      picked.push({ schedule, slot, plan })
     }
     return picked
   }
 
   /** Retries a schedule later. Charges the CPU budget, because thousands of schedules may wait for one user's quota. */
   #postpone (schedule: Schedule, untilMs: number, work = 0): void {
-    this.#parts.share.spend(work, false)
+    this.#dependencies.share.spend(work, false)
     this.#table.release(schedule, untilMs)
   }
 
   #read (picked: readonly Picked[], out: Outbox): void {
     if (picked.length === 0) return
-    const { replica, reads } = this.#parts
-    const store = this.#parts.store()
-    const rows = picked.map(({ row }) => row)
-    const round: Round = this.#reading = { picked, rows, bodies: [], bytes: 0 }
+    const { replica, reads } = this.#dependencies
+    const store = this.#dependencies.store()
+    const slots = picked.map(({ slot }) => slot)
+    const round: Round = this.#reading = { picked, slots, bodies: [], bytes: 0 }
     const finished: ScheduleBodiesRead = { kind: 'schedule-bodies-read', round }
     const read = readBodies(round, store, replica, reads, finished)
-    round.bytes = rows.reduce((sum, row) => sum + store.rows.bodyBytes(row), read.gapsBytes)
+    round.bytes = slots.reduce((sum, slot) => sum + store.slots.bodyBytes(slot), read.gapsBytes)
     this.#window.take(round.bytes)
     out.effect(read)
   }
 
   /** Adds a schedule's run and new state to the batch. Returns a function to call once the batch is applied. */
-  #write ({ schedule, row, plan }: Picked, payload: Uint8Array, dateMs: DueMs): () => void {
-    const { runs, entries, events } = this.#parts
+  #write ({ schedule, slot, plan }: Picked, payload: Uint8Array, dateMs: DueMs): () => void {
+    const { runs, entries, events } = this.#dependencies
     const [table, { tickMs }] = [this.#table, plan]
     const loss = lossOfStep(schedule.timetable!.timing, table.progressionOf(schedule), plan)
     const run = tickMs === undefined
       ? undefined
-      : runs.start({ row, name: schedule.name, tickMs, payload }, entries, dateMs)
+      : runs.start({ slot, name: schedule.name, tickMs, payload }, entries, dateMs)
     const droppedTicks = table.change(schedule, afterRun(plan, run?.id))
     return () => {
       table.release(schedule)
@@ -226,8 +229,8 @@ export class Ticks {
     }
   }
 
-  #putBack ({ schedule, row }: Picked, notBeforeMs: number, out: Outbox): void {
-    this.#parts.busy.free(row, out)
+  #putBack ({ schedule, slot }: Picked, notBeforeMs: number, out: Outbox): void {
+    this.#dependencies.busy.free(slot, out)
     this.#table.release(schedule, notBeforeMs)
   }
 }

@@ -3,7 +3,7 @@ import type { Outbox } from '../../../../runtime/actor.ts'
 import type { Dispatcher } from '../dispatcher.ts'
 import { shareLimits } from '../limits.ts'
 import type { BlockedKey, ShareKeysDescribed } from '../messages.ts'
-import { noRow } from '../rows.ts'
+import { noSlot } from '../slots.ts'
 import type { LastErrors } from './last-errors.ts'
 
 export interface Blockage {
@@ -56,11 +56,11 @@ export class BlockedKeys {
     const { window, scan } = dispatcher
     let failingMs = 0
     let blockedCount = 0
-    for (let row = window.firstRow; row < window.touchedEnd; row++) {
-      const { failedAt, isRenewed } = window.stateAt(row)
-      if ((failedAt === Infinity && !isRenewed) || !window.isHead(row)) continue
+    for (let slot = window.firstSlot; slot < window.touchedEnd; slot++) {
+      const { failedAt, isRenewed } = window.stateAt(slot)
+      if ((failedAt === Infinity && !isRenewed) || !window.isHead(slot)) continue
       failingMs = Math.max(failingMs, now - failedAt)
-      blockedCount += 1 + window.chains.countBehind(row)
+      blockedCount += 1 + window.chains.countBehind(slot)
     }
     const isBlocked = scan.isFull && 2 * blockedCount >= window.count
     return { isWindowFull: isBlocked || this.#isStarved(dispatcher, now), failingMs }
@@ -70,12 +70,12 @@ export class BlockedKeys {
     const { window, scan } = dispatcher
     const all: TimedKey[] = []
     const lockedSince = new Map<number, number>()
-    const missingRow = scan.awaitsMissingLock ? window.rowFrom(window.scanOffset) : noRow
-    for (let row = window.firstRow; row < window.rowEnd; row++) {
-      const offset = window.offsetAt(row)
-      if (window.stateAt(row).memberId !== null) lockedSince.set(offset, this.#lockedSince.get(offset) ?? now)
-      if (!window.isHead(row) && row !== missingRow) continue
-      const key = keyAt(dispatcher, row, lockedSince.get(offset) ?? now, now)
+    const missingSlot = scan.awaitsMissingLock ? window.slotFrom(window.scanOffset) : noSlot
+    for (let slot = window.firstSlot; slot < window.slotEnd; slot++) {
+      const offset = window.offsetAt(slot)
+      if (window.stateAt(slot).memberId !== null) lockedSince.set(offset, this.#lockedSince.get(offset) ?? now)
+      if (!window.isHead(slot) && slot !== missingSlot) continue
+      const key = keyAt(dispatcher, slot, lockedSince.get(offset) ?? now, now)
       const occupiesMember = key.runningMs >= slowMs && window.available.count > 0
       if (key.waitingCount > 0 || key.failingMs >= 0 || occupiesMember) all.push(key)
     }
@@ -87,7 +87,7 @@ export class BlockedKeys {
       isStarved: this.#isStarved(dispatcher, now),
       isLoading: window.scannedCount < window.count && scan.canContinue,
       lockCount: lockedSince.size,
-      availableOffset: window.available.count === 0 ? -1 : window.offsetAt(window.available.next(window.firstRow)),
+      availableOffset: window.available.count === 0 ? -1 : window.offsetAt(window.available.next(window.firstSlot)),
       keyCount: all.length,
       parkedKeyCount: window.parked.size,
       parkedCount: window.parkedCount,
@@ -95,7 +95,7 @@ export class BlockedKeys {
     }
   }
 
-  /** Between an acknowledgement and the next fetch, such a window has a few free rows. */
+  /** Between an acknowledgement and the next fetch, such a window has a few free slots. */
   #isStarved ({ window, scan, reader }: Dispatcher, now: number): boolean {
     return now < this.#starvedUntil && window.count >= 0.9 * scan.windowMax && window.end < reader.readableEnd()
   }
@@ -113,18 +113,18 @@ function worstOf (all: TimedKey[], keysMax: number): TimedKey[] {
   return all.filter(key => chosen.has(key))
 }
 
-function keyAt ({ window, reader, locks }: Dispatcher, row: number, lockedAt: number, now: number): TimedKey {
-  const { deliveryCount, memberId, failedAt } = window.stateAt(row)
+function keyAt ({ window, reader, locks }: Dispatcher, slot: number, lockedAt: number, now: number): TimedKey {
+  const { deliveryCount, memberId, failedAt } = window.stateAt(slot)
   return {
-    offset: window.offsetAt(row),
+    offset: window.offsetAt(slot),
     // Every unscanned record waits for a locked one that the log lacks, because its key is unknown.
-    waitingCount: window.isHead(row)
-      ? window.countBehind(row)
+    waitingCount: window.isHead(slot)
+      ? window.countBehind(slot)
       : window.count - window.scannedCount - 1 + Math.max(0, reader.readableEnd() - window.end),
     deliveryCount,
     memberId,
     failingMs: Math.max(-1, Math.round(now - failedAt)),
     runningMs: Math.round(now - lockedAt),
-    remainingMs: Math.max(0, Math.ceil(locks.remainingMs(window.stateAt(row), now)))
+    remainingMs: Math.max(0, Math.ceil(locks.remainingMs(window.stateAt(slot), now)))
   }
 }

@@ -17,11 +17,11 @@ export function endWaits (
     while (window.scanOffset < window.end && scan.canContinue) if (!scan.step(out, now)) return undefined
   }
   let retried = 0
-  for (let row = window.firstRow; row < window.touchedEnd; row++) {
-    const state = window.stateAt(row)
-    if (state.memberId !== null || state.until === 0 || (offset >= 0 && window.offsetAt(row) !== offset)) continue
-    if (keyHashes !== undefined && !(window.isHead(row) && keyHashes.includes(window.chains.keyAt(row)))) continue
-    window.set(row, unlocked(state))
+  for (let slot = window.firstSlot; slot < window.touchedEnd; slot++) {
+    const state = window.stateAt(slot)
+    if (state.memberId !== null || state.until === 0 || (offset >= 0 && window.offsetAt(slot) !== offset)) continue
+    if (keyHashes !== undefined && !(window.isHead(slot) && keyHashes.includes(window.chains.keyAt(slot)))) continue
+    window.set(slot, unlocked(state))
     retried++
   }
   return { refusal: null, retried }

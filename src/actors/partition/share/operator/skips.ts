@@ -5,7 +5,7 @@ import type { Outbox } from '../../../../runtime/actor.ts'
 import type { Dispatcher } from '../dispatcher.ts'
 import { shareLimits } from '../limits.ts'
 import { emptyShareReplies, type ShareSkip, type ShareSkipped } from '../messages.ts'
-import type { ShareEvents } from '../ports.ts'
+import type { ShareEvents } from '../io.ts'
 import { finished, type RecordState, unlocked } from '../record-state.ts'
 import { endWaits } from './end-waits.ts'
 import type { LastErrors } from './last-errors.ts'
@@ -44,15 +44,15 @@ export class Skips {
     return { ...emptyShareReplies[kind], correlation, errorCode: ErrorCode.NONE, ...outcome }
   }
 
-  #apply (request: ShareSkip, row: number, { window, locks }: Dispatcher, now: number): Outcome {
+  #apply (request: ShareSkip, slot: number, { window, locks }: Dispatcher, now: number): Outcome {
     const { groupId, memberId, offset, step } = request
-    const state = window.stateAt(row)
+    const state = window.stateAt(slot)
     const hold = this.#holdOf(state, now)
     const isOwn = state.memberId === memberId
     const isForeign = hold !== undefined && !isOwn
     if (isForeign && now < hold.renewedAt + skipHoldMs) return refused('busy')
     if (step === 'finish') {
-      locks.replace(row, finished)
+      locks.replace(slot, finished)
       this.#events.skipped(groupId, offset, 'operator')
     } else if (step === 'hold') {
       const until = Math.max(now + skipHoldMs, state.until, state.expired?.barredUntil ?? 0)
@@ -60,10 +60,10 @@ export class Skips {
       this.#holds.set(held, { before: isOwn ? hold!.before : state, renewedAt: now })
       // Only the latest of several abandoned holds is kept.
       if (isForeign) this.#holds.set(state, { renewedAt: hold.renewedAt })
-      locks.replace(row, held)
-    } else if (isOwn && hold!.before !== undefined) locks.replace(row, hold!.before)
-    const { deliveryCount, lapses } = state
-    return { deliveryCount, hasLapsed: isForeign || lapses > 0, lastError: this.#errors.of(offset) ?? null }
+      locks.replace(slot, held)
+    } else if (isOwn && hold!.before !== undefined) locks.replace(slot, hold!.before)
+    const { deliveryCount, lockExpiries } = state
+    return { deliveryCount, hasLapsed: isForeign || lockExpiries > 0, lastError: this.#errors.of(offset) ?? null }
   }
 
   #holdOf (state: RecordState, now: number): Hold | undefined {
@@ -72,19 +72,19 @@ export class Skips {
   }
 }
 
-/** Returns the offset's row if it is the first of its key, or else a refusal, or undefined until a read has ended. */
+/** Returns the offset's slot if it is the first of its key, or else a refusal, or undefined until a read has ended. */
 function findHead (offset: number, dispatcher: Dispatcher, out: Outbox, now: number): number | Outcome | undefined {
   const { window, scan, reader } = dispatcher
   if (offset >= Math.max(window.end, reader.readableEnd())) return refused('beyond-end')
   while (window.scanOffset <= offset && !scan.isFull && scan.canContinue) if (!scan.step(out, now)) return undefined
   if (offset >= window.end) return refused('not-reached')
   if (window.stateOf(offset) === finished) return findParked(offset, dispatcher, out, now)
-  const row = window.rowFrom(offset)
-  if (window.isHead(row) || (offset === window.scanOffset && scan.awaitsMissingLock)) return row
-  return offset < window.scanOffset ? behindHead(window.chains.keyAt(row), dispatcher) : refused('not-reached')
+  const slot = window.slotFrom(offset)
+  if (window.isHead(slot) || (offset === window.scanOffset && scan.awaitsMissingLock)) return slot
+  return offset < window.scanOffset ? behindHead(window.chains.keyAt(slot), dispatcher) : refused('not-reached')
 }
 
-/** Only its key tells whether an offset without a row is parked or finished. */
+/** Only its key tells whether an offset without a slot is parked or finished. */
 function findParked (offset: number, dispatcher: Dispatcher, out: Outbox, now: number): Outcome | undefined {
   const { window, window: { parked }, scan, reader } = dispatcher
   if (!parked.mayHold(offset)) return refused('finished')
@@ -95,15 +95,15 @@ function findParked (offset: number, dispatcher: Dispatcher, out: Outbox, now: n
   const exists = index < chunk.count && chunk.offsetAt(index) === offset
   if (!exists || !parked.holds(offset, chunk.keyAt(index))) return refused('finished')
   if (!scan.isOrdered) return refused('not-reached')
-  // A parked key without rows is about to get its head, once the rows of a saved state are scanned.
+  // A parked key without slots is about to get its head, once the slots of a saved state are scanned.
   while (window.scanOffset < window.end && scan.canContinue) if (!scan.step(out, now)) break
   return behindHead(chunk.keyAt(index), dispatcher)
 }
 
 function behindHead (hash: number, { window }: Dispatcher): Outcome | undefined {
-  for (let row = window.firstRow; row < window.rowEnd; row++) {
-    if (!window.isHead(row) || window.chains.keyAt(row) !== hash) continue
-    return { refusal: 'not-first', headOffset: window.offsetAt(row) }
+  for (let slot = window.firstSlot; slot < window.slotEnd; slot++) {
+    if (!window.isHead(slot) || window.chains.keyAt(slot) !== hash) continue
+    return { refusal: 'not-first', headOffset: window.offsetAt(slot) }
   }
   return undefined
 }

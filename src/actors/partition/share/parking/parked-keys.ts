@@ -1,9 +1,9 @@
 /**
- * The keys of a window whose later records have no rows. Every record in a parked key's range that has the key's hash
- * is unfinished and has never been delivered. All rows of the key lie before that range.
+ * The keys of a window whose later records have no slots. Every record in a parked key's range that has the key's hash
+ * is unfinished and has never been delivered. All slots of the key lie before that range.
  *
- * The parked keys divide half of the window equally, and none gets more than a tenth. Each gets a row for its head even
- * if the window is full.
+ * The parked keys divide half of the window equally, and none gets more than a tenth. Each gets a slot for its head
+ * even if the window is full.
  */
 import { assert } from '../../../../base/assert.ts'
 import type { KeyChains } from '../key-chains.ts'
@@ -30,9 +30,9 @@ export interface Deletion {
 }
 
 export interface ParkedKey extends ParkedRange {
-  /** The number of the key's scanned rows. */
-  rows: number
-  /** Whether its head has failed or was postponed, so that further rows would be of no use. */
+  /** The number of the key's scanned slots. */
+  slots: number
+  /** Whether its head has failed or was postponed, so that further slots would be of no use. */
   isFailing: boolean
   isChanged: boolean
   /** The last of the second scan's turns that the key was given. */
@@ -44,11 +44,11 @@ export interface ParkedKey extends ParkedRange {
   isAhead: boolean
 }
 
-/** A key with at most this many rows needs more. Reading no earlier keeps the batches cached until their delivery. */
-export const lowRows = 8
+/** A key with at most this many slots needs more. Reading no earlier keeps the batches cached until their delivery. */
+export const lowSlots = 8
 
-/** Returns how many rows each of some parked keys may have, so that together they use at most half of the window. */
-export const rowsPerKey = (windowMax: number, keyCount: number): number =>
+/** Returns how many slots each of some parked keys may have, so that together they use at most half of the window. */
+export const slotsPerKey = (windowMax: number, keyCount: number): number =>
   Math.max(1, Math.floor(windowMax / Math.max(10, 2 * keyCount)))
 
 export const parkedKeysMax = (windowMax: number): number => Math.min(shareLimits.parkedKeysMax, windowMax >> 1)
@@ -72,8 +72,8 @@ export class ParkedKeys {
   count = 0
   /** The lowest offset that may be parked. */
   start = Infinity
-  /** Whether a key may have come to need rows since the second scan last found none. */
-  mayNeedRows = true
+  /** Whether a key may have come to need slots since the second scan last found none. */
+  mayNeedSlots = true
   /** The time of the event that is being handled. */
   now = 0
   readonly #keys = new Map<number, ParkedKey>()
@@ -105,7 +105,7 @@ export class ParkedKeys {
         first,
         end,
         count,
-        rows: 0,
+        slots: 0,
         isFailing: false,
         isChanged: false,
         deletion,
@@ -128,9 +128,9 @@ export class ParkedKeys {
     return true
   }
 
-  rowAdded (hash: number): void {
+  slotAdded (hash: number): void {
     const key = this.#keys.get(hash)
-    if (key !== undefined) key.rows++
+    if (key !== undefined) key.slots++
   }
 
   headStuck (hash: number): void {
@@ -138,13 +138,13 @@ export class ParkedKeys {
     if (key !== undefined) key.isFailing = true
   }
 
-  rowRemoved (hash: number): void {
+  slotRemoved (hash: number): void {
     const key = this.#keys.get(hash)
     if (key === undefined) return
     key.logRecordMs += (Math.log2(1 + this.now - key.headSince) - key.logRecordMs) / 16
     key.headSince = this.now
     key.isFailing = false
-    if (--key.rows <= lowRows) this.mayNeedRows = true
+    if (--key.slots <= lowSlots) this.mayNeedSlots = true
   }
 
   /**
@@ -184,25 +184,25 @@ export class ParkedKeys {
     }
     this.size = this.#keys.size
     this.peakSize = this.size === 0 ? 0 : Math.max(this.peakSize, this.size)
-    this.mayNeedRows = true
+    this.mayNeedSlots = true
   }
 
-  /** @param scanned  the window's unfinished rows whose keys are known */
+  /** @param scanned  the window's unfinished slots whose keys are known */
   checkInvariants (window: { chains: KeyChains, offsets: Float64Array, progressEnd: number }, scanned: number[]): void {
-    const rowCounts = new Map<ParkedKey, number>()
-    for (const row of this.#keys.size > 0 ? scanned : []) {
-      const key = this.#keys.get(window.chains.keyAt(row))
+    const slotCounts = new Map<ParkedKey, number>()
+    for (const slot of this.#keys.size > 0 ? scanned : []) {
+      const key = this.#keys.get(window.chains.keyAt(slot))
       if (key === undefined) continue
-      assert(window.offsets[row]! < key.first, 'all rows of a parked key lie before its range')
-      rowCounts.set(key, (rowCounts.get(key) ?? 0) + 1)
+      assert(window.offsets[slot]! < key.first, 'all rows of a parked key lie before its range')
+      slotCounts.set(key, (slotCounts.get(key) ?? 0) + 1)
     }
     let count = 0
     let start = Infinity
     for (const key of this.values()) {
       assert(key.count >= 1 && key.count <= key.end - key.first, 'a parked range has records, and room for them')
       assert(key.end <= window.progressEnd, 'a save describes every parked range')
-      assert(key.rows === (rowCounts.get(key) ?? 0), 'a parked key counts its rows')
-      assert(key.rows > 0 || !key.isFailing, 'only a key with a head is failing')
+      assert(key.slots === (slotCounts.get(key) ?? 0), 'a parked key counts its rows')
+      assert(key.slots > 0 || !key.isFailing, 'only a key with a head is failing')
       count += key.count
       start = Math.min(start, key.first)
     }

@@ -6,9 +6,9 @@
  */
 import { shareLimits } from '../limits.ts'
 import { isStuck, undelivered } from '../record-state.ts'
-import { noRow } from '../rows.ts'
+import { noSlot } from '../slots.ts'
 import type { Window } from '../window.ts'
-import { parkedKeysMax, rowsPerKey } from './parked-keys.ts'
+import { parkedKeysMax, slotsPerKey } from './parked-keys.ts'
 
 /** An attempt walks the whole window, so one that frees little is not repeated for this long. */
 const retryMs = 100
@@ -16,14 +16,14 @@ const retryMs = 100
 interface Chain {
   readonly head: number
   readonly length: number
-  /** The number of rows up to the last one that has been delivered, whose state only a row can hold. */
+  /** The number of slots up to the last one that has been delivered, whose state only a slot can hold. */
   readonly lengthMin: number
   readonly isFailing: boolean
   readonly isParked: boolean
 }
 
-const rowsKept = ({ length, lengthMin, isFailing }: Chain, rowsMax: number): number =>
-  Math.min(length, Math.max(lengthMin, isFailing ? 1 : rowsMax))
+const slotsKept = ({ length, lengthMin, isFailing }: Chain, slotsMax: number): number =>
+  Math.min(length, Math.max(lengthMin, isFailing ? 1 : slotsMax))
 
 export class Parking {
   /** No attempt is made before this time. */
@@ -40,10 +40,10 @@ export class Parking {
     const window = this.#window
     const parksHealthy = this.#isSlow(windowMax, now) || window.parked.size > 0
     const chains = longChains(window).filter(chain => parksHealthy || chain.isFailing)
-    const { chosen, rowsMax } = choose(chains, window, windowMax)
-    const rows = chosen.map(chain => window.chains.rowBehind(chain.head, rowsKept(chain, rowsMax)))
-      .filter(row => row !== noRow)
-    if (rows.length > 0) window.park(rows)
+    const { chosen, slotsMax } = choose(chains, window, windowMax)
+    const slots = chosen.map(chain => window.chains.slotBehind(chain.head, slotsKept(chain, slotsMax)))
+      .filter(slot => slot !== noSlot)
+    if (slots.length > 0) window.park(slots)
     if (window.count > 0.9 * windowMax) this.retryAt = now + retryMs
   }
 
@@ -55,17 +55,17 @@ export class Parking {
   }
 }
 
-/** Returns the chains that have rows to spare, longest first. */
+/** Returns the chains that have slots to spare, longest first. */
 function longChains (window: Window): Chain[] {
   const { chains, parked } = window
   const found: Chain[] = []
-  for (let head = window.firstRow; head < window.rowEnd; head++) {
+  for (let head = window.firstSlot; head < window.slotEnd; head++) {
     if (!window.isHead(head)) continue
     let length = 1
     let lengthMin = 1
-    for (let row = head; (row = chains.rowBehind(row, 1)) !== noRow;) {
+    for (let slot = head; (slot = chains.slotBehind(slot, 1)) !== noSlot;) {
       length++
-      if (window.stateAt(row) !== undelivered) lengthMin = length
+      if (window.stateAt(slot) !== undelivered) lengthMin = length
     }
     if (length === lengthMin) continue
     const isFailing = isStuck(window.stateAt(head))
@@ -75,20 +75,20 @@ function longChains (window: Window): Chain[] {
 }
 
 /** Adds chains to those that are parked already, until shortening them all would free half of the window. */
-function choose (chains: readonly Chain[], window: Window, windowMax: number): { chosen: Chain[], rowsMax: number } {
+function choose (chains: readonly Chain[], window: Window, windowMax: number): { chosen: Chain[], slotsMax: number } {
   const chosen = chains.filter(chain => chain.isParked)
   let keyCount = window.parked.size
-  let rowsMax = rowsPerKey(windowMax, keyCount)
-  const spareRows = (chain: Chain): number => chain.length - rowsKept(chain, rowsMax)
-  const allSpareRows = (): number => chosen.reduce((sum, chain) => sum + spareRows(chain), 0)
-  let freed = allSpareRows()
+  let slotsMax = slotsPerKey(windowMax, keyCount)
+  const spareSlots = (chain: Chain): number => chain.length - slotsKept(chain, slotsMax)
+  const allSpareSlots = (): number => chosen.reduce((sum, chain) => sum + spareSlots(chain), 0)
+  let freed = allSpareSlots()
   for (const chain of chains) {
     if (window.count - freed <= windowMax / 2 || keyCount >= parkedKeysMax(windowMax)) break
     if (chain.isParked) continue
     chosen.push(chain)
-    const before = rowsMax
-    rowsMax = rowsPerKey(windowMax, ++keyCount)
-    freed = rowsMax === before ? freed + spareRows(chain) : allSpareRows()
+    const before = slotsMax
+    slotsMax = slotsPerKey(windowMax, ++keyCount)
+    freed = slotsMax === before ? freed + spareSlots(chain) : allSpareSlots()
   }
-  return { chosen, rowsMax }
+  return { chosen, slotsMax }
 }

@@ -1,5 +1,5 @@
 /**
- * The second scan, which gives parked keys new rows. It reads where one key needs them, and serves every key whose
+ * The second scan, which gives parked keys new slots. It reads where one key needs them, and serves every key whose
  * range starts in that chunk, so keys that advance together share their reads.
  */
 import type { Outbox } from '../../../../runtime/actor.ts'
@@ -8,68 +8,68 @@ import type { Chunk } from '../chunk.ts'
 import { noKey } from '../key-chains.ts'
 import { shareLimits } from '../limits.ts'
 import type { Window } from '../window.ts'
-import { formConvoys } from './convoys.ts'
-import type { Pace } from './pace.ts'
-import { lowRows, type ParkedKey, rowsPerKey, uncount } from './parked-keys.ts'
+import { formScanGroups } from './scan-groups.ts'
+import type { ScanThrottle } from './scan-throttle.ts'
+import { lowSlots, type ParkedKey, slotsPerKey, uncount } from './parked-keys.ts'
 
 /** The chunks of one round, of which at most the first is read. */
 const chunksMax = 16
-/** Inserting rows renumbers the window, so the pause after a round grows by a millisecond for this many rows. */
-const rowsPerMs = 4000
+/** Inserting slots renumbers the window, so the pause after a round grows by a millisecond for this many slots. */
+const slotsPerMs = 4000
 /** After a failed read, other reads come first for this long. */
 const yieldMs = 100
-/** How often the keys that wait for their convoy check whether it has stopped. */
-const convoyCheckMs = 20
+/** How often the keys that wait for their scan group check whether it has stopped. */
+const scanGroupCheckMs = 20
 
 export class Refill {
   readonly #window: Window
   readonly #reader: ChunkReader
-  readonly #pace: Pace
+  readonly #throttle: ScanThrottle
   readonly #isOrdered: boolean
   /** The hash of the key for which a chunk is being read. */
   #awaited = noKey
   #turn = 0
-  /** The offsets that a convoy may span, by the size of the last chunk's records. */
-  #convoySpan = Infinity
-  #convoyCheckAt = Infinity
-  /** The rows that this round may add, and that one key may have. */
+  /** The offsets that a scan group may span, by the size of the last chunk's records. */
+  #scanGroupSpan = Infinity
+  #scanGroupCheckAt = Infinity
+  /** The slots that this round may add, and that one key may have. */
   #room = 0
-  #rowsMax = 0
-  /** The hashes of this round's new rows, by offset. */
+  #slotsMax = 0
+  /** The hashes of this round's new slots, by offset. */
   readonly #found = new Map<number, number>()
 
-  constructor (window: Window, reader: ChunkReader, pace: Pace, isOrdered: boolean) {
+  constructor (window: Window, reader: ChunkReader, throttle: ScanThrottle, isOrdered: boolean) {
     this.#window = window
     this.#reader = reader
-    this.#pace = pace
+    this.#throttle = throttle
     this.#isOrdered = isOrdered
   }
 
   /** Returns when {@link advance} has work next, apart from the end of a read. */
   dueAt (now: number): number {
     if (this.#reader.isReading) return Infinity
-    return this.#mayHaveWork ? Math.max(this.#pace.resumeAt, now + 1) : this.#convoyCheckAt
+    return this.#mayHaveWork ? Math.max(this.#throttle.resumeAt, now + 1) : this.#scanGroupCheckAt
   }
 
-  /** A key's earlier records could be among the rows that a new leader has not scanned yet. */
+  /** A key's earlier records could be among the slots that a new leader has not scanned yet. */
   get #mayHaveWork (): boolean {
     const { parked, count, scannedCount } = this.#window
-    return parked.size > 0 && parked.mayNeedRows && scannedCount === count
+    return parked.size > 0 && parked.mayNeedSlots && scannedCount === count
   }
 
   advance (windowMax: number, out: Outbox, now: number): void {
     const window = this.#window
     const { parked } = window
-    // Without order, rows have no keys, so any finished record makes room for any key.
-    if (!this.#isOrdered || window.end > this.#reader.readableEnd()) parked.mayNeedRows = true
-    if (now >= this.#convoyCheckAt) parked.mayNeedRows = true
-    if (!this.#mayHaveWork || now < this.#pace.resumeAt) return
+    // Without order, slots have no keys, so any finished record makes room for any key.
+    if (!this.#isOrdered || window.end > this.#reader.readableEnd()) parked.mayNeedSlots = true
+    if (now >= this.#scanGroupCheckAt) parked.mayNeedSlots = true
+    if (!this.#mayHaveWork || now < this.#throttle.resumeAt) return
     this.#room = windowMax - window.count
-    this.#rowsMax = this.#isOrdered ? rowsPerKey(windowMax, parked.size) : Infinity
+    this.#slotsMax = this.#isOrdered ? slotsPerKey(windowMax, parked.size) : Infinity
     const key = parked.get(this.#awaited) ?? this.#nextKey(now)
     if (key !== undefined) this.#runRound(key, out, now)
-    else if (window.end > this.#reader.readableEnd()) this.#pace.pauseUntil(now + yieldMs)
-    else parked.mayNeedRows = false
+    else if (window.end > this.#reader.readableEnd()) this.#throttle.pauseUntil(now + yieldMs)
+    else parked.mayNeedSlots = false
   }
 
   #runRound (key: ParkedKey, out: Outbox, now: number): void {
@@ -79,26 +79,26 @@ export class Refill {
     const wasRead = cached === undefined || this.#awaited === key.hash
     this.#awaited = noKey
     if (chunk === undefined) {
-      if (now < reader.retryAt) this.#pace.pauseUntil(reader.retryAt + yieldMs)
+      if (now < reader.retryAt) this.#throttle.pauseUntil(reader.retryAt + yieldMs)
       else this.#awaited = key.hash
       return
     }
     const found = this.#found
     if (chunk.count > 0) {
-      this.#convoySpan = shareLimits.convoyBytes * (chunk.end - chunk.start) / chunk.bytes
+      this.#scanGroupSpan = shareLimits.scanGroupBytes * (chunk.end - chunk.start) / chunk.bytes
     }
     this.#collect(chunk)
-    if (wasRead) this.#pace.pass(chunk.bytes * (1 - found.size / Math.max(1, chunk.count)), now)
+    if (wasRead) this.#throttle.pass(chunk.bytes * (1 - found.size / Math.max(1, chunk.count)), now)
     this.#collectCached()
     this.#window.unpark(found)
-    this.#pace.pauseUntil(now + 1 + (found.size > 0 ? this.#window.count / rowsPerMs : 0))
+    this.#throttle.pauseUntil(now + 1 + (found.size > 0 ? this.#window.count / slotsPerMs : 0))
     found.clear()
   }
 
   #collectCached (): void {
     let left = chunksMax - 1
     for (const key of this.#window.parked.values()) {
-      for (let chunk; this.#needsRows(key) && (chunk = this.#reader.find(key.first)) !== undefined;) {
+      for (let chunk; this.#needsSlots(key) && (chunk = this.#reader.find(key.first)) !== undefined;) {
         this.#collect(chunk)
         if (--left === 0) return
       }
@@ -112,36 +112,36 @@ export class Refill {
   #nextKey (now: number): ParkedKey | undefined {
     const by = this.#turn % 2 === 0 ? 'first' : 'turn'
     const readableEnd = this.#reader.readableEnd()
-    if (this.#isOrdered) formConvoys(this.#window.parked, this.#convoySpan, now)
-    this.#convoyCheckAt = Infinity
+    if (this.#isOrdered) formScanGroups(this.#window.parked, this.#scanGroupSpan, now)
+    this.#scanGroupCheckAt = Infinity
     let next: ParkedKey | undefined
     for (const key of this.#window.parked.values()) {
-      if (!this.#needsRows(key) || key.first >= readableEnd) continue
-      if (key.isAhead) this.#convoyCheckAt = now + convoyCheckMs
+      if (!this.#needsSlots(key) || key.first >= readableEnd) continue
+      if (key.isAhead) this.#scanGroupCheckAt = now + scanGroupCheckMs
       else if (next === undefined || key[by] < next[by]) next = key
     }
     if (next !== undefined) next.turn = ++this.#turn
     return next
   }
 
-  #needsRows (key: ParkedKey): boolean {
-    return key.first < key.end && key.rows <= Math.min(lowRows, this.#rowsMax / 2) && this.#takesRow(key)
+  #needsSlots (key: ParkedKey): boolean {
+    return key.first < key.end && key.slots <= Math.min(lowSlots, this.#slotsMax / 2) && this.#takesSlot(key)
   }
 
-  /** A key gets its head even in a full window, whose other rows may never finish. */
-  #takesRow ({ rows, isFailing, first, end, count }: ParkedKey): boolean {
-    if (rows === 0 && this.#isOrdered) return true
-    // Rows that lie further apart would lose their cached batches before their delivery.
-    const isNear = rows <= lowRows || (rows - lowRows) * (end - first) < this.#convoySpan * count
-    return this.#room > 0 && rows < this.#rowsMax && !isFailing && isNear
+  /** A key gets its head even in a full window, whose other slots may never finish. */
+  #takesSlot ({ slots, isFailing, first, end, count }: ParkedKey): boolean {
+    if (slots === 0 && this.#isOrdered) return true
+    // Slots that lie further apart would lose their cached batches before their delivery.
+    const isNear = slots <= lowSlots || (slots - lowSlots) * (end - first) < this.#scanGroupSpan * count
+    return this.#room > 0 && slots < this.#slotsMax && !isFailing && isNear
   }
 
-  /** Moves each range that starts in the chunk up to the first record that gets no row. */
+  /** Moves each range that starts in the chunk up to the first record that gets no slot. */
   #collect (chunk: Chunk): void {
     const served = new Map<number, ParkedKey>()
     let first = chunk.end
     for (const key of this.#window.parked.values()) {
-      if (key.first < chunk.start || key.first >= chunk.end || !this.#takesRow(key)) continue
+      if (key.first < chunk.start || key.first >= chunk.end || !this.#takesSlot(key)) continue
       served.set(key.hash, key)
       first = Math.min(first, key.first)
       key.isChanged = true
@@ -152,7 +152,7 @@ export class Refill {
       const key = served.get(chunk.keyAt(index))
       const offset = chunk.offsetAt(index)
       if (key === undefined || offset < key.first) continue
-      if (offset < key.end && this.#takesRow(key)) this.#take(key, offset)
+      if (offset < key.end && this.#takesSlot(key)) this.#take(key, offset)
       else {
         key.first = offset
         served.delete(key.hash)
@@ -164,7 +164,7 @@ export class Refill {
   #take (key: ParkedKey, offset: number): void {
     this.#found.set(offset, this.#isOrdered ? key.hash : noKey)
     this.#room--
-    if (key.rows++ === 0) key.headSince = this.#window.parked.now
+    if (key.slots++ === 0) key.headSince = this.#window.parked.now
     uncount(key, 1)
   }
 }

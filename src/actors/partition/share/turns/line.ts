@@ -13,32 +13,34 @@ export class Line {
   /** How often the line has been offered to its end. */
   rounds = 0
   readonly #window: Window
-  readonly #availableRows: () => Iterable<number>
-  /** The number of turns with which each offset has joined. They are at most as many as the window's rows were then. */
+  readonly #availableSlots: () => Iterable<number>
+  /**
+   * The number of turns with which each offset has joined. They are at most as many as the window's slots were then.
+   */
   readonly #places = new Map<number, number>()
 
-  constructor (window: Window, availableRows: () => Iterable<number>) {
+  constructor (window: Window, availableSlots: () => Iterable<number>) {
     this.#window = window
-    this.#availableRows = availableRows
+    this.#availableSlots = availableSlots
   }
 
   get bytes (): number {
     return this.#places.size * placeBytes
   }
 
-  /** Yields each available row once, in the order of the line. */
-  *rows (): Generator<number> {
+  /** Yields each available slot once, in the order of the line. */
+  *slots (): Generator<number> {
     const window = this.#window
     for (const [offset, turns] of this.#places) {
-      const row = window.rowFrom(offset)
-      const state = window.offsetAt(row) === offset ? window.stateAt(row) : finished
+      const slot = window.slotFrom(offset)
+      const state = window.offsetAt(slot) === offset ? window.stateAt(slot) : finished
       if (state.memberId !== null) continue
-      if (state !== finished && turnsOf(state) === turns && window.available.next(row) === row) yield row
+      if (state !== finished && turnsOf(state) === turns && window.available.next(slot) === slot) yield slot
       else this.#places.delete(offset)
     }
     this.rounds++
-    const joined = [...this.#availableRows()].filter(row => !this.#places.has(window.offsetAt(row)))
-    for (const row of joined) this.#places.set(window.offsetAt(row), turnsOf(window.stateAt(row)))
+    const joined = [...this.#availableSlots()].filter(slot => !this.#places.has(window.offsetAt(slot)))
+    for (const slot of joined) this.#places.set(window.offsetAt(slot), turnsOf(window.stateAt(slot)))
     yield* joined
   }
 

@@ -1,22 +1,22 @@
 /**
- * Finds the record that kills its consumers. A record whose lock has lapsed twice is a *suspect*. Suspects are
- * delivered in groups, without other records, and a group whose locks lapse is halved. Only the lapse of a suspect that
- * was alone counts as its own failure.
+ * Finds the record that kills its consumers. A record whose lock has expired twice is a *suspect*. Suspects are
+ * delivered in groups, without other records, and a group whose locks expire is halved. Only the expiry of a suspect
+ * that was alone counts as its own failure.
  */
-import { suspectLapses } from '../../../../protocol/domain/share-suspects.ts'
+import { suspectExpiries } from '../../../../protocol/domain/share-suspects.ts'
 import { deliveryCountMax, type RecordState, type Transition } from '../record-state.ts'
 
 /** The group size of a former suspect. */
 const cleared = -1
 
-export const isSuspect = ({ lapses, groupSize }: RecordState): boolean =>
-  lapses >= suspectLapses && groupSize !== cleared
+export const isSuspect = ({ lockExpiries, groupSize }: RecordState): boolean =>
+  lockExpiries >= suspectExpiries && groupSize !== cleared
 
 /** Notes that a lock has ended without an acknowledgement. */
-export const lapsed: Transition = state => {
-  const { lapses, groupSize } = state
+export const lockExpired: Transition = state => {
+  const { lockExpiries, groupSize } = state
   if (isSuspect(state) && groupSize <= 1) return state
-  return { ...state, lapses: Math.min(deliveryCountMax, lapses + 1), groupSize: (groupSize + 1) >> 1 }
+  return { ...state, lockExpiries: Math.min(deliveryCountMax, lockExpiries + 1), groupSize: (groupSize + 1) >> 1 }
 }
 
 /** Clears a suspect whose consumer has lived to release it. Each of its retries would otherwise stop a consumer. */

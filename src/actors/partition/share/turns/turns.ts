@@ -2,7 +2,7 @@
  * Decides which available records a fetch gets if the lowest offsets would be unfair: retries have the lowest offsets,
  * and so has a key with a backlog. docs/internals/share-groups.md gives the rules for retries.
  *
- * If the lowest first attempt belongs to a parked key, or has 256 rows behind it, every other fetch serves all keys in
+ * If the lowest first attempt belongs to a parked key, or has 256 slots behind it, every other fetch serves all keys in
  * turn. After each round the leader scans one more chunk. So even a single handler reaches the keys behind a burst.
  * This applies whenever the first attempts fill a fetch, whether its limit is records, bytes or the partition's locks.
  *
@@ -15,15 +15,15 @@ import { shareLimits } from '../limits.ts'
 import type { GroupFacts, Locks } from '../locks.ts'
 import type { ShareAcquire } from '../messages.ts'
 import { barredMemberOf, isRetry, type RecordState, shared } from '../record-state.ts'
-import { noRow } from '../rows.ts'
+import { noSlot } from '../slots.ts'
 import type { Window } from '../window.ts'
 import { Line } from './line.ts'
 import { grouped, isSuspect } from './suspects.ts'
 
 export interface Choice {
-  /** The most urgent row is first, because the limits on bytes and reads may cut the list. */
-  readonly rows: readonly number[]
-  /** The limit on the group if the rows are suspects, or else 0. */
+  /** The most urgent slot is first, because the limits on bytes and reads may cut the list. */
+  readonly slots: readonly number[]
+  /** The limit on the group if the slots are suspects, or else 0. */
   readonly suspectsMax: number
   /** Whether the fetch could have begun with either a retry or a first attempt. */
   readonly isContested: boolean
@@ -46,8 +46,8 @@ export class Turns {
     this.#locks = locks
     this.#group = group
     this.#featureLevel = featureLevel
-    this.#retries = new Line(window, () => window.retries.rows())
-    this.#keys = new Line(window, () => this.#firstRows())
+    this.#retries = new Line(window, () => window.retries.slots())
+    this.#keys = new Line(window, () => this.#firstSlots())
   }
 
   get bytes (): number {
@@ -77,59 +77,60 @@ export class Turns {
     if (retries.count === 0 && !hasBacklog) return undefined
     const countMax = Math.min(request.recordsMax, allowance)
     const retriesMax = this.#retriesMax(request, countMax)
-    const retryRows = this.#retryRows(request).take(retriesMax).toArray()
-    const isContested = retryRows.length > 0 && firstCount > 0
+    const retrySlots = this.#retrySlots(request).take(retriesMax).toArray()
+    const isContested = retrySlots.length > 0 && firstCount > 0
     const retriesLead = !isContested || this.#isRetriesTurn
-    const apart = retryRows.findIndex(row => this.#comesApart(this.#window.stateAt(row)))
-    if (apart === 0 && retriesLead) return { ...this.#groupOf(retryRows[0]!, request, allowance), isContested }
-    if (apart >= 0) retryRows.length = apart
-    if (!retriesLead && retryRows.length === countMax) retryRows.pop()
-    const isKeysTurn = hasBacklog && (this.#isKeysTurn || this.#mayFollowFailure(this.#lowestFirstRow()))
-    const firstRows = (isKeysTurn ? this.#keys.rows() : this.#firstRows()).take(countMax - retryRows.length).toArray()
-    const rows = retriesLead ? retryRows.concat(firstRows) : firstRows.concat(retryRows)
-    return { rows, suspectsMax: 0, isContested }
+    const apart = retrySlots.findIndex(slot => this.#comesApart(this.#window.stateAt(slot)))
+    if (apart === 0 && retriesLead) return { ...this.#groupOf(retrySlots[0]!, request, allowance), isContested }
+    if (apart >= 0) retrySlots.length = apart
+    if (!retriesLead && retrySlots.length === countMax) retrySlots.pop()
+    const isKeysTurn = hasBacklog && (this.#isKeysTurn || this.#mayFollowFailure(this.#lowestFirstSlot()))
+    const firstSlots = (isKeysTurn ? this.#keys.slots() : this.#firstSlots()).take(countMax - retrySlots.length)
+      .toArray()
+    const slots = retriesLead ? retrySlots.concat(firstSlots) : firstSlots.concat(retrySlots)
+    return { slots, suspectsMax: 0, isContested }
   }
 
-  /** Passes the turn on. `rows` are those of the choice that are about to be locked. */
-  take ({ suspectsMax, isContested }: Choice, rows: readonly number[], { handlers }: ShareAcquire): void {
+  /** Passes the turn on. `slots` are those of the choice that are about to be locked. */
+  take ({ suspectsMax, isContested }: Choice, slots: readonly number[], { handlers }: ShareAcquire): void {
     const window = this.#window
     if (isContested) this.#isRetriesTurn = !this.#isRetriesTurn
-    if (rows.some(row => !isRetry(window.stateAt(row)))) this.#isKeysTurn = !this.#isKeysTurn
+    if (slots.some(slot => !isRetry(window.stateAt(slot)))) this.#isKeysTurn = !this.#isKeysTurn
     if (suspectsMax === 0 || !this.#canGroup) return
-    const join = shared(grouped(rows.length, handlers !== undefined))
-    for (const row of rows) window.set(row, join(window.stateAt(row)))
+    const join = shared(grouped(slots.length, handlers !== undefined))
+    for (const slot of slots) window.set(slot, join(window.stateAt(slot)))
   }
 
   get #canGroup (): boolean {
     return this.#featureLevel() >= suspectGroupsLevel
   }
 
-  #firstRows (): IteratorObject<number> {
+  #firstSlots (): IteratorObject<number> {
     const window = this.#window
-    return window.available.rows().filter(row => !isRetry(window.stateAt(row)))
+    return window.available.slots().filter(slot => !isRetry(window.stateAt(slot)))
   }
 
-  #retryRows ({ memberId }: ShareAcquire): IteratorObject<number> {
-    return this.#retries.rows().filter(row => barredMemberOf(this.#window.stateAt(row)) !== memberId)
+  #retrySlots ({ memberId }: ShareAcquire): IteratorObject<number> {
+    return this.#retries.slots().filter(slot => barredMemberOf(this.#window.stateAt(slot)) !== memberId)
   }
 
-  #lowestFirstRow (): number {
-    const { available, firstRow, states } = this.#window
-    let row = available.next(firstRow)
-    while (isRetry(states[row]!)) row = available.next(row + 1)
-    return row
+  #lowestFirstSlot (): number {
+    const { available, firstSlot, states } = this.#window
+    let slot = available.next(firstSlot)
+    while (isRetry(states[slot]!)) slot = available.next(slot + 1)
+    return slot
   }
 
   #startsWithBacklog (): boolean {
     const { chains, parked } = this.#window
-    const row = this.#lowestFirstRow()
-    return this.#mayFollowFailure(row) || parked.get(chains.keyAt(row)) !== undefined ||
-      chains.rowBehind(row, shareLimits.backlogRows) !== noRow
+    const slot = this.#lowestFirstSlot()
+    return this.#mayFollowFailure(slot) || parked.get(chains.keyAt(slot)) !== undefined ||
+      chains.slotBehind(slot, shareLimits.backlogSlots) !== noSlot
   }
 
   /** The next record of a failed key is likely to fail too, and failures are often slow. */
-  #mayFollowFailure (row: number): boolean {
-    return this.#window.offsetAt(row) <= this.#locks.afterFailureOffset
+  #mayFollowFailure (slot: number): boolean {
+    return this.#window.offsetAt(slot) <= this.#locks.afterFailureOffset
   }
 
   /** While first attempts wait, retries get half of what the member will hold, and half of the partition's locks. */
@@ -137,7 +138,7 @@ export class Turns {
     const { lockedRetries, firstCount, states } = this.#window
     const wanted = Math.min(retriesMax, countMax)
     if (wanted === 0 || firstCount === 0) return wanted
-    const held = lockedRetries.rows().reduce((sum, row) => sum + Number(states[row]!.memberId === memberId), 0)
+    const held = lockedRetries.slots().reduce((sum, slot) => sum + Number(states[slot]!.memberId === memberId), 0)
     const ofMember = Math.ceil((this.#locks.countOf(memberId) + countMax) / 2) - held
     const ofPartition = Math.ceil(this.#group.settings.locksMax / 2) - lockedRetries.count
     return Math.min(wanted, Math.max(0, countMax - firstCount, Math.min(ofMember, ofPartition)))
@@ -155,9 +156,9 @@ export class Turns {
 
   #groupOf (first: number, request: ShareAcquire, allowance: number): Omit<Choice, 'isContested'> {
     const state = this.#window.stateAt(first)
-    if (this.#isNearLimit(state) || !this.#canGroup) return { rows: [first], suspectsMax: isSuspect(state) ? 1 : 0 }
-    const alike = this.#retryRows(request).filter(row => {
-      const other = this.#window.stateAt(row)
+    if (this.#isNearLimit(state) || !this.#canGroup) return { slots: [first], suspectsMax: isSuspect(state) ? 1 : 0 }
+    const alike = this.#retrySlots(request).filter(slot => {
+      const other = this.#window.stateAt(slot)
       return isSuspect(other) && other.groupSize === state.groupSize && !this.#isNearLimit(other)
     }).toArray()
     // The SDK frees all of its handlers for a group, however few are free now.
@@ -165,6 +166,6 @@ export class Turns {
     const capacity = handlers === undefined ? recordsMax : Math.ceil(handlers / 2)
     const half = state.groupSize || Math.max(1, (handlers ?? Math.min(recordsMax, alike.length)) >> 1)
     const suspectsMax = Math.min(half, capacity)
-    return { rows: alike.slice(0, Math.min(suspectsMax, allowance)), suspectsMax }
+    return { slots: alike.slice(0, Math.min(suspectsMax, allowance)), suspectsMax }
   }
 }

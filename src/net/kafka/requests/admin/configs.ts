@@ -16,7 +16,7 @@ import { canonicalValue, topicNameProblem, topicSettings, type TopicSetting } fr
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { describeConfigs } from '../../../../protocol/apis/describe-configs.ts'
 import type { listConfigResources } from '../../../../protocol/apis/list-config-resources.ts'
-import { settingsInForce } from '../../../gateway/claims.ts'
+import { settingsInForce } from '../../../gateway/retry-owners.ts'
 import type { Exchange } from '../../session.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { loggers } from './broker-loggers.ts'

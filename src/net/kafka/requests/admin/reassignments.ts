@@ -13,7 +13,7 @@ import type { listPartitionReassignments } from '../../../../protocol/apis/list-
 import type { Exchange } from '../../session.ts'
 import type { RequestContext } from '../../request-context.ts'
 import { askController, clientTimeoutMs, controllerDeadlineMs } from '../ask-controller.ts'
-import { byTopic, errorRow } from '../by-topic.ts'
+import { byTopic, errorEntry } from '../by-topic.ts'
 
 const electPreferred = 0
 const electUnclean = 1
@@ -40,7 +40,7 @@ export function handleAlterPartitionReassignments (
       allowReplicationFactorChange,
       errorCode,
       errorMessage,
-      topics: byTopic(results, errorRow)
+      topics: byTopic(results, errorEntry)
     })
   )
   return true
@@ -89,7 +89,7 @@ export function handleElectLeaders (
   // Version 0 has no top-level error, so each partition carries the error too.
   const failed = (errorCode: number, errorMessage: string | null): Response => ({
     errorCode,
-    topics: byTopic((partitions ?? []).map(one => ({ ...one, errorCode, errorMessage })), errorRow)
+    topics: byTopic((partitions ?? []).map(one => ({ ...one, errorCode, errorMessage })), errorEntry)
   })
   if (electionType !== electPreferred && electionType !== electUnclean) {
     exchange.respond(failed(ErrorCode.INVALID_REQUEST, `there are no elections of type ${electionType}`))
@@ -107,7 +107,7 @@ export function handleElectLeaders (
     controllerDeadlineMs(request.timeoutMs),
     failed,
     ({ errorCode, errorMessage, results }: ElectionsHeld): Response =>
-      errorCode === ErrorCode.NONE ? { topics: byTopic(results, errorRow) } : failed(errorCode, errorMessage)
+      errorCode === ErrorCode.NONE ? { topics: byTopic(results, errorEntry) } : failed(errorCode, errorMessage)
   )
   return true
 }

@@ -64,30 +64,30 @@ export function askGroup<R extends Reply, Response> (
 
 export interface GroupRequests<
   Requested extends { readonly groupId: string },
-  Row extends { readonly groupId: string }
+  Entry extends { readonly groupId: string }
 > {
   /** The requested groups, without duplicates. */
   readonly groups: readonly Requested[]
   /** Builds the request to one coordinator for its groups. */
   request(groups: readonly Requested[]): ActorRequest
-  rows(reply: Reply): readonly Row[]
+  entries(reply: Reply): readonly Entry[]
   /** Builds a group's error result. Used when no coordinator on this broker has answered for the group. */
-  rejected(group: Requested, errorCode: number): Row
+  rejected(group: Requested, errorCode: number): Entry
   /** Whether this thread's metadata is refreshed before the response is built; see {@link metadataRead}. */
   readonly readsMetadata?: boolean
   /**
-   * Builds the response. `rows` holds one result per group, in request order.
+   * Builds the response. `entries` holds one result per group, in request order.
    *
    * @param isCurrent  whether the metadata was read and is at least as recent as the request
    */
-  respond(rows: readonly Row[], isCurrent: boolean): unknown
+  respond(entries: readonly Entry[], isCurrent: boolean): unknown
 }
 
 /** Queries several groups, with one request to each coordinator. */
-export function askGroups<Requested extends { readonly groupId: string }, Row extends { readonly groupId: string }> (
+export function askGroups<Requested extends { readonly groupId: string }, Entry extends { readonly groupId: string }> (
   exchange: Exchange,
   context: RequestContext,
-  { groups, request, rows, rejected, readsMetadata = false, respond }: GroupRequests<Requested, Row>
+  { groups, request, entries, rejected, readsMetadata = false, respond }: GroupRequests<Requested, Entry>
 ): void {
   const requested = [...Map.groupBy(groups, ({ groupId }) => context.gateway.coordinators.actorOf(groupId))].filter((
     [target]
@@ -95,17 +95,17 @@ export function askGroups<Requested extends { readonly groupId: string }, Row ex
   const requests: Addressed[] = requested.map(([target, groups]) => ({ target, body: request(groups) }))
   if (readsMetadata && requested.length > 0) requests.push(metadataRead(context))
   askSeveral(exchange, context, requests, groupDeadlineMs, replies => {
-    const rowsById = new Map<string, Row>()
+    const entriesById = new Map<string, Entry>()
     for (const [part, reply] of replies.slice(0, requested.length).entries()) {
       const returned = reply.kind === 'undeliverable'
         ? requested[part]![1].map(group => rejected(group, coordinatorError(undeliverableCode(reply as Undeliverable))))
-        : rows(reply)
-      for (const row of returned) rowsById.set(row.groupId, row)
+        : entries(reply)
+      for (const entry of returned) entriesById.set(entry.groupId, entry)
     }
     const read = replies[requested.length]
     const isCurrent = read?.kind === 'metadata-read' && (read as MetadataRead).errorCode === ErrorCode.NONE
     return respond(
-      groups.map(group => rowsById.get(group.groupId) ?? rejected(group, ErrorCode.NOT_COORDINATOR)),
+      groups.map(group => entriesById.get(group.groupId) ?? rejected(group, ErrorCode.NOT_COORDINATOR)),
       isCurrent
     )
   })

@@ -251,7 +251,7 @@ export function handleOffsetFetch (
   const imageOf = ({ name, topicId }: { name: string, topicId: string }): TopicImage | undefined =>
     byId ? context.metadata.byId(topicId) : context.metadata.byName(name)
   const isKnown = (id: TopicId): boolean => context.metadata.byId(id) !== undefined
-  const rowOf = (
+  const entryOf = (
     fetched: FetchedGroup,
     requested: RequestedGroup,
     isCurrent: boolean
@@ -315,12 +315,12 @@ export function handleOffsetFetch (
       }),
       requiresStable: request.requireStable
     }),
-    rows: reply => (reply as OffsetsFetched).groups,
+    entries: reply => (reply as OffsetsFetched).groups,
     rejected: ({ groupId }) => ({ groupId, errorCode: tryAgain, topics: [], others: [] }),
     readsMetadata: true,
     respond: (fetched, isCurrent): Response => {
-      const rows = fetched.map((group, at) => rowOf(group, groups[at]!, isCurrent))
-      return single ? { errorCode: rows[0]!.errorCode, topics: rows[0]!.topics } : { groups: rows }
+      const entries = fetched.map((group, at) => entryOf(group, groups[at]!, isCurrent))
+      return single ? { errorCode: entries[0]!.errorCode, topics: entries[0]!.topics } : { groups: entries }
     }
   })
   return true
@@ -416,7 +416,7 @@ export function handleDescribeGroups (
   askGroups(exchange, context, {
     groups: [...new Set(request.groups)].map(groupId => ({ groupId })),
     request: groups => ({ kind: 'describe-groups', groupIds: groups.map(({ groupId }) => groupId) }),
-    rows: reply => (reply as GroupsDescribed).groups,
+    entries: reply => (reply as GroupsDescribed).groups,
     rejected: ({ groupId }, errorCode): DescribedGroup => ({
       errorCode,
       groupId,
@@ -500,7 +500,7 @@ export function handleDeleteGroups (
   askGroups(exchange, context, {
     groups: [...new Set(request.groupNames)].map(groupId => ({ groupId })),
     request: groups => ({ kind: 'delete-groups', groupIds: groups.map(({ groupId }) => groupId) }),
-    rows: reply => (reply as GroupsDeleted).groups,
+    entries: reply => (reply as GroupsDeleted).groups,
     rejected: ({ groupId }, errorCode) => ({ groupId, errorCode }),
     respond: (results): ResponseOf<typeof deleteGroups> => ({ results })
   })

@@ -24,7 +24,7 @@ type Heartbeat =
   Omit<RequestOf<typeof shareGroupHeartbeat>, 'isStopping'> &
   Partial<RequestOf<typeof consumerGroupHeartbeat> & { isStopping: boolean }>
 type Description = ResponseOf<typeof consumerGroupDescribe>['groups'][number]
-type MemberRow = NonNullable<Description['members']>[number]
+type MemberEntry = NonNullable<Description['members']>[number]
 
 const MemberType = { Classic: 0, Consumer: 1 } as const
 /** No cluster has more topics. */
@@ -108,7 +108,7 @@ export function handleDescribeMembers (
   askGroups(exchange, context, {
     groups,
     request: groups => ({ kind: 'describe-members', type, groupIds: groups.map(({ groupId }) => groupId) }),
-    rows: reply => (reply as MembersDescribed).groups,
+    entries: reply => (reply as MembersDescribed).groups,
     rejected: ({ groupId }, errorCode) => ({ groupId, errorCode, errorMessage: null }),
     respond: groups => ({
       groups: groups.map((group): Description =>
@@ -118,7 +118,7 @@ export function handleDescribeMembers (
           groupEpoch: group.epoch,
           assignmentEpoch: group.epoch,
           assignorName: group.assignor,
-          members: group.members.map(memberRow),
+          members: group.members.map(memberEntry),
           authorizedOperations
         }
       )
@@ -127,9 +127,9 @@ export function handleDescribeMembers (
   return true
 }
 
-function memberRow (member: DescribedMember): MemberRow {
+function memberEntry (member: DescribedMember): MemberEntry {
   const { memberId, instanceId, rackId, clientId, clientHost } = member
-  const rows = (topics: DescribedMember['assigned']): MemberRow['assignment'] => ({
+  const entries = (topics: DescribedMember['assigned']): MemberEntry['assignment'] => ({
     topicPartitions: topics.map(({ id, name, partitions }) => ({ topicId: id, topicName: name, partitions }))
   })
   return {
@@ -141,8 +141,8 @@ function memberRow (member: DescribedMember): MemberRow {
     clientHost,
     subscribedTopicNames: member.topics,
     subscribedTopicRegex: member.pattern,
-    assignment: rows(member.assigned),
-    targetAssignment: rows(member.target),
+    assignment: entries(member.assigned),
+    targetAssignment: entries(member.target),
     memberType: member.isClassic ? MemberType.Classic : MemberType.Consumer
   }
 }

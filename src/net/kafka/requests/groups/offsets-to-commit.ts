@@ -58,10 +58,13 @@ export function offsetsToCommit (
     topics: requested.map(({ name, topicId = zeroUuid, partitions }) => {
       const image = metadata.find(name, topicId)
       const known: Partition[] = []
-      const rows = partitions.map(({ index, committedOffset, committedLeaderEpoch, committedMetadata }) => {
-        const row = { index, errorCode: image === undefined ? unknown : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION as number }
+      const entries = partitions.map(({ index, committedOffset, committedLeaderEpoch, committedMetadata }) => {
+        const entry = {
+          index,
+          errorCode: image === undefined ? unknown : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION as number
+        }
         if (image?.partitions[index] !== undefined) {
-          open.push(row)
+          open.push(entry)
           known.push({
             partition: index,
             offset: committedOffset,
@@ -69,16 +72,16 @@ export function offsetsToCommit (
             metadata: committedMetadata
           })
         }
-        return row
+        return entry
       })
       if (known.length > 0) topics.push({ id: image!.id, partitions: known })
-      return { name, topicId, partitions: rows }
+      return { name, topicId, partitions: entries }
     })
   }
   return {
     topics,
     respond: codeOf => {
-      for (const [part, row] of open.entries()) row.errorCode = codeOf(part)
+      for (const [part, entry] of open.entries()) entry.errorCode = codeOf(part)
       return response
     },
     isLost: () => topics.some(({ id }) => metadata.byId(id) === undefined)

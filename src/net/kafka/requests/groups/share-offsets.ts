@@ -95,16 +95,16 @@ function select (
       return topic === undefined ? [] : { name: topic.name, topic, offsets }
     })
   }
-  const rows = new Map(stored.map(({ id, offsets }) => [id, new Map(offsets.map(row => [row[0], row]))]))
+  const entries = new Map(stored.map(({ id, offsets }) => [id, new Map(offsets.map(entry => [entry[0], entry]))]))
   return wanted.map(({ name, partitions }) => {
     const topic = metadata.byName(name)
-    const ofTopic = topic && rows.get(topic.id)
+    const ofTopic = topic && entries.get(topic.id)
     return { name, topic, offsets: Array.from(new Set(partitions), index => ofTopic?.get(index) ?? [index, -1, 0]) }
   })
 }
 
 export const handleAlterShareGroupOffsets = withCurrentTopics<'alterShareGroupOffsets'>(async (request, context) => {
-  const rows = request.topics.map(({ name, partitions }) => {
+  const entries = request.topics.map(({ name, partitions }) => {
     const topic = context.metadata.byName(name)
     const check = (index: number, startOffset: number): Outcome => {
       if (topic?.partitions[index] === undefined) return unknown
@@ -116,23 +116,23 @@ export const handleAlterShareGroupOffsets = withCurrentTopics<'alterShareGroupOf
       partitions: partitions.map(one => ({ ...one, ...check(one.index, one.startOffset) }))
     }
   })
-  const topics = rows.flatMap(({ topicId, partitions }) => {
+  const topics = entries.flatMap(({ topicId, partitions }) => {
     const valid = partitions.filter(({ errorCode }) => errorCode === ErrorCode.NONE)
     const starts = new Map(valid.map(({ index, startOffset }) => [index, startOffset]))
     return starts.size === 0 ? [] : [[topicId!, [...starts]] as const]
   })
   const outcome = await ask<GroupAltered>({ kind: 'reset-share-offsets', groupId: request.groupId, topics }, context)
-  return { ...outcome, topics: outcome.errorCode === ErrorCode.NONE ? rows : [] }
+  return { ...outcome, topics: outcome.errorCode === ErrorCode.NONE ? entries : [] }
 })
 
 export const handleDeleteShareGroupOffsets = withCurrentTopics<'deleteShareGroupOffsets'>(async (request, context) => {
-  const rows = distinctBy(request.topics, ({ name }) => name).map(({ name }) => {
+  const entries = distinctBy(request.topics, ({ name }) => name).map(({ name }) => {
     const topicId = context.metadata.byName(name)?.id
     return { name, topicId, ...topicId === undefined ? unknown : done }
   })
-  const topicIds = rows.flatMap(({ topicId }) => topicId ?? [])
+  const topicIds = entries.flatMap(({ topicId }) => topicId ?? [])
   const outcome = await ask<GroupAltered>({ kind: 'delete-share-offsets', groupId: request.groupId, topicIds }, context)
-  return { ...outcome, topics: outcome.errorCode === ErrorCode.NONE ? rows : [] }
+  return { ...outcome, topics: outcome.errorCode === ErrorCode.NONE ? entries : [] }
 })
 
 /** Returns the reply of the group's coordinator on this broker, or the error for the client if there is none. */

@@ -45,7 +45,9 @@ export function pendingHandler (action: PendingCommand['action']) {
         const { errorCode, messages } = reply as PendingReply
         result.errorCode = errorCode
         // The bytes of a reply are valid only during this call.
-        result.messages = messages.map(row => row.content ? { ...row, content: new Uint8Array(row.content) } : row)
+        result.messages = messages.map(entry =>
+          entry.content ? { ...entry, content: new Uint8Array(entry.content) } : entry
+        )
         done()
       }
     })

@@ -17,7 +17,7 @@ import type { halfCheck } from '../../../../protocol/apis/half-check.ts'
 import type { Reply, TimerId, Undeliverable } from '../../../../runtime/actor.ts'
 import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'
-import { type TimeWaiter, unwatchedMsMax } from '../../../gateway/gateway.ts'
+import { type TimeWaiter, unsubscribedMsMax } from '../../../gateway/gateway.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Writable } from './delayed.ts'
@@ -85,7 +85,7 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
     const { gateway } = this.#context
     this.#exchange.work = this
     if (gateway.pollBudget >= this.#parts.length) this.#poll(waitMs)
-    else gateway.onTimer(Math.min(waitMs, unwatchedMsMax), { timeUp: () => this.#poll(0) })
+    else gateway.onTimer(Math.min(waitMs, unsubscribedMsMax), { timeUp: () => this.#poll(0) })
   }
 
   #poll (waitMs: number): void {

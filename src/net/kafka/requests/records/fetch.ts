@@ -7,7 +7,7 @@
  *    ^  \                                           ^
  *    |   not enough                                 | time is up
  *    |    v                                         |
- *    +-- watch: each partition replies again when it has more for clients
+ *    +-- subscribe: each partition replies again when it has more for clients
  * ```
  * A read may find only batches that the client must not see, such as aborted ones. The fetch then reads on from there,
  * even after its wait is over, because a client advances its offset only by the batches that it receives. If that takes
@@ -39,7 +39,7 @@ import {
 } from '../../fetch-session.ts'
 import { onListener } from '../../listener-addresses.ts'
 import type { RequestContext } from '../../request-context.ts'
-import { type TimeWaiter, unwatchedMsMax } from '../../../gateway/gateway.ts'
+import { type TimeWaiter, unsubscribedMsMax } from '../../../gateway/gateway.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import { ownBytes } from '../../../responses/response-account.ts'
 import { ordinaryBytesMax } from '../../../responses/response-memory.ts'
@@ -67,7 +67,7 @@ const skipMsMax = 5000
 /** A shorter `skipMsMax` for a fetch that already has records from another partition, so as not to delay them. */
 const skipBesideRecordsMsMax = 50
 /** How long a fetch that has nothing else waits for the archive. Some clients take an empty response for the end. */
-const thawWaitMsMax = 5000
+const downloadWaitMsMax = 5000
 
 /** With this replica id, tools such as kafka-replica-verification read from a follower as a consumer would. */
 const debuggingReplicaId = -2
@@ -75,7 +75,7 @@ const debuggingReplicaId = -2
 const noBytes = new Uint8Array(0)
 const none: readonly never[] = []
 
-const isThawing = (part: FetchPart): boolean => part.isThawing
+const isDownloading = (part: FetchPart): boolean => part.isDownloading
 const hasResult = (part: FetchPart): boolean => part.plan !== null || part.isUrgent
 /** An archived partition offers nothing for later, because only being asked keeps its downloads going. */
 const offeredBytes = ({ plan, askedBytesMax }: FetchPart): number =>
@@ -138,16 +138,16 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   #bytesMin: number
   readonly #bytesMax: number
   #waitMs: number
-  /** The session's due partitions. Until the read begins, the session adds those whose watches end. */
+  /** The session's due partitions. Until the read begins, the session adds those whose subscriptions end. */
   #parts: FetchPart[]
   /** The memory and files that the response refers to. */
   readonly #leases: Lease[] = []
   /** The number of pending partition replies or file reads, plus 1 until all are started, so it cannot hit 0 early. */
   #open = 1
   /** In the phase `gather`, the wait is over, and the fetch takes what else arrives in this event loop turn. */
-  #phase: 'plan' | 'watch' | 'gather' | 'read' = 'plan'
+  #phase: 'plan' | 'subscribe' | 'gather' | 'read' = 'plan'
   #timer: TimerId | undefined
-  #willWatchAgain = false
+  #willResubscribe = false
   #isInterrupted = false
   /** Whether a partition has a result that must be reported at once. */
   #isUrgent = false
@@ -200,7 +200,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     for (let i = first, count = this.#parts.length; i < count; i++) {
       const part = this.#parts[i]!
       if (!this.#locate(part)) this.#count(part)
-      else if (!(mayWait && this.#isAtEnd(part) && this.#watch(part))) this.#ask(i)
+      else if (!(mayWait && this.#isAtEnd(part) && this.#subscribe(part))) this.#ask(i)
     }
     this.#planned()
   }
@@ -229,7 +229,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     return this.#mode.committedOnly ? lastStableOffset : highWatermark
   }
 
-  /** Whether the client has read all that the partition is known to have, so that a watch can replace asking. */
+  /** Whether the client has read all that the partition is known to have, so that a subscription can replace asking. */
   #isAtEnd (part: FetchPart): boolean {
     return !part.mustAsk && part.offset >= this.#readableEnd(part) && part.offset <= part.highWatermark
   }
@@ -269,9 +269,9 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   }
 
   /** Makes sure that the session learns of the partition's next change. Returns false if there is no room for that. */
-  #watch (part: FetchPart): boolean {
-    return part.watch !== undefined || part.actor === noActor ||
-      this.#context.gateway.sharedWatches.join(part, part.actor, this.#requestFor(part, this.#readableEnd(part)))
+  #subscribe (part: FetchPart): boolean {
+    return part.subscription !== undefined || part.actor === noActor ||
+      this.#context.gateway.sharedSubscriptions.join(part, part.actor, this.#requestFor(part, this.#readableEnd(part)))
   }
 
   woken (part: FetchPart, reply: Reply): boolean {
@@ -280,31 +280,31 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     if (reason === 'moved' || reason === 'expired') {
       // After a move, the next fetch may have to send the client to another thread's address.
       part.mustAsk ||= reason === 'moved'
-      this.#watchAgainSoon()
+      this.#resubscribeSoon()
       return true
     }
     const { highWatermark, lastStableOffset, logStartOffset } = part
     this.#take(part, reply)
-    if (this.#phase !== 'watch') return true
+    if (this.#phase !== 'subscribe') return true
     // A partition that replies without a change has too many waiting fetches. Asking it again would be a busy loop.
     const isRefused = highWatermark === part.highWatermark && lastStableOffset === part.lastStableOffset &&
       logStartOffset === part.logStartOffset
     if (this.#enough()) this.#gather()
-    else if (isRefused || !this.#watch(part)) this.#shortenWait()
+    else if (isRefused || !this.#subscribe(part)) this.#shortenWait()
     return true
   }
 
   #take (part: FetchPart, reply: Reply): void {
     this.#dropCopy(part)
     if (reply.kind === 'fetched') {
-      const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, plan, isThawing } =
+      const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, plan, isDownloading } =
         reply as Fetched
       part.errorCode = errorCode
       part.highWatermark = highWatermark
       part.lastStableOffset = lastStableOffset
       part.logStartOffset = logStartOffset
       part.mustAsk = false
-      part.isThawing = isThawing === true
+      part.isDownloading = isDownloading === true
       part.diverging = diverging ?? null
       part.readReplica = errorCode === ErrorCode.NONE && this.#mode.rack !== '' ? this.#readReplica(part) : noNode
       part.plan = part.isUrgent ? null : plan
@@ -377,39 +377,39 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     if (recalled > 0) return this.#planFrom(this.#parts.length - recalled)
     if (this.#exchange.session.connection.closed || (this.#enough() && !this.#incremental)) return this.#read()
     if (this.#enough() || this.#waitMs === 0 || this.#session.size === 0) return this.#gather()
-    this.#watchFor(this.#waitMs)
+    this.#subscribeFor(this.#waitMs)
   }
 
-  #watchFor (ms: number): void {
-    this.#phase = 'watch'
+  #subscribeFor (ms: number): void {
+    this.#phase = 'subscribe'
     this.#timer = this.#context.gateway.onTimer(ms, this)
-    this.#watchAll()
+    this.#subscribeAll()
   }
 
-  #watchAll (): void {
+  #subscribeAll (): void {
     // A reply can arrive synchronously and end the wait, so recheck the phase.
-    for (let i = 0; i < this.#parts.length && this.#phase === 'watch'; i++) {
-      if (!this.#watch(this.#parts[i]!)) this.#shortenWait()
+    for (let i = 0; i < this.#parts.length && this.#phase === 'subscribe'; i++) {
+      if (!this.#subscribe(this.#parts[i]!)) this.#shortenWait()
     }
   }
 
-  #watchAgainSoon (): void {
-    if (this.#willWatchAgain) return
-    this.#willWatchAgain = true
+  #resubscribeSoon (): void {
+    if (this.#willResubscribe) return
+    this.#willResubscribe = true
     this.#context.gateway.onTimer(retryMs, {
       timeUp: () => {
-        this.#willWatchAgain = false
-        this.#watchAll()
+        this.#willResubscribe = false
+        this.#subscribeAll()
       }
     })
   }
 
   #shortenWait (): void {
     const { gateway } = this.#context
-    if (this.#exchange.startedAt + this.#waitMs <= gateway.now + unwatchedMsMax) return
-    this.#waitMs = unwatchedMsMax
+    if (this.#exchange.startedAt + this.#waitMs <= gateway.now + unsubscribedMsMax) return
+    this.#waitMs = unsubscribedMsMax
     gateway.cancelTimer(this.#timer!)
-    this.#timer = gateway.onTimer(unwatchedMsMax, this)
+    this.#timer = gateway.onTimer(unsubscribedMsMax, this)
   }
 
   #gather (): void {
@@ -419,7 +419,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
 
   /** Ends the wait. A cancelled timer may still fire, so late calls are ignored. */
   timeUp (): void {
-    if (this.#phase === 'watch' || this.#phase === 'gather') this.#read()
+    if (this.#phase === 'subscribe' || this.#phase === 'gather') this.#read()
     else if (this.#cancelWait !== undefined) this.#endWaitForTurn(false)
   }
 
@@ -452,11 +452,11 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   }
 
   #read (): void {
-    // Set the phase first, because ending a watch can cause other replies to be handled synchronously.
+    // Set the phase first, because ending a subscription can cause other replies to be handled synchronously.
     this.#phase = 'read'
     if (this.#timer !== undefined) this.#context.gateway.cancelTimer(this.#timer)
     this.#parts = this.#session.takeDue()
-    for (const part of this.#parts) if (!this.#session.isLasting || !this.#isAtEnd(part)) part.unwatch()
+    for (const part of this.#parts) if (!this.#session.isLasting || !this.#isAtEnd(part)) part.unsubscribe()
     // The count of outstanding reads starts at 1, so that it cannot reach 0 before all reads have started.
     this.#open = 1
     if (this.#exchange.session.connection.closed) {
@@ -551,20 +551,20 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     this.#settle()
   }
 
-  /** Goes back to watching if the response would be empty only because of a download. Any record ends that wait. */
-  #waitForThaw (): boolean {
+  /** Subscribes again if the response would be empty only because of a download. Any record ends that wait. */
+  #waitForDownload (): boolean {
     const { session, startedAt } = this.#exchange
     // Clients with sessions expect empty responses. They omit partitions for a moment, which would then wait too.
     if (this.#incremental || session.isJava) return false
-    if (this.#hasRecords || this.#isInterrupted || !this.#parts.some(isThawing)) return false
-    const leftMs = Math.floor(startedAt + thawWaitMsMax - this.#context.gateway.now)
+    if (this.#hasRecords || this.#isInterrupted || !this.#parts.some(isDownloading)) return false
+    const leftMs = Math.floor(startedAt + downloadWaitMsMax - this.#context.gateway.now)
     if (leftMs <= 0 || this.#parts.some(hasResult)) return false
     for (const part of this.#parts) this.#session.markDue(part)
     this.#parts = this.#session.due
     this.#first = undefined
     this.#bytesMin = 1
-    this.#waitMs = thawWaitMsMax
-    this.#watchFor(leftMs)
+    this.#waitMs = downloadWaitMsMax
+    this.#subscribeFor(leftMs)
     return true
   }
 
@@ -573,7 +573,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     if (this.#hasTurn !== false || this.#hasRecords || this.#isUrgent || this.#isInterrupted) return false
     const { session, startedAt } = this.#exchange
     const { gateway } = this.#context
-    const waitMs = Math.max(this.#waitMs, this.#incremental || session.isJava ? unwatchedMsMax : thawWaitMsMax)
+    const waitMs = Math.max(this.#waitMs, this.#incremental || session.isJava ? unsubscribedMsMax : downloadWaitMsMax)
     this.#timer = gateway.onTimer(Math.max(0, Math.ceil(startedAt + waitMs - gateway.now)), this)
     this.#cancelWait = session.account.wait(gateway.responses.large, () => this.#endWaitForTurn(true))
     return true
@@ -595,7 +595,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   }
 
   #settle (): void {
-    if (--this.#open > 0 || this.#waitForTurn() || this.#waitForThaw()) return
+    if (--this.#open > 0 || this.#waitForTurn() || this.#waitForDownload()) return
     const topics: Array<{ name: string, topicId: string, partitions: PartitionResponse[] }> = []
     let hints: LeaderHints | undefined
     for (const part of this.#parts) {
@@ -653,13 +653,13 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     )
   }
 
-  /** Returns the partitions to the session, each watched or due, and without a plan or bytes. */
+  /** Returns the partitions to the session, each subscribed or due, and without a plan or bytes. */
   #end (): void {
     const session = this.#session
     for (const part of this.#parts) {
       if (part.lease !== undefined) this.#leases.push(part.lease)
       part.clearResult()
-      if (session.isLasting && !(this.#isAtEnd(part) && this.#watch(part))) session.markDue(part)
+      if (session.isLasting && !(this.#isAtEnd(part) && this.#subscribe(part))) session.markDue(part)
     }
     session.end()
   }

@@ -67,7 +67,7 @@ export function handleListConnections (
   const body = { kind: 'list-connections', search: request.search, limit } as const
   return askThreads<ConnectionsListed>(exchange, context, body, replies => ({
     total: replies.reduce((sum, { total }) => sum + total, 0),
-    connections: replies.flatMap(({ connections }, thread) => connections.map(row => ({ ...row, thread })))
+    connections: replies.flatMap(({ connections }, thread) => connections.map(entry => ({ ...entry, thread })))
       .sort(busiestFirst).slice(0, limit)
   }))
 }

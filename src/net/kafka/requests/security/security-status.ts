@@ -7,7 +7,7 @@ import { sumFindings } from '../../../../security/audit-findings.ts'
 import { canonicalAddress } from '../../../../security/ip-address.ts'
 import { checkLogins, reviewPrincipals } from '../../../../security/login-checks.ts'
 import { secretFingerprint } from '../../../../security/secret-fingerprint.ts'
-import { claimWarnings } from '../../../gateway/owner-warnings.ts'
+import { retryOwnerWarnings } from '../../../gateway/owner-warnings.ts'
 import { spellingProblem } from '../../../../security/subject-spelling.ts'
 import type { SecurityReported } from '../../../gateway/security-report.ts'
 import type { RequestContext } from '../../request-context.ts'
@@ -126,7 +126,7 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
       warnings: [
         ...warnings,
         ...new Set(reports.flatMap(report => report.warnings)),
-        ...claimWarnings(context.gateway)
+        ...retryOwnerWarnings(context.gateway)
       ],
       ...sumFindings(reports, findingsMax),
       logins,

@@ -3,7 +3,7 @@ import type { OffsetRanges, ShareAcquired } from '../../../../actors/partition/s
 import type { TopicId } from '../../../../base/ids.ts'
 import { metrics } from '../../../../runtime/metrics/metrics.ts'
 import { topicMetrics } from '../../../../runtime/metrics/topic-metrics.ts'
-import { suspectLapses } from '../../../../protocol/domain/share-suspects.ts'
+import { suspectExpiries } from '../../../../protocol/domain/share-suspects.ts'
 import { AcknowledgeType } from '../../../../protocol/group-fields.ts'
 import type { ReadLease } from '../../fetch-reader.ts'
 import type { RequestContext } from '../../request-context.ts'
@@ -99,7 +99,7 @@ export class AcquiredRecords {
   }
 
   /** Returns the response fields for a partition's records, if it has any, and counts them as traffic. */
-  deliver (partition: PartitionResult, withLapses: boolean): RecordFields | undefined {
+  deliver (partition: PartitionResult, withExpiries: boolean): RecordFields | undefined {
     const held = this.#held.get(partition)
     if (held === undefined) return undefined
     const { lease: { bytes }, ranges, lapses, postponements, suspectsMax = 0 } = held
@@ -107,10 +107,10 @@ export class AcquiredRecords {
     this.#context.options.topicMetrics?.of(partition.topicId as TopicId).add(topicMetrics.fetchedBytes, bytes.length)
     const acquiredRecords = []
     for (let i = 0; i < ranges.length; i += 3) {
-      // Every version of the SDK excuses two lapses, so the others are taken off the count.
-      const excused = withLapses ? lapses[i / 3]! : 0
-      const omittedLapses = Math.max(0, excused - suspectLapses)
-      const count = withLapses ? postponements?.[i / 3] ?? 0 : 0
+      // Every version of the SDK excuses two lock expiries, so the others are taken off the count.
+      const excused = withExpiries ? lapses[i / 3]! : 0
+      const omittedLapses = Math.max(0, excused - suspectExpiries)
+      const count = withExpiries ? postponements?.[i / 3] ?? 0 : 0
       acquiredRecords.push({
         firstOffset: ranges[i]!,
         lastOffset: ranges[i + 1]!,

@@ -5,7 +5,7 @@
  *  acknowledge, and acquire where records are expected ---> records, an error, or time is up ---> respond
  *                      ^                    | nothing
  *                      |                    v
- *                      +-- one is ready -- watch all partitions
+ *                      +-- one is ready -- subscribe to all partitions
  * ```
  * The first acquisitions leave with the acknowledgements, so that a partition saves both at once. While they find
  * records, the idle partitions of the session get no message, except for a check every {@link recheckMs}.
@@ -17,7 +17,7 @@ import type { RequestOf } from '../../../../protocol/api.ts'
 import type { shareFetch } from '../../../../protocol/apis/share-fetch.ts'
 import { ShareSessionEpoch } from '../../../../protocol/group-fields.ts'
 import type { Reply, TimerId } from '../../../../runtime/actor.ts'
-import { type Flushable, type TimeWaiter, unwatchedMsMax } from '../../../gateway/gateway.ts'
+import { type Flushable, type TimeWaiter, unsubscribedMsMax } from '../../../gateway/gateway.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../../request-context.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'
@@ -57,8 +57,8 @@ interface Part {
   readonly isQuiet: boolean
   /** Whether this fetch has yet to ask it, even if no records are expected. */
   needsCheck: boolean
-  state: 'idle' | 'watching' | 'acquiring'
-  /** Identifies the watch. */
+  state: 'idle' | 'subscribed' | 'acquiring'
+  /** Identifies the subscription. */
   correlation: number
   /** The limits of the acquisition. */
   recordsMax: number
@@ -178,9 +178,9 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     if (this.#searches) return this.#acquireAtTurnEnd()
     const { gateway } = this.#context
     this.#busy++
-    for (let i = 0; i < this.#parts.length && this.#mayAcquire && !this.#isOver; i++) this.#watch(i)
+    for (let i = 0; i < this.#parts.length && this.#mayAcquire && !this.#isOver; i++) this.#subscribe(i)
     const isOver = this.#isOver && !this.#isGathering
-    if (isOver) { for (const part of this.#parts) this.#unwatch(part) }
+    if (isOver) { for (const part of this.#parts) this.#unsubscribe(part) }
     this.#busy--
     if (!isOver) this.#timer ??= gateway.onTimer(Math.max(0, Math.ceil(this.#endsAt - gateway.now)), this)
     else if (this.#acknowledgements.isDone) this.#respond()
@@ -232,13 +232,13 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     })
   }
 
-  #watch (i: number): void {
+  #subscribe (i: number): void {
     const part = this.#parts[i]!
     if (part.state !== 'idle' || part.result.errorCode !== ErrorCode.NONE) return
     const { gateway } = this.#context
-    if (gateway.pollBudget <= 0) return this.#waitAtMost(unwatchedMsMax)
+    if (gateway.pollBudget <= 0) return this.#waitAtMost(unsubscribedMsMax)
     const { groupId, memberId } = this.#session
-    part.state = 'watching'
+    part.state = 'subscribed'
     part.needsCheck = false
     part.known.expected = 0
     const { acknowledgesElsewhere, maxRetries } = this.#request
@@ -248,8 +248,8 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     part.correlation = gateway.request(this, i, part.result.actor, request, 0, deadlineMs)
   }
 
-  #unwatch (part: Part): void {
-    if (part.state !== 'watching') return
+  #unsubscribe (part: Part): void {
+    if (part.state !== 'subscribed') return
     const { gateway } = this.#context
     const { correlation, known, result } = part
     const { groupId } = this.#session
@@ -321,7 +321,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     this.#isGathering = false
     this.#busy++
     // A partition wakes one fetch at a time, and should not spend that on one that is busy.
-    for (const part of this.#parts) this.#unwatch(part)
+    for (const part of this.#parts) this.#unsubscribe(part)
     if (this.#mayAcquire) this.#acquire()
     this.#busy--
     this.#advance()
@@ -357,7 +357,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     this.#hasResponded = true
     this.#waitAtMost(0)
     if (this.#isCancelled) this.#acquired.giveBackAll()
-    const rows = new Map<string, PartitionResult>()
+    const entries = new Map<string, PartitionResult>()
     const delivered: DeliveredRecords[] = []
     for (const { known, result } of this.#parts) {
       const records = this.#acquired.deliver(result, this.#request.acknowledgesElsewhere)
@@ -366,7 +366,7 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
         continue
       }
       known.sentErrorCode = result.errorCode
-      rows.set(known.key, Object.assign(result, records))
+      entries.set(known.key, Object.assign(result, records))
       if (records !== undefined && !this.#request.acknowledgesElsewhere) {
         delivered.push(this.#acquired.summarize(result, known.key))
       }
@@ -376,13 +376,13 @@ export class SharePoll implements Requester, TimeWaiter, Flushable, Work {
     for (const [key, result] of results) {
       const { errorCode: acknowledgeErrorCode, errorMessage: acknowledgeErrorMessage } = result
       if (acknowledgeErrorCode !== ErrorCode.NONE) this.#context.countError(acknowledgeErrorCode)
-      const row = rows.get(key) ?? { ...result, errorCode: ErrorCode.NONE, errorMessage: null }
-      rows.set(key, Object.assign(row, { acknowledgeErrorCode, acknowledgeErrorMessage }))
+      const entry = entries.get(key) ?? { ...result, errorCode: ErrorCode.NONE, errorMessage: null }
+      entries.set(key, Object.assign(entry, { acknowledgeErrorCode, acknowledgeErrorMessage }))
     }
     this.#context.countLatency(metrics.fetchSeconds, this.#exchange)
     respondWith(
       this.#exchange,
-      [...rows.values()],
+      [...entries.values()],
       lockMs || this.#session.lockMs,
       this.#context,
       this.#parts.some(hasRetries)

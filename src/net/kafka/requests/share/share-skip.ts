@@ -3,7 +3,7 @@ import { noActor } from '../../../../actors/controller/messages.ts'
 import { hashesOf } from '../../../../protocol/domain/share-key-hashes.ts'
 import type { ShareSkipped } from '../../../../actors/partition/share/messages.ts'
 import { shareSkipLevel } from '../../../../protocol/domain/versions.ts'
-import { claimSetting, derivedName, parseClaim, retrySuffix } from '../../../../protocol/domain/dead-letters.ts'
+import { retrySourceKey, derivedName, parseRetrySource, retrySuffix } from '../../../../protocol/domain/dead-letters.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { skipHolderPrefix, type SkipRefusal, type SkipStep, skipSteps } from '../../../../protocol/domain/share-skip.ts'
 import type { RequestOf, ResponseToRead } from '../../../../protocol/api.ts'
@@ -76,7 +76,7 @@ function responseOf (reply: ShareSkipped): Response {
  */
 function originalTopicOf ({ groupId: group, name }: Request, { metadata }: RequestContext): string | null {
   for (const retries of [name, derivedName({ topic: name, group }, retrySuffix)]) {
-    const topic = parseClaim(metadata.byName(retries)?.config[claimSetting] ?? '')?.topic
+    const topic = parseRetrySource(metadata.byName(retries)?.config[retrySourceKey] ?? '')?.topic
     if (topic !== undefined && derivedName({ topic, group }, retrySuffix) === retries) return topic
   }
   return null

@@ -263,7 +263,7 @@ function participantsOf (
   const problems = resultsForAll(topics, (name, index) => problemOf(metadata.byName(name), index))
   if (problems.some(({ partitions }) => partitions.some(({ errorCode }) => errorCode !== ErrorCode.NONE))) {
     for (const { partitions } of problems) {
-      for (const row of partitions) row.errorCode ||= ErrorCode.OPERATION_NOT_ATTEMPTED
+      for (const entry of partitions) entry.errorCode ||= ErrorCode.OPERATION_NOT_ATTEMPTED
     }
     return problems
   }
@@ -366,7 +366,7 @@ export function handleDescribeTransactions (
     target,
     body: { kind: 'describe-transactions', transactionalIds } as const
   }))
-  const rowOf = (
+  const entryOf = (
     { errorCode, transactionalId, state, timeoutMs, startedAt, producerId, epoch, topics }: DescribedTransaction
   ): Response['transactions'][number] => ({
     errorCode,
@@ -380,10 +380,10 @@ export function handleDescribeTransactions (
     topics: topics.map(([id, partitions]) => ({ name: metadata.byId(id)?.name ?? id, partitions: [...partitions] }))
   })
   askSeveral(exchange, context, requests, deadlineMs, (replies): Response => {
-    const rows = new Map<string, Response['transactions'][number]>()
+    const entries = new Map<string, Response['transactions'][number]>()
     for (const reply of replies) {
       if (reply.kind !== 'undeliverable') {
-        for (const one of (reply as TransactionsDescribed).transactions) rows.set(one.transactionalId, rowOf(one))
+        for (const one of (reply as TransactionsDescribed).transactions) entries.set(one.transactionalId, entryOf(one))
       }
     }
     const missing = new Set(requested.flatMap(([, ids]) => ids))
@@ -395,7 +395,7 @@ export function handleDescribeTransactions (
         : ErrorCode.NOT_COORDINATOR
     return {
       transactions: ids.map(transactionalId =>
-        rows.get(transactionalId) ?? { transactionalId, errorCode: errorOf(transactionalId) }
+        entries.get(transactionalId) ?? { transactionalId, errorCode: errorOf(transactionalId) }
       )
     }
   })

@@ -27,28 +27,28 @@ export function handleWriteTxnMarkers (
   const requested: Array<{ errorCode: number }> = []
   const results = markers.map(
     ({ producerId, producerEpoch: epoch, committed, coordinatorEpoch: coordinatorTerm, topics }) => {
-      const rowOf = (name: string, index: number): { readonly index: number, errorCode: number } => {
+      const entryOf = (name: string, index: number): { readonly index: number, errorCode: number } => {
         const image = context.metadata.byName(name)
         const partition = openPartition(image, index)
-        const row = { index, errorCode: ErrorCode.NONE as number }
+        const entry = { index, errorCode: ErrorCode.NONE as number }
         // Only coordinators may commit a transaction.
-        if (committed) row.errorCode = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
-        else if (partition === undefined) row.errorCode = noPartition(image, false)
-        else if (partition.actor === noActor) row.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+        if (committed) entry.errorCode = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+        else if (partition === undefined) entry.errorCode = noPartition(image, false)
+        else if (partition.actor === noActor) entry.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
         else {
-          requested.push(row)
+          requested.push(entry)
           requests.push({
             target: partition.actor,
             body: { kind: 'abort-transaction', producerId, epoch, coordinatorTerm }
           })
         }
-        return row
+        return entry
       }
       return {
         producerId,
         topics: topics.map(({ name, partitionIndexes }) => ({
           name,
-          partitions: partitionIndexes.map(index => rowOf(name, index))
+          partitions: partitionIndexes.map(index => entryOf(name, index))
         }))
       }
     }

@@ -117,7 +117,9 @@ export class ClassicMember {
 
   /** Deals out the partitions of `t` in turn, and holds back those that another member still reads. */
   #assign (): Array<{ memberId: string, assignment: Uint8Array }> {
-    const claims = this.#led.map(({ metadata }) => parseSubscription(metadata)!.owned.flatMap(row => row.partitions))
+    const claims = this.#led.map(({ metadata }) =>
+      parseSubscription(metadata)!.owned.flatMap(entry => entry.partitions)
+    )
     return this.#led.map(({ memberId }, index) => {
       const taken = new Set(claims.toSpliced(index, 1).flat())
       const partitions = [...Array(this.#kit.world.topics.t).keys()]

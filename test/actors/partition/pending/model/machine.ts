@@ -6,7 +6,7 @@ import type { PendingClass } from './site.ts'
 const smallBounds: readonly Change[] = [
   { file: 'deliveries.ts', find: 'const deliveriesMax = 2', replace: 'const deliveriesMax = 1' },
   { file: 'entries.ts', find: 'const bytesMin = 4096', replace: 'const bytesMin = 512' },
-  { file: 'rows.ts', find: 'const sizeMin = 64', replace: 'const sizeMin = 1' },
+  { file: 'slots.ts', find: 'const sizeMin = 64', replace: 'const sizeMin = 1' },
   // The disks of the model never fill.
   { file: 'disk-space.ts', find: 'const validMs = 2000', replace: 'const validMs = Infinity' },
   { file: 'relocation.ts', find: 'const typicalEntryBytes = 56', replace: 'const typicalEntryBytes = 0' },

@@ -26,9 +26,9 @@ export interface Budget {
   readonly put?: number
   /** A batch with a message for now, and one for later. */
   readonly mixed?: number
-  /** All of these want the same own id. */
+  /** All of these want the same idempotency key. */
   readonly named?: number
-  /** The same own id, in a transaction; and how that ends. */
+  /** The same idempotency key, in a transaction; and how that ends. */
   readonly transact?: number
   readonly end?: number
   readonly cancel?: number
@@ -48,7 +48,7 @@ export interface Budget {
   readonly unread?: number
   /** Who leads votes for somebody else, and tells nobody before it knows who leads then. */
   readonly handOver?: number
-  /** A site stops and begins again: with a file of rows. */
+  /** A site stops and begins again: with a store snapshot. */
   readonly restart?: number
   /** The same without a file, or with an older one. */
   readonly crash?: number
@@ -131,7 +131,7 @@ interface Known {
   readonly asks: boolean
   readonly storeEnd: number
   /** Undefined: the store repeats what its file had seen, or is ahead of what is known to be committed. */
-  readonly rows: string | undefined
+  readonly slots: string | undefined
   readonly busy: boolean
   readonly isHandingOver: boolean
   readonly results: Map<string, Result>
@@ -279,11 +279,11 @@ class Explorer {
       bag: site.bag.map(message => message.kind),
       asks: site.role === 'leader' && site.confirmedRound < site.rounds,
       storeEnd: store?.end ?? 0,
-      rows: store === undefined
+      slots: store === undefined
         ? ''
         : store.end < site.soundFrom || store.end > site.highWatermark
         ? undefined
-        : site.rows,
+        : site.slots,
       busy: site.pending.isDelivering || !site.pending.isIdle,
       isHandingOver: site.isHandingOver,
       results: new Map()
@@ -473,10 +473,10 @@ class Explorer {
     const { truths } = this.#committed[state.committed]!
     let wrong: string | undefined
     for (const [at, number] of state.sites.entries()) {
-      const { storeEnd, rows } = this.#known[number]!
+      const { storeEnd, slots } = this.#known[number]!
       const truth = truths.findLast(({ end }) => end <= storeEnd)!
-      if (rows !== undefined && rows !== openOf(truth)) {
-        wrong ??= `${at + 1} has other rows than its log says: ${rows} instead of ${openOf(truth)}`
+      if (slots !== undefined && slots !== openOf(truth)) {
+        wrong ??= `${at + 1} has other slots than its log says: ${slots} instead of ${openOf(truth)}`
       }
     }
     for (const one of state.told) wrong ??= lieOf(one, truths.at(-1)!)

@@ -18,13 +18,13 @@ export interface Mutant {
 const change = (file: string, find: string, replace: string): readonly Change[] => [{ file, find, replace }]
 
 export const mutants: Readonly<Record<string, Mutant>> = {
-  'a row is busy from the append on, not from the pick': {
+  'a slot is busy from the append on, not from the pick': {
     changes: [
-      ...change('deliveries.ts', 'this.#busy.add(row)\n', '\n'),
+      ...change('deliveries.ts', 'this.#busy.add(slot)\n', '\n'),
       ...change(
         'deliveries.ts',
         '      at = writeRecord(',
-        'if (!this.#busy.has(row)) this.#busy.add(row)\nat = writeRecord('
+        'if (!this.#busy.has(slot)) this.#busy.add(slot)\nat = writeRecord('
       )
     ],
     scenario: 'a cancelled message',
@@ -48,10 +48,10 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   'joined entries count alone': {
     changes: change('store.ts', 'joined.term === term && ', ''),
     scenario: 'a mixed batch',
-    found: /has other rows than its log says/
+    found: /has other slots than its log says/
   },
-  'a row is known by its number alone': {
-    changes: change('deliveries.ts', ' || table.id(row) !== id || table.due(row) !== due.subrank', ''),
+  'a slot is known by its number alone': {
+    changes: change('deliveries.ts', ' || table.id(slot) !== id || table.due(slot) !== due.subrank', ''),
     scenario: 'a number used again',
     found: /./
   },
@@ -66,7 +66,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     budget: { put: 1, query: 1 },
     found: /a client was told/
   },
-  'a cut log leaves its rows': {
+  'a cut log leaves its slots': {
     changes: change(
       'log-replay.ts',
       'if (end >= Math.max(store.end, store.scoutedEnd, this.#target.end) && firstOffset <= store.end) return false',
@@ -82,7 +82,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
       'store.passOver(Math.min(end, this.#end))'
     ),
     scenario: 'a lost batch',
-    found: /has other rows than its log says/
+    found: /has other slots than its log says/
   },
   'who hands over answers questions': {
     changes: change('pending-messages.ts', "this.replica.role === 'leader' && (this.isReady", '(this.isReady'),
@@ -92,7 +92,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   'a body that could not be read is not asked for again': {
     changes: change(
       'deliveries.ts',
-      'retryLater(rows, this.#replica, out)',
+      'retryLater(slots, this.#replica, out)',
       ''
     ),
     scenario: 'a body that cannot be read',
@@ -101,19 +101,19 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   'a half message is decided twice': {
     changes: change(
       'queries.ts',
-      'if (this.#busy.has(row)) {',
-      "if (this.#busy.has(row) && action !== 'roll-back') {"
+      'if (this.#busy.has(slot)) {',
+      "if (this.#busy.has(slot) && action !== 'roll-back') {"
     ),
     scenario: 'a half message',
     found: /one entry in flight/
   },
   'a half message that is named twice is put in doubt twice': {
-    changes: change('half-messages.ts', '[...late]', 'rows.filter(row => late.has(row))'),
+    changes: change('half-messages.ts', '[...late]', 'slots.filter(slot => late.has(slot))'),
     scenario: 'a half message in doubt',
     found: /one entry in flight/
   },
   'files go that pending messages need': {
-    changes: change('kept-files.ts', 'Math.min(store.rows.oldestSegment, store.settledEnd)', 'store.settledEnd'),
+    changes: change('kept-files.ts', 'Math.min(store.slots.oldestSegment, store.settledEnd)', 'store.settledEnd'),
     scenario: 'deleted records',
     found: /no body instead of/
   },
@@ -121,10 +121,10 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     changes: change(
       'store.ts',
       'if (type === ControlType.put || type === ControlType.relocated) {',
-      'if (type === ControlType.put || (type === ControlType.relocated && rows.find(cursor.id) !== -1)) {'
+      'if (type === ControlType.put || (type === ControlType.relocated && slots.find(cursor.id) !== -1)) {'
     ),
     scenario: 'deleted records',
-    found: /has other rows than its log says/
+    found: /has other slots than its log says/
   },
   'an own id is given out before the log of earlier leaders is known': {
     changes: change('intake.ts', 'if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)', ''),
@@ -132,18 +132,18 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     found: /has the own id of another message/
   },
   'what a transaction puts counts at once': {
-    changes: change('store.ts', 'this.rows.setState(row, RowState.open)', 'this.watcher?.set(row)'),
+    changes: change('store.ts', 'this.slots.setState(slot, SlotState.open)', 'this.watcher?.set(slot)'),
     scenario: 'a transaction',
     found: /stay open until it ends/
   },
-  'a file of rows begins in the middle of a transaction': {
+  'a store snapshot begins in the middle of a transaction': {
     changes: change(
       'store.ts',
       'for (const { firstOffset } of this.#open.values()) end = Math.min(end, firstOffset)',
       ''
     ),
-    scenario: 'a transaction and files of rows',
-    found: /has other rows than its log says/
+    scenario: 'a transaction and store snapshots',
+    found: /has other slots than its log says/
   },
   'the rest of a batch leaves its transaction': {
     changes: change(
@@ -155,11 +155,11 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     found: /the other one is not/
   },
   'messages of an open transaction are carried': {
-    changes: change('relocation.ts', 'state === RowState.open || ', ''),
+    changes: change('relocation.ts', 'state === SlotState.open || ', ''),
     scenario: 'deleted records of a transaction',
     found: /is open, and there is another entry about it/
   },
-  'the lead is lost and rows stay busy': {
+  'the lead is lost and slots stay busy': {
     changes: change('pending.ts', 'this.busy.clear()\n', '\n'),
     scenario: 'elected again',
     found: /only a ready leader changes rows/

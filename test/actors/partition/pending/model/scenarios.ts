@@ -19,10 +19,10 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
 
   'a cancelled message': { start: put, budget: { cancel: 1, lead: 1, tick: 1 } },
 
-  /** What wants a row waits while another has it. */
+  /** What wants a slot waits while another has it. */
   'cancelled and rescheduled': { sites: 1, start: led, budget: { put: 1, reschedule: 1, cancel: 1, tick: 2 } },
 
-  /** While one of two is delivered, the other may be cancelled, and a third one get the number of its row. */
+  /** While one of two is delivered, the other may be cancelled, and a third one get the number of its slot. */
   'a number used again': {
     sites: 1,
     start: [...put, '1 puts b', '1 commits 3', '1 clock'],
@@ -49,22 +49,22 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     budget: { end: 1, lead: 1 }
   },
 
-  /** Its own id is taken until it ends, and free again after an abort. */
+  /** Its idempotency key is taken until it ends, and free again after an abort. */
   'an own id in a transaction': {
     sites: 1,
     start: [...led, '1 puts a, in a transaction'],
     budget: { named: 1, transact: 1, end: 1, query: 1, cancel: 1 }
   },
 
-  /** Files of rows are written and read while a transaction is open. */
-  'a transaction and files of rows': {
+  /** Store snapshots are written and read while a transaction is open. */
+  'a transaction and store snapshots': {
     changes: [
       {
         file: 'log-replay.ts',
         find: 'this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)',
         replace: 'this.#bytes > 0'
       },
-      { file: 'rows-file.ts', find: 'const stepRows = 8192', replace: 'const stepRows = 1' }
+      { file: 'store-snapshot.ts', find: 'const stepSlots = 8192', replace: 'const stepSlots = 1' }
     ],
     sites: 1,
     start: [...put, '1 puts b, in a transaction', '1 commits 3'],
@@ -101,18 +101,18 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   /** The store begins anew, from the log alone. */
   'a crash': { start: put, budget: { tick: 1, crash: 1, lead: 1 } },
 
-  /** The same from a file of rows. */
+  /** The same from a store snapshot. */
   'a restart': { start: put, budget: { tick: 1, restart: 1, lead: 1 } },
 
-  /** Files of rows are written all the time, a row in a step, while the store goes on. */
-  'files of rows': {
+  /** Store snapshots are written all the time, a slot in a step, while the store goes on. */
+  'store snapshots': {
     changes: [
       {
         file: 'log-replay.ts',
         find: 'this.#bytes >= Math.max(replayLimits.fileEveryBytes, replayLimits.fileTimes * this.#fileBytes)',
         replace: 'this.#bytes > 0'
       },
-      { file: 'rows-file.ts', find: 'const stepRows = 8192', replace: 'const stepRows = 1' }
+      { file: 'store-snapshot.ts', find: 'const stepSlots = 8192', replace: 'const stepSlots = 1' }
     ],
     sites: 1,
     start: [...put, '1 puts b', '1 commits 3'],
@@ -132,7 +132,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   /** What one disk loses may have been committed, and in the store. */
   'a lost batch': { start: put, budget: { tick: 1, lose: 1, lead: 1 } },
 
-  /** It is lost while a start reads the file of rows, and comes again elsewhere. */
+  /** It is lost while a start reads the store snapshot, and comes again elsewhere. */
   'a batch lost at a start': {
     start: [...put, '2 hears of 1: 0 0 1', '2 hears of 1: 1 1 2', '2 gets pending-rows-read 0'],
     budget: { restart: 1, lose: 1, put: 1 }

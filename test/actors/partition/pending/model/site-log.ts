@@ -1,14 +1,14 @@
-/** An in-memory log of a replica: files of whole batches, and the newest rows file. */
+/** An in-memory log of a replica: files of whole batches, and the newest store snapshot. */
 import type { Offset, Term } from '../../../../../src/base/ids.ts'
 import type { ReadPlan } from '../../../../../src/storage/log/reading/read-plan.ts'
-import type { PendingLog } from '../../../../../src/actors/partition/pending/ports.ts'
+import type { PendingLog } from '../../../../../src/actors/partition/pending/io.ts'
 import { nextOffsetOf, stamp } from '../../../../../src/protocol/record/record-batch.ts'
 
 interface LogFile {
   readonly base: Offset
   readonly batches: Uint8Array[]
 }
-type RowsFile = Parameters<PendingLog['saveLastRows']>[0]
+type StoreSnapshot = Parameters<PendingLog['saveLastStore']>[0]
 
 /** Comes true at once: in the model only messages are late. */
 const atOnce = <T>(value: T): Promise<T> =>
@@ -30,7 +30,7 @@ export class SiteLog implements PendingLog {
   /** Batches whose files are gone. */
   #gone: Uint8Array[] = []
   #files: LogFile[] = [{ base: 0 as Offset, batches: [] }]
-  rows: RowsFile | undefined
+  snapshot: StoreSnapshot | undefined
   onAppend: PendingLog['onAppend']
   readonly #options: SiteLogOptions
   logStartOffset = 0 as Offset
@@ -91,7 +91,7 @@ export class SiteLog implements PendingLog {
       while (batches.length > 0 && nextOffsetOf(batches.at(-1)!, 0) > end) batches.pop()
     }
     this.#files.push({ base: end, batches: [] })
-    if (this.rows !== undefined && this.rows.offset > end) this.rows = undefined
+    if (this.snapshot !== undefined && this.snapshot.offset > end) this.snapshot = undefined
   }
 
   /** Clients get nothing below `start` any more; files below `needed` go. */
@@ -107,7 +107,7 @@ export class SiteLog implements PendingLog {
     this.#gone = [...gone]
     this.logStartOffset = nextOffsetOf(gone.at(-1)!, 0) as Offset
     this.#files = [{ base: this.logStartOffset, batches: [] }]
-    this.rows = undefined
+    this.snapshot = undefined
   }
 
   readStored (offset: Offset, _bytesMax: number, endOffset: Offset): ReadPlan | undefined {
@@ -133,7 +133,7 @@ export class SiteLog implements PendingLog {
       indexed: true,
       hot: true,
       visibleOnly: false,
-      landmark: undefined,
+      indexHint: undefined,
       aborted: [],
       continues: false,
       fillerTerm: undefined
@@ -149,17 +149,17 @@ export class SiteLog implements PendingLog {
   freeBytes (): Promise<number> {
     return atOnce(Infinity)
   }
-  newestRows (): ReturnType<PendingLog['newestRows']> {
-    return atOnce(this.rows)
+  newestStore (): ReturnType<PendingLog['newestStore']> {
+    return atOnce(this.snapshot)
   }
-  get isSavingRows (): boolean {
+  get isSavingStore (): boolean {
     return false
   }
-  saveRows (rows: RowsFile): void {
-    this.rows = rows
+  saveStore (snapshot: StoreSnapshot): void {
+    this.snapshot = snapshot
   }
-  saveLastRows (rows: RowsFile): Promise<void> {
-    this.rows = rows
+  saveLastStore (snapshot: StoreSnapshot): Promise<void> {
+    this.snapshot = snapshot
     return atOnce(undefined)
   }
 }

@@ -15,7 +15,7 @@ import type {
   PendingMessagesOptions
 } from '../../../../../src/actors/partition/pending/pending-messages.ts'
 import { TurnShare } from '../../../../../src/actors/partition/pending/turn-share.ts'
-import type { PendingReplica } from '../../../../../src/actors/partition/pending/ports.ts'
+import type { PendingReplica } from '../../../../../src/actors/partition/pending/io.ts'
 import type { WheelAdd } from '../../../../../src/actors/timing-wheel/messages.ts'
 import { isBody } from '../../../../../src/storage/pending/body.ts'
 import { leaderChangeBatch } from '../../../../../src/protocol/record/control-record.ts'
@@ -37,7 +37,7 @@ const producer = { producerId: 7, producerEpoch: 0 }
 export const delayMs = 5
 export const clockStepMs = 10
 
-const limits = { delayMsMax: 1000, pendingRowsMax: 100, halfTimeoutMs: delayMs, halfCheckMs: delayMs, halfChecksMax: 1 }
+const limits = { delayMsMax: 1000, pendingMax: 100, halfTimeoutMs: delayMs, halfCheckMs: delayMs, halfChecksMax: 1 }
 
 interface WaitingPut {
   readonly text: string
@@ -68,15 +68,15 @@ export class Site implements PendingReplica {
   nowMs = 0
   /** Messages on their way to this site. */
   bag: PendingEvent[] = []
-  /** What the timing wheel knows: rows, and when they are due. */
-  wheel: Array<readonly [row: number, dueMs: number]> = []
+  /** What the timing wheel knows: slots, and when they are due. */
+  wheel: Array<readonly [slot: number, dueMs: number]> = []
   puts: WaitingPut[] = []
   queries = new Map<number, TestRequest>()
   #correlation = 0
   /** What clients were told, since the model took it last. */
   told: string[] = []
   /**
-   * From here on the store must have the rows that the log makes: before, it repeats what its file of rows had seen.
+   * From here on the store must have the slots that the log makes: before, it repeats what its store snapshot had seen.
    */
   soundFrom = 0
   /**
@@ -96,20 +96,20 @@ export class Site implements PendingReplica {
   }
 
   /** What its store has, with the texts that its log has for that. */
-  get rows (): string {
-    const { rows } = this.pending.store!
+  get slots (): string {
+    const { slots } = this.pending.store!
     const found: string[] = []
-    for (let row = 0; row < rows.end; row++) {
-      if (rows.state(row) === 0) continue
-      const { segment, position, bytes } = rows.place(row)
+    for (let slot = 0; slot < slots.end; slot++) {
+      if (slots.state(slot) === 0) continue
+      const { segment, position, bytes } = slots.place(slot)
       const body = this.log.readFile(segment, position, bytes)
       found.push(
         describe(
-          rows.id(row),
-          rows.due(row),
+          slots.id(slot),
+          slots.due(slot),
           body !== undefined && isBody(body) ? bodyText(body) : 'no body',
-          rows.state(row),
-          rows.rare(row).attempts
+          slots.state(slot),
+          slots.rare(slot).attempts
         )
       )
     }
@@ -240,7 +240,7 @@ export class Site implements PendingReplica {
     const snapshot = this.state.snapshot()
     this.state = new PartitionState()
     this.state.restore(snapshot)
-    this.soundFrom = Math.max(this.startSoundFrom, this.log.rows?.offset ?? 0)
+    this.soundFrom = Math.max(this.startSoundFrom, this.log.snapshot?.offset ?? 0)
     this.pending = this.#begin()
     this.#advance()
   }
@@ -388,10 +388,10 @@ export class Site implements PendingReplica {
       if (!this.isHandingOver) this.pending.advance(this.out, this.nowMs)
     }
     const isDue = ([, dueMs]: readonly [number, number]): boolean => dueMs <= this.nowMs
-    const items = this.wheel.filter(isDue).map(([row]) => row)
+    const items = this.wheel.filter(isDue).map(([slot]) => slot)
     if (items.length === 0) return
     this.wheel = this.wheel.filter(item => !isDue(item))
-    // Entries of a row's earlier times and earlier owners stay in the wheel, so any row may be named twice.
+    // Entries of a slot's earlier times and earlier owners stay in the wheel, so any slot may be named twice.
     this.bag.push({ kind: 'wheel-due', items: [...items, ...items], nowMs: this.nowMs, isPartial: false })
   }
 
@@ -418,7 +418,7 @@ export class Site implements PendingReplica {
         else if (message.kind === 'wheel-forget') this.wheel = []
         else if (message.kind === 'wheel-add') {
           const { items, dueTimes } = message as WheelAdd
-          for (const [i, row] of items.entries()) this.wheel.push([row, dueTimes[i]!])
+          for (const [i, slot] of items.entries()) this.wheel.push([slot, dueTimes[i]!])
         }
       },
       // The timing wheel is watched, and does not crash here.

@@ -4,7 +4,7 @@
  */
 import type { EntryWriter } from '../../../../../src/storage/pending/entries.ts'
 import type { Outcomes } from '../../../../../src/storage/pending/outcomes.ts'
-import type { Rows } from '../../../../../src/storage/pending/rows.ts'
+import type { PendingSlots } from '../../../../../src/storage/pending/slots.ts'
 import type { Site } from './site.ts'
 
 type Fields = Readonly<Record<string, unknown>>
@@ -29,7 +29,7 @@ const passedOver: ReadonlySet<string> = new Set([
   '_watch',
   '_bytes',
   '_fileBytes',
-  '_fileRows',
+  '_fileSlots',
   '_stale',
   '_delivered',
   '_cancelled',
@@ -68,7 +68,7 @@ export function stateOf (site: Site): string {
     } ${nowMs} ${soundFrom} ${state.pendingFrom}`,
     ...log.batches.map(textOf),
     JSON.stringify([log.segments, log.logStartOffset, state.bodiesFrom, site.startSoundFrom]),
-    log.rows === undefined ? '' : textOf(log.rows.bytes),
+    log.snapshot === undefined ? '' : textOf(log.snapshot.bytes),
     JSON.stringify([wheel, puts, [...queries.values()]])
   ]
   write({ pending, bag }, parts, new Map())
@@ -86,7 +86,7 @@ function write (value: unknown, parts: string[], seen: Map<object, number>): voi
   else {
     seen.set(value, seen.size)
     const { name } = value.constructor
-    if (name === 'Rows') writeRows(value as Rows, parts)
+    if (name === 'PendingSlots') writeSlots(value as PendingSlots, parts)
     else if (name === 'Outcomes') parts.push(JSON.stringify([...(value as Outcomes).entries()]))
     else if (name === 'EntryWriter') parts.push(String((value as EntryWriter).count))
     else if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
@@ -99,18 +99,18 @@ function write (value: unknown, parts: string[], seen: Map<object, number>): voi
   }
 }
 
-/** The numbers that ended rows leave are given out again in their order. */
-function writeRows (rows: Rows, parts: string[]): void {
-  const { _free: free, _positions: positions } = rows as unknown as {
+/** The numbers that ended slots leave are given out again in their order. */
+function writeSlots (slots: PendingSlots, parts: string[]): void {
+  const { _free: free, _positions: positions } = slots as unknown as {
     readonly _free: number
     readonly _positions: Uint32Array
   }
   parts.push(`${free}`)
-  for (let row = 0; row < rows.end; row++) {
+  for (let slot = 0; slot < slots.end; slot++) {
     parts.push(
-      rows.state(row) === 0
-        ? `${positions[row]}`
-        : JSON.stringify([rows.id(row), rows.due(row), rows.state(row), rows.rare(row), rows.place(row)])
+      slots.state(slot) === 0
+        ? `${positions[slot]}`
+        : JSON.stringify([slots.id(slot), slots.due(slot), slots.state(slot), slots.rare(slot), slots.place(slot)])
     )
   }
 }

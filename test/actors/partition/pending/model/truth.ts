@@ -5,7 +5,7 @@
 import { PendingStatus } from '../../../../../src/protocol/domain/pending-status.ts'
 import { messageBatch } from '../../../../../src/storage/pending/body.ts'
 import { Changed, EntryCursor, joinedFlag, transactionFlag } from '../../../../../src/storage/pending/entries.ts'
-import { RowState } from '../../../../../src/storage/pending/rows.ts'
+import { SlotState } from '../../../../../src/storage/pending/slots.ts'
 import { ControlType } from '../../../../../src/protocol/record/control-types.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../../../../src/protocol/record/hidden-batch.ts'
 import {
@@ -54,10 +54,10 @@ export const isOpen = ({ fate }: Message): boolean =>
   fate === 'open' || fate === 'waiting' || fate === 'prepared' || fate === 'in doubt'
 
 const fateOf: Readonly<Record<number, Fate>> = {
-  [RowState.waiting]: 'waiting',
-  [RowState.prepared]: 'prepared',
-  [RowState.inDoubt]: 'in doubt',
-  [RowState.open]: 'open'
+  [SlotState.waiting]: 'waiting',
+  [SlotState.prepared]: 'prepared',
+  [SlotState.inDoubt]: 'in doubt',
+  [SlotState.open]: 'open'
 }
 
 /** A message that is open, in words. */

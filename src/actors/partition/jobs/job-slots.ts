@@ -1,0 +1,66 @@
+/** Helpers for the records stored in `__jobs`: they tell jobs from other records, and interpret optional fields. */
+import { hasControlOptions, hasOptions } from '../../../protocol/domain/job-options.ts'
+import { runTrace } from '../../../protocol/domain/schedules/run-trace.ts'
+import type { OptionalColumns } from '../../../storage/pending/optional-columns.ts'
+import { type PendingSlots, SlotState } from '../../../storage/pending/slots.ts'
+import type { JobOutcome, NewJob } from './messages.ts'
+
+/** The due time of a job without a delay. Using 0 means that setting the clock back cannot delay the job. */
+export const atOnce = 0
+/** The values of the column `outcome`, which are stored in the log. */
+export const StoredOutcome = { completed: 1, failed: 2, cancelled: 3, resultDropped: 4 } as const
+/** How the log encodes a job's `onChildFailure` setting. Every job of a flow has one of these values. */
+export const StoredPolicy = { fail: 1, run: 2 } as const
+
+/** Returns a job's index in the store. Returns -1 if the id is unknown or names something else, like tube limits. */
+export function findJob (slots: PendingSlots, id: number): number {
+  const slot = slots.find(id)
+  return isJob(slots, slot) ? slot : -1
+}
+
+export function isJob (slots: PendingSlots, slot: number): boolean {
+  const state = slots.state(slot)
+  return state === SlotState.job || state === SlotState.reserved || state === SlotState.buried ||
+    state === SlotState.done
+}
+
+/** Returns whether the job completed, failed or was cancelled, or undefined if it has not ended. */
+export function outcomeOf ({ optional }: PendingSlots, slot: number): JobOutcome | undefined {
+  const outcome = optional.number(slot, 'outcome')
+  if (outcome === 0) return undefined
+  return outcome === StoredOutcome.failed ? 'failed' : outcome === StoredOutcome.cancelled ? 'cancelled' : 'completed'
+}
+
+export const isResultDropped = ({ optional }: PendingSlots, slot: number): boolean =>
+  optional.number(slot, 'outcome') === StoredOutcome.resultDropped
+
+/** Whether the job is buried and had a debounce id, so that a kick may run it after a newer job with that id. */
+export const wasDebounced = (slots: PendingSlots, slot: number): boolean =>
+  slots.state(slot) === SlotState.buried && slots.optional.number(slot, 'wasDebounced') === 1
+
+/** Whether the job's result may be stored, so that its worker should send one. */
+export const keepsResult = ({ optional }: PendingSlots, slot: number): boolean =>
+  optional.number(slot, 'keepMs') !== 0 || optional.number(slot, 'parent') !== 0
+
+/** If a schedule has put the job, returns its run's key, and the trace that the jobs of a flow share. */
+export function runOf (slots: PendingSlots, slot: number): { runKey: string, trace?: string } | undefined {
+  if (slot === -1) return undefined
+  const parent = slots.optional.number(slot, 'parent')
+  if (parent !== 0) return runOf(slots, slots.find(parent))
+  if (slots.optional.number(slot, 'isRun') === 0) return undefined
+  const runKey = slots.jobs!.idempotencyKey(slot)
+  const isFlow = slots.optional.number(slot, 'onChildFailure') !== 0
+  return isFlow ? { runKey, trace: runTrace(`${slots.id(slot)} ${runKey}`) } : { runKey }
+}
+
+/**
+ * Returns the optional fields to store with a new job, or undefined if it has no options and is in no flow.
+ * @param parent  the id of the job's parent, or 0
+ */
+export function optionalColumnsOf (job: NewJob, parent: number, isInFlow: boolean): OptionalColumns | undefined {
+  const { key, keepMs, keepFailedMs, debounceId, onChildFailure = 'fail' } = job
+  if (!isInFlow && !hasOptions(job)) return undefined
+  const hasPolicy = isInFlow || job.onChildFailure !== undefined
+  const columns = { key, keepMs, parent, onChildFailure: hasPolicy ? StoredPolicy[onChildFailure] : 0 }
+  return hasControlOptions(job) ? { ...columns, keepFailedMs, debounceId } : columns
+}

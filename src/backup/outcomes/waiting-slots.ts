@@ -1,0 +1,103 @@
+/** Finds the delayed messages, half messages, jobs and schedules whose end may lie in lost offsets. */
+import { asRanges, type Loss } from '../../backup/losses.ts'
+import type { Outcomes } from '../../backup/manifest.ts'
+import { amender } from '../apply-outcomes.ts'
+import { PagedNumbers } from '../../base/collections/paged-numbers.ts'
+import { type PendingSlots, SlotState } from '../../storage/pending/slots.ts'
+import { PendingStore } from '../../storage/pending/store.ts'
+import type { DamagedLog } from './damaged-log.ts'
+
+/** How many ids or names a loss spells out. */
+const listedMax = 100
+
+const delayed = 'any delivery, release or cancellation of the delayed messages at these offsets, which wait again'
+const half = 'any commit or rollback of the half messages at these offsets, which are undecided again'
+const job = 'any completion, deletion or change of these jobs, which may run again'
+/** What a hole may have taken from a slot, by its state. */
+const lossTexts: Partial<Record<number, string>> = {
+  [SlotState.waiting]: delayed,
+  [SlotState.held]: delayed,
+  [SlotState.signal]: 'any effect of the conditions at these offsets, which apply again',
+  [SlotState.prepared]: half,
+  [SlotState.inDoubt]: half,
+  [SlotState.job]: job,
+  [SlotState.reserved]: job,
+  [SlotState.buried]: job,
+  [SlotState.schedule]: 'any run, change or deletion of these schedules',
+  [SlotState.pause]: 'any end of the pause of these tubes',
+  [SlotState.limits]: 'any change to the limits of these tubes'
+}
+
+/** Replays the log as the restored broker will, and so needs about as much memory for its slots. */
+export async function checkWaitingSlots (
+  log: DamagedLog,
+  outcomes: Outcomes,
+  holdsJobs: boolean
+): Promise<{ readonly ended: number[], readonly losses: Loss[] }> {
+  const store = new PendingStore(log.copy.firstOffset, holdsJobs)
+  const { slots } = store
+  let holeCount = 0
+  /** For each slot, the number of holes before the last entry that named it. */
+  const seenAfter = new PagedNumbers()
+  /** The slots that held each unique name at the last hole, by id. A signal holds the key of its target. */
+  let holders = new Map<string | undefined, number[]>()
+  const superseded = new Set<number>()
+  store.watcher = {
+    set (slot) {
+      seenAfter.set(slot, holeCount)
+      superseded.delete(slots.id(slot))
+      if (holders.size === 0 || slots.state(slot) === SlotState.signal) return
+      const ids = holders.get(uniqueNameOf(slots, slot))
+      if (ids?.includes(slots.id(slot)) === false) { for (const id of ids.splice(0)) superseded.add(id) }
+    },
+    ended: (_, id) => superseded.delete(id)
+  }
+  const amend = amender(outcomes)
+  await log.read(batch => {
+    for (const part of amend([batch].values())) store.apply(part, 0, 0)
+    if (!log.isHole(batch)) return
+    holeCount++
+    const named = liveSlots(slots).filter(slot => uniqueNameOf(slots, slot) !== undefined).map(slot => slots.id(slot))
+    holders = Map.groupBy(named, id => uniqueNameOf(slots, slots.find(id)))
+  })
+  const isUnseen = (slot: number): boolean => slot !== -1 && seenAfter.get(slot) < holeCount
+  const ended = new Set(superseded.values().filter(id => isUnseen(slots.find(id))))
+  const mayHaveEnded = liveSlots(slots).filter(slot => (log.lacksEnd || isUnseen(slot)) && !ended.has(slots.id(slot)))
+  const losses = Array.from(
+    Map.groupBy(mayHaveEnded, slot => lossTexts[slots.state(slot)]!),
+    ([lossText, alike]) => log.loss({ kind: 'pending', text: `${lossText}: ${listOf(slots, alike)}` })
+  )
+  return { ended: [...ended], losses }
+}
+
+/** Omits results and receipts, which only wait for their expiry. */
+function* liveSlots (slots: PendingSlots): Generator<number> {
+  for (let slot = 0; slot < slots.end; slot++) {
+    const state = slots.state(slot)
+    if (state in lossTexts && (state !== SlotState.schedule || slots.optional.text(slot, 'rule') !== '')) yield slot
+  }
+}
+
+/** Returns a name that the leader gives to only one slot at a time. */
+function uniqueNameOf (slots: PendingSlots, slot: number): string | undefined {
+  const state = slots.state(slot)
+  const tube = slots.jobs?.tube(slot)
+  const label = labelOf(slots, slot)
+  if (label !== undefined) return JSON.stringify([state, tube, label])
+  const key = (state === SlotState.signal && slots.optional.text(slot, 'target')) || slots.columns(slot).idempotencyKey
+  return key === '' || !(state in lossTexts) ? undefined : JSON.stringify([lossTexts[state] === half, tube, key])
+}
+
+/** Returns the name by which users know a schedule, a pause or limits. They know other slots by their ids. */
+function labelOf (slots: PendingSlots, slot: number): string | undefined {
+  const state = slots.state(slot)
+  if (state === SlotState.schedule) return slots.optional.text(slot, 'name')
+  return state === SlotState.pause || state === SlotState.limits ? slots.jobs!.tube(slot) : undefined
+}
+
+function listOf (slots: PendingSlots, alike: number[]): string {
+  const listed = alike.sort((a, b) => slots.id(a) - slots.id(b)).slice(0, listedMax)
+  const more = alike.length > listedMax ? ` and ${alike.length - listedMax} more` : ''
+  if (labelOf(slots, alike[0]!) !== undefined) return listed.map(slot => labelOf(slots, slot)).join(', ') + more
+  return asRanges(listed.map(slot => slots.id(slot))) + (more && `${more} up to ${slots.id(alike.at(-1)!)}`)
+}

@@ -1,0 +1,151 @@
+/** The main thread's part of the memory budget: it measures the process, and tells the threads and the operator. */
+import { totalmem } from 'node:os'
+import { systemClock } from '../../base/clock.ts'
+import { realTimers } from '../../base/host/real-timers.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { largestUses, type MemoryUse, memoryUses } from '../../runtime/metrics/memory-uses.ts'
+import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
+import { formatBytes } from '../../base/text/units.ts'
+import { anonymousBytes, watchKernelMemory, watchOwnMemory } from '../../runtime/linux/process-memory.ts'
+import { hardMemoryLimit } from '../../runtime/linux/memory-limits.ts'
+import type { ConsoleProcess } from '../../net/http/console/console-process.ts'
+import { MemoryBoard } from '../../runtime/memory-board.ts'
+import { judgeLimits, MemoryJudge } from '../../runtime/memory-judge.ts'
+import { favourMemory, limitGarbage, restrainEngine } from '../../runtime/threads/start-garbage.ts'
+import { smallMemoryBytes } from '../reactor/thread-budgets.ts'
+import type { Machine, Sizing } from './sizing.ts'
+
+const periodMsMin = 50
+/** Heaps have their own limit, so the measurements are rare only while all of them are nearly empty. */
+const periodMsMax = (heapPercent: number): number => heapPercent < 10 ? 5000 : 1000
+const kernelEveryMs = 1000
+/** Memory counts as short for this long after the brink, or all the waiting clients would be let in at once. */
+const recoveryMs = 30_000
+/** The next measurement comes before memory that grows this fast could need attention. */
+const growthBytesPerMs = 2 * 2 ** 20
+/** The brink lies within the reserve, or clients would be slowed for good before the broker refuses anything. */
+const brinkBytesOf = (reserveBytes: number): number => Math.min(128 * 2 ** 20, reserveBytes * 5 / 8)
+
+export function createMemoryBoard ({ config, threads }: Sizing, { limit, memoryBytes }: Machine): MemoryBoard {
+  // A process may exceed a soft limit, so that is no reason to refuse anything.
+  const limitBytes = limit === 'soft' ? Math.min(hardMemoryLimit(), totalmem() || Infinity) : memoryBytes
+  const board = MemoryBoard.create(threads, limitBytes)
+  board.publishBytes('budget', Math.max(board.bytes('limit') / 2, board.bytes('limit') - config.memoryReserveBytes))
+  if (memoryBytes <= smallMemoryBytes) board.publishBytes('early', memoryBytes / 2)
+  return board
+}
+
+const embedded = new Map<MemoryBoard, ThreadCounters>()
+
+/**
+ * Embedded brokers cannot tell their memory from their host's, so their allocations share a quarter of the limit.
+ * @returns a function that gives up this broker's share
+ */
+export function shareHostMemory (board: MemoryBoard, counters: ThreadCounters): () => void {
+  const divide = (): void => {
+    for (const [board, counters] of embedded) {
+      board.publishBytes('budget', board.bytes('limit') / 4 / embedded.size)
+      showLimits(board, counters)
+    }
+  }
+  embedded.set(board, counters)
+  divide()
+  return () => {
+    embedded.delete(board)
+    divide()
+  }
+}
+
+function showLimits (board: MemoryBoard, counters: ThreadCounters): void {
+  counters.set(metrics.memoryLimitBytes, board.bytes('limit'))
+  counters.set(metrics.memoryBudgetBytes, board.bytes('budget'))
+}
+
+interface WatchdogDependencies {
+  /** The main thread's counters come first. */
+  readonly allCounters: readonly ThreadCounters[]
+  readonly logger: Logger
+  readonly consoleProcess: Pick<ConsoleProcess, 'pid' | 'evict'> | undefined
+}
+
+/** @returns a function that ends the measurements */
+export function watchMemory (
+  board: MemoryBoard,
+  { allCounters, logger, consoleProcess }: WatchdogDependencies
+): () => void {
+  const counters = allCounters[0]!
+  const [limitBytes, budgetBytes] = [board.bytes('limit'), board.bytes('budget')]
+  const [ownBytes, readKernel] = [watchOwnMemory(), watchKernelMemory(limitBytes)]
+  const judge = new MemoryJudge(board)
+  const bytesOf = (use: MemoryUse): number =>
+    allCounters.reduce((sum, counters) => sum + counters.at(metrics.memoryUseBytes, memoryUses.indexOf(use)), 0)
+  const setUse = (use: MemoryUse, bytes: number): void =>
+    counters.set(metrics.memoryUseBytes, bytes, memoryUses.indexOf(use))
+  const connections = (): number =>
+    allCounters.reduce(
+      (sum, counters) => sum + counters.at(metrics.connections, 0) + counters.at(metrics.jobConnections, 0),
+      0
+    )
+  let kernel = { sockets: 0, other: 0, atMs: -Infinity }
+  let brinkMs = -Infinity
+  let isRestrained = false
+  let timer: NodeJS.Timeout
+  board.publishBytes('brink', brinkBytesOf(limitBytes - budgetBytes))
+
+  function measure (): void {
+    const nowMs = systemClock.monotonicMs()
+    if (nowMs - kernel.atMs >= kernelEveryMs) kernel = { ...readKernel(connections()), atMs: nowMs }
+    const consoleBytes = consoleProcess?.pid === undefined ? 0 : anonymousBytes(consoleProcess.pid)
+    board.publishBytes('outside', consoleBytes + kernel.sockets + kernel.other)
+    const usedBytes = ownBytes() + board.bytes('outside')
+    const { fullness, isCollecting } = judge
+    judge.observe(nowMs, usedBytes, kernel.sockets)
+    if (judge.isCollecting !== isCollecting) favourMemory(judge.isCollecting)
+    if (judge.isCollecting) limitGarbage()
+    if (board.leftBytes < board.bytes('brink') && judge.fullness !== 'room') brinkMs = nowMs
+    const isRecovering = nowMs - brinkMs < recoveryMs
+    // What V8 has begun cannot be stopped, so restraining it only at the brink would be too late for a sudden flood.
+    const restrains = isRecovering || (judge.fullness !== 'room' && board.leftBytes < 2 * board.bytes('brink'))
+    if (restrains !== isRestrained) restrainEngine(isRestrained = restrains)
+    board.publish('recovering', Number(isRecovering))
+    if (board.leftBytes < board.bytes('brink') * 3 / 4) consoleProcess?.evict()
+    show(consoleBytes)
+    if (judge.fullness !== fullness) logChange()
+
+    const isBusy = judge.isCollecting || judge.fullness !== fullness || usedBytes > board.bytes('early') ||
+      judge.reading.heapPercent > judgeLimits.heap.watched
+    if (isBusy) board.ring()
+    const calmMs = isBusy ? 0 : (Math.min(board.bytes('early'), budgetBytes) - usedBytes) / growthBytesPerMs
+    const delayMs = Math.min(periodMsMax(judge.reading.heapPercent), Math.floor(calmMs))
+    timer = realTimers.setTimeout(measure, Math.max(periodMsMin, delayMs)).unref()
+  }
+
+  function show (consoleBytes: number): void {
+    const { usedBytes, keptBytes, heapPercent } = judge.reading
+    setUse('console', consoleBytes)
+    setUse('connections', kernel.sockets)
+    setUse(
+      'other',
+      Math.max(0, memoryUses.reduce((rest, use) => rest - (use === 'other' ? 0 : bytesOf(use)), usedBytes))
+    )
+    counters.set(metrics.memoryUsedBytes, usedBytes)
+    counters.set(metrics.memoryFullness, board.fact('fullness'))
+    const share = (keptBytes - bytesOf('caches')) / budgetBytes
+    counters.set(metrics.memoryFillRatio, Math.max(share, heapPercent / judgeLimits.heap.full))
+  }
+
+  function logChange (): void {
+    const { fullness, reading: { usedBytes, heapPercent } } = judge
+    const fields = { used: formatBytes(usedBytes), limit: formatBytes(limitBytes), heapPercent }
+    if (fullness === 'room') return logger.info(fields, 'the broker has enough memory again')
+    logger.warn(
+      { ...fields, largest: largestUses(bytesOf) },
+      `the broker is ${fullness === 'critical' ? 'critically ' : ''}short of memory, and refuses new state; ` +
+        'drain the backlog, or give it more memory'
+    )
+  }
+
+  showLimits(board, counters)
+  measure()
+  return () => realTimers.clearTimeout(timer)
+}

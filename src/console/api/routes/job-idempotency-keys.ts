@@ -1,0 +1,28 @@
+/** The routes that find a job by its idempotency key, and cancel it by that key. */
+import { shown } from '../../../client/errors/error.ts'
+import type { RouteContext } from '../../route-context.ts'
+import { notFound } from '../problem.ts'
+import { route } from '../route.ts'
+import * as schemas from '../schemas/jobs.ts'
+import { cancelJob, hasQueue } from '../survey/jobs.ts'
+import { explainDenial } from '../survey/rights.ts'
+
+export const idempotencyKeyRoutes = [
+  route(schemas.findByIdempotencyKey, async (context, { params: { tube, ownId } }) => {
+    await explainDenial(context, 'Describe', 'tube', tube)
+    return { id: await requireId(context, tube, ownId) }
+  }),
+
+  route(schemas.cancelByIdempotencyKey, async (context, { params: { tube, ownId } }) => {
+    await explainDenial(context, 'Delete', 'tube', tube)
+    const id = await requireId(context, tube, ownId)
+    await cancelJob(context, id)
+    return { id }
+  })
+]
+
+async function requireId (context: RouteContext, tube: string, ownId: string): Promise<number> {
+  const id = await hasQueue(context) ? await context.jobs.findId(tube, ownId) : undefined
+  if (id === undefined) throw notFound(`tube ${shown(tube)} has no job with the idempotency key ${shown(ownId)}`)
+  return id
+}
