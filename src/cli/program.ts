@@ -19,7 +19,6 @@ import { addMessageCommands } from './messages/message-program.ts'
 import { addOrderedCommands } from './ordered/ordered-program.ts'
 import { addProfileCommands } from './profiles/profile-program.ts'
 import { addQuotaCommands } from './quota/quota-program.ts'
-import { noteRepeatedFlags } from './repeated-flags.ts'
 import { addScheduleCommands } from './schedule/schedule-program.ts'
 import { addSecurityCommands } from './security/security-program.ts'
 import { addTopCommand } from './top/top-program.ts'
@@ -56,4 +55,21 @@ export function buildProgram (): Command {
     if (!['broker', 'config'].includes(command.name())) noteRepeatedFlags(command)
   }
   return program
+}
+
+/**
+ * Makes a command and its subcommands warn if a single-value flag is repeated. That is no error, because scripts may
+ * rely on the last one winning. The values may be secret, so are not shown.
+ */
+function noteRepeatedFlags (command: Command): void {
+  for (const inner of command.commands) noteRepeatedFlags(inner)
+  for (const option of command.options.filter(({ required }) => required)) {
+    const values = new Set<unknown>()
+    command.on(`option:${option.name()}`, value => values.add(value)).hook('preAction', () => {
+      // Do not warn about repeatable flags. Such a flag merges its values, so its final value equals none of the values
+      // that were typed.
+      if (values.size < 2 || !values.has(command.getOptionValue(option.attributeName()))) return
+      console.error(`ringmq: ${option.long} takes one value, so only the last one is used`)
+    })
+  }
 }

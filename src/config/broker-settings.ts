@@ -3,8 +3,6 @@
  * description. config.ts reads and checks their values.
  */
 import { type PrivateInterface, privateInterfaceNames } from '../base/private-interfaces.ts'
-import { archiveSettings } from './archive-settings.ts'
-import { clockSettings } from './clock-settings.ts'
 import { coordinatorSettings } from './coordinator-settings.ts'
 import { monitorSettings } from './monitor-settings.ts'
 import { registrySettings } from './registry-settings.ts'
@@ -23,8 +21,10 @@ import {
   maxInt32,
   nodeName,
   oneOf,
+  orEmpty,
   orUnlimited,
   path,
+  pathOrUrl,
   type Setting,
   setting,
   size,
@@ -448,12 +448,39 @@ export const settings = {
     duration(1),
     'Timeout of requests to etcd, and to other brokers while joining a cluster'
   ),
-  ...archiveSettings,
+  archiveStore: setting(
+    'archive.store',
+    '',
+    pathOrUrl('a folder, s3://BUCKET/PREFIX, or empty'),
+    'Folder or `s3://BUCKET/PREFIX` for the history of topics with `remote.storage.enable`, which all brokers must ' +
+      'share; empty: `archive` in `data_dir`, or none if `raft_addr` is set'
+  ),
+  archiveGraceMs: setting(
+    'archive.grace',
+    '',
+    orEmpty(duration(0)),
+    'How long the objects of expired or deleted messages and topics stay in the archive; the longest of any broker ' +
+      'applies; empty: a day for what expires by age in a bucket, and otherwise none'
+  ),
+  archiveCacheBytes: setting(
+    'archive.cache_size',
+    '512MiB',
+    size(1 << 20, 2 ** 50),
+    'Disk space in `data_dir` for archived messages that consumers are reading'
+  ),
   ...restoreSettings,
   ...registrySettings,
   ...securitySettings,
   ...monitorSettings,
-  ...clockSettings,
+  // NTP polls every 17 minutes by default, so it has time to correct a mistake.
+  logClockJumpWaitMs: setting(
+    'log.clock_jump_wait',
+    '30m',
+    duration(0),
+    'Running time for which retention and expiry ignore a forward jump of the date, or the time that the broker was ' +
+      'down, in case the clock is wrong. With 0, a starting broker also believes a date before its last run. ' +
+      'It does not delay size limits'
+  ),
 
   compressionEnabled: setting(
     'compression_enabled',

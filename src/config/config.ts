@@ -8,12 +8,11 @@ import { coordinatorProblems } from './coordinator-settings.ts'
 import { settingHint } from './kafka-names.ts'
 import { listenersOf } from './listeners.ts'
 import { monitorProblems } from './monitor-settings.ts'
-import { overriddenLines } from './overridden-lines.ts'
-import { raftPortProblems } from './raft-port.ts'
 import { registryProblems } from './registry-settings.ts'
 import { restoreProblems } from './restore-settings.ts'
 import { missingSecuritySettings } from './security-settings.ts'
-import { checkValues, ConfigError, type Given, type Setting, suspiciousValues, withoutEffect } from './setting.ts'
+import { checkValues, ConfigError, type Given, quoted, type Setting, shownValue, suspiciousValues, withoutEffect } from './setting.ts'
+import { isWildcard, parseAddress } from '../base/address.ts'
 
 export { type BrokerConfig, ConfigError, type SettingName, settings }
 
@@ -222,4 +221,43 @@ export function unknownVariables (environment: Readonly<Record<string, string | 
         settingHint(variable, [...nameByVariable.keys(), ...clientVariables], variableOf)
       }`
     )
+}
+
+/**
+ * Warns of variables that override the configuration file. Unlike flags, they may come unseen from an image.
+ * @param given  the values that prevail, of which `config` has the validated forms
+ */
+function overriddenLines (
+  inFile: ReadonlyMap<string, Given>,
+  given: ReadonlyMap<string, Given>,
+  config: BrokerConfig
+): string[] {
+  return [...inFile].flatMap(([name, line]) => {
+    const { value, typed } = given.get(name)!
+    if (typed?.startsWith('RINGMQ_') !== true) return []
+    const setting: Setting = settings[name as SettingName]
+    const wanted = checkValues({ [name]: setting }, inFile, [])[name]
+    if (JSON.stringify(wanted) === JSON.stringify(config[name as SettingName])) return []
+    const [ignored, used] = [line.value, value].map(one => quoted(shownValue(setting, one)))
+    return [`${setting.key}: ${ignored} (from ${line.from}) is ignored, because the variable ${typed} sets ${used}`]
+  })
+}
+
+interface Ports {
+  readonly raftAddr: string
+  readonly bindAddr: string
+  readonly bindPort: number
+  readonly jobsPort: number
+}
+
+const resolved = (host: string): string => host === 'localhost' ? '127.0.0.1' : host
+
+/** Finds clients' ports that collide with `raft_addr`. The links open last, and would retry for ever. */
+function raftPortProblems ({ raftAddr, bindAddr, bindPort, jobsPort }: Ports): string[] {
+  const raft = parseAddress(raftAddr)
+  if (raft === undefined || raft.port === 0) return []
+  // Two network interfaces can each have the same port.
+  if (resolved(raft.host) !== resolved(bindAddr) && !isWildcard(raft.host) && !isWildcard(bindAddr)) return []
+  return Object.entries({ bind_port: bindPort, jobs_port: jobsPort }).filter(([, port]) => port === raft.port)
+    .map(([key]) => `raft_addr: port ${raft.port} is not allowed, because ${key} has it too; change one of them`)
 }

@@ -15,13 +15,13 @@ import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { MemberId, TopicId } from '../../base/ids.ts'
 import { internalTopicsLevel } from '../../protocol/domain/internal-topics.ts'
 import type { Actor, Outbox, Reply } from '../../runtime/actor.ts'
-import type { LeaderElected } from '../../replication/replica/placement-messages.ts'
+import type { LeaderElected, TakeLead, TransferLeader } from '../../replication/replica/placement-messages.ts'
 import type { ControllerOut, MemberStatus, RaftGroupsChanged } from '../../replication/replica/link-messages.ts'
 import type { ReplicaMessage } from '../../replication/replica/replica.ts'
 import { StateMachineHost } from '../../replication/replica/state-machine.ts'
 import { Active } from './active/active.ts'
 import { rejection, type ActiveRequest, type Respond } from './replies.ts'
-import type { BetweenMessage, BrokerBeat, Forward, LeadersAnnounced } from './peer-messages.ts'
+import type { BetweenMessage, BrokerBeat, Forward, HandOver, LeadersAnnounced, TakeOverRequest } from './peer-messages.ts'
 import { Rejoin, type JoinAttempted } from './rejoin.ts'
 import { ReplicasNotice } from './replicas-notice.ts'
 import { controllerTick, type LeaderRequest, type ControllerMessage } from './controller-message.ts'
@@ -40,10 +40,9 @@ import { Forwards } from './forwards.ts'
 import { Gossip } from './gossip.ts'
 import { GroupHandover } from './group-handover.ts'
 import { clusterImage } from './image.ts'
-import { passOnOrder } from './leader-orders.ts'
 import { LeadersTable, type LeaderReport } from './leaders-table.ts'
 import { LocalReplicas, type RetryPlacement } from './local-replicas.ts'
-import { noActor, type BrokerLeaving, type BrokerRegistration, type SubscribePeers } from './messages.ts'
+import { type BrokerLeaving, type BrokerRegistration, noActor, type SubscribePeers } from './messages.ts'
 import type { PartitionsPlaced } from './placement-messages.ts'
 import { CommittedChanges } from './metadata/committed-changes.ts'
 import type { Metadata } from './metadata/metadata.ts'
@@ -686,5 +685,18 @@ export class Controller implements Actor<ControllerMessage> {
     this.#replicas.verify()
     if (this.#rejoin.yields && isReplaced(nodeId, member, this.#state)) return
     this.#broker.register((registration, respond) => this.#request(registration, respond))
+  }
+}
+
+/** Passes the active controller's orders to change leaders on to this broker's replicas. */
+function passOnOrder (order: HandOver | TakeOverRequest, replicas: LocalReplicas, out: Outbox): void {
+  const tell = (topicId: TopicId, partition: number, message: TransferLeader | TakeLead): void => {
+    const actor = replicas.actorOf(topicId, partition)
+    if (actor !== noActor) out.tell<TransferLeader | TakeLead>(actor, message)
+  }
+  if (order.kind === 'hand-over') {
+    for (const { topicId, partition, to } of order.partitions) tell(topicId, partition, { kind: 'transfer-leader', to })
+  } else {
+    for (const { topicId, partition, term } of order.partitions) tell(topicId, partition, { kind: 'take-lead', term })
   }
 }

@@ -10,22 +10,10 @@ import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { identify, securityFeature } from '../security/own-apis.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
-import { plural } from '../terminal/table.ts'
+import { plural, Table } from '../terminal/table.ts'
 import { noteUnknownUser } from '../user/unknown-user.ts'
-import {
-  type AclFlags,
-  aclsIn,
-  flagsOf,
-  hostIn,
-  keyOf,
-  patternsIn,
-  principalIn,
-  requirePrincipal,
-  resourceOf,
-  type WholeAcl
-} from './acl-flags.ts'
-import { aclsAsText, resourceAsText, sorted } from './acl-view.ts'
-import { overlappingIds, sharedAcls } from './roles.ts'
+import { type AclFlags, aclsIn, flagsOf, hostIn, keyOf, looksLikePrefix, patternsIn, principalIn, requirePrincipal, resourceOf, type WholeAcl } from './acl-flags.ts'
+import { overlappingIds, type Pattern, sharedAcls } from './roles.ts'
 
 export async function grant ({ cluster }: Session, flags: AclFlags): Promise<void> {
   const principal = requirePrincipal(flags)
@@ -167,4 +155,22 @@ export async function why ({ cluster, config }: Session, flags: AclFlags): Promi
   if (denied.length === 0) return
   const tolerated = denied[0]!.isEnforced ? '' : '; in the mode migrate, the broker only logs that'
   throw new CliError(`${denied.length} of ${plural(decisions.length, 'operation')} denied${tolerated}`, exitCode.denied)
+}
+
+function resourceAsText (pattern: Pattern): string {
+  const { kind, name } = resourceOf(pattern)
+  return `${kind} ${name}${looksLikePrefix(pattern) ? ' (literal)' : ''}`.trimEnd()
+}
+
+const sorted = (acls: readonly WholeAcl[]): WholeAcl[] => acls.toSorted((a, b) => keyOf(a) < keyOf(b) ? -1 : 1)
+
+/** Formats ACLs as a table. ACLs that differ only in their operation are printed on one line. */
+function aclsAsText (acls: readonly WholeAcl[]): string {
+  const table = new Table(['principal', 'permission', 'operations', 'resource', 'from host'])
+  for (const alike of Map.groupBy(sorted(acls), acl => keyOf({ ...acl, operation: 'All' })).values()) {
+    const first = alike[0]!
+    const operations = alike.map(({ operation }) => operation).join(', ')
+    table.push([first.principal, first.permission, operations, resourceAsText(first), first.host])
+  }
+  return table.toString()
 }

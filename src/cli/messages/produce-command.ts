@@ -16,9 +16,8 @@ import { parseAcks, parseCompression, parseKeyHash } from './produce-arguments.t
 import { type Envelope, envelopeOf, jsonLineParser, type ParseLine, type ProduceFlags } from './produce-input.ts'
 import type { ProducerSink, SinkOptions } from './producer-sink.ts'
 import { usesSchemas } from './schema-flags.ts'
-import { parseSpan } from '../terminal/times.ts'
+import { dayOf, parseSpan } from '../terminal/times.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
-import { noteOldTimestamp } from './old-timestamps.ts'
 
 const lineBytesMax = 64 * 2 ** 20
 
@@ -281,3 +280,26 @@ const isBlank = (line: Buffer): boolean => !line.some(isVisibleAscii) && /^\s*$/
 const isVisibleAscii = (byte: number): boolean => byte > 0x20 && byte < 0x7f
 
 const toMib = (bytes: number): number => Math.round(bytes / 2 ** 20 * 10) / 10
+
+/** As milliseconds, this is in 1973. As seconds, it is beyond any likely date. */
+const secondsMax = 1e11
+
+/** Warns of produced messages whose timestamps are so old that retention may delete them at once. */
+async function noteOldTimestamp (cluster: Session['cluster'], topic: string, oldestMs: number): Promise<void> {
+  const ageMs = systemClock.wallMs() - oldestMs
+  if (ageMs <= 0) return
+  // The messages are stored, so the command must not fail, for example because the user may not read the settings.
+  const settings = await cluster.effectiveSettings(topic, ['retention.ms', 'cleanup.policy', 'message.timestamp.type'])
+    .catch(() => undefined)
+  if (settings?.get('message.timestamp.type') === 'LogAppendTime') return
+  const retentionMs = settings?.get('cleanup.policy')?.includes('delete') ? Number(settings.get('retention.ms')) : -1
+  if (retentionMs >= 0 && ageMs > retentionMs) {
+    printNote(
+      `note: a timestamp of ${dayOf(oldestMs)} is beyond the retention.ms of topic ${topic}, ` +
+        'so its message may be deleted at once'
+    )
+  }
+  if (oldestMs > 0 && oldestMs < secondsMax) {
+    printNote(`note: the timestamp ${oldestMs} means ${dayOf(oldestMs)}, because it counts milliseconds, not seconds`)
+  }
+}

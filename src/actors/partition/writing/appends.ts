@@ -15,17 +15,7 @@ import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId, Offset } from '../../../base/ids.ts'
 import { isUint8Array } from '../../../base/host/realms.ts'
 import { Codec } from '../../../protocol/record/compression.ts'
-import {
-  BatchFault,
-  baseSequenceOf,
-  codecOf,
-  isTransactional,
-  lastOffsetDeltaOf,
-  producerEpochOf,
-  producerIdOf,
-  setLogAppendTime,
-  validateBatch
-} from '../../../protocol/record/record-batch.ts'
+import { baseSequenceOf, BatchFault, codecOf, isTransactional, lastOffsetDeltaOf, producerEpochOf, producerIdOf, recordCountOf, setLogAppendTime, validateBatch } from '../../../protocol/record/record-batch.ts'
 import type { PlacedReplica } from '../../../replication/replica/placed-replica.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
@@ -46,8 +36,7 @@ import type { Tiering } from '../archive/tiering.ts'
 import type { Maintenance } from '../maintenance.ts'
 import { outgrowsMemory, type UnpackMemory, UnpackQueue } from './unpack-queue.ts'
 import { WaitingAppends } from './waiting-appends.ts'
-import type { ReplicaMemory } from '../../common/state-memory.ts'
-import { batchRefusal } from './batch-admission.ts'
+import type { MemoryRefusal, ReplicaMemory } from '../../common/state-memory.ts'
 
 export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'>, Dates {
   readonly placed: PlacedReplica
@@ -491,4 +480,29 @@ export class Appends {
       'appends wait for a commit or a coordinator only at a leader'
     )
   }
+}
+
+/**
+ * Finds the state that a client's batch would add to a partition, and asks whether the replicas have memory for it.
+ * @param drains  whether the topic takes the retries or dead letters of a consumer
+ */
+function batchRefusal (
+  records: Uint8Array,
+  { producers, transactions, dedup }: PartitionState,
+  memory: ReplicaMemory,
+  drains = false
+): MemoryRefusal | undefined {
+  const id = producerIdOf(records, 0)
+  if (id >= 0 && !producers.hasSequence(id)) {
+    const refusal = memory.refusal('producers', { table: producers, held: producers.size, added: 1, drains })
+    if (refusal !== undefined) return refusal
+  }
+  if (isTransactional(records, 0)) {
+    if (transactions === undefined || transactions.openEpoch(id) !== undefined) return undefined
+    // A transaction that commits leaves nothing behind, so only the earlier ones count.
+    const held = transactions.openCount + transactions.abortedCount
+    return memory.refusal('transactions', { table: transactions, held, added: 0, drains })
+  }
+  const growth = dedup?.growthBy(recordCountOf(records, 0))
+  return growth && memory.refusal('deduplication keys', { ...growth, table: dedup!, drains })
 }

@@ -7,7 +7,6 @@ import { shareLimits } from '../limits.ts'
 import { emptyShareReplies, type ShareSkip, type ShareSkipped } from '../messages.ts'
 import type { ShareEvents } from '../io.ts'
 import { finished, type RecordState, unlocked } from '../record-state.ts'
-import { endWaits } from './end-waits.ts'
 import type { LastErrors } from './last-errors.ts'
 
 interface Hold {
@@ -106,4 +105,30 @@ function behindHead (hash: number, { window }: Dispatcher): Outcome | undefined 
     return { refusal: 'not-first', headOffset: window.offsetAt(slot) }
   }
   return undefined
+}
+
+/**
+ * Lets an operator have waiting records delivered now. Their counts stay as they are, and so do all locks. Returns
+ * undefined if the log has to be read first.
+ */
+function endWaits (
+  { offset, keyHashes }: ShareSkip,
+  { window, scan }: Dispatcher,
+  out: Outbox,
+  now: number
+): Pick<ShareSkipped, 'refusal' | 'retried'> | undefined {
+  if (keyHashes !== undefined) {
+    if (!scan.isOrdered) return { refusal: 'unordered' }
+    // A saved state has no keys.
+    while (window.scanOffset < window.end && scan.canContinue) if (!scan.step(out, now)) return undefined
+  }
+  let retried = 0
+  for (let slot = window.firstSlot; slot < window.touchedEnd; slot++) {
+    const state = window.stateAt(slot)
+    if (state.memberId !== null || state.until === 0 || (offset >= 0 && window.offsetAt(slot) !== offset)) continue
+    if (keyHashes !== undefined && !(window.isHead(slot) && keyHashes.includes(window.chains.keyAt(slot)))) continue
+    window.set(slot, unlocked(state))
+    retried++
+  }
+  return { refusal: null, retried }
 }
