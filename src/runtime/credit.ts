@@ -1,13 +1,25 @@
 /**
- * Credit-based admission control for client requests. Each target actor, such as a partition, has a pool of credit,
- * counted in requests and in bytes. A connection takes credit from all targets of a request or from none, and stops
- * reading its socket when there is none. The reply returns the credit. The pools therefore bound what waits in
- * mailboxes, rings and append buffers. Replies, disk completions and timers use the capacity that was reserved when
- * their request was admitted.
+ * Credit-based admission control for client requests.
  *
- * A request without credit waits in the queue of every target it needs. New requests never overtake, so the oldest
- * waiter is first in all its queues and is served as soon as the credit is available. No request starves, and none
- * deadlocks, because a waiter holds no credit.
+ * Clients can send faster than a partition writes. If its mailbox refused the surplus, the broker would already have
+ * read and parsed those requests, and the clients would send them again. The surplus should instead stay in the
+ * clients' sockets, where TCP slows the senders down. So each target actor, such as a partition, has a pool of credit,
+ * counted in requests and in bytes:
+ *
+ * ```
+ *   socket --> take credit --> mailbox --> log --> reply
+ *     ^            |  ^                              |
+ *     '-- pause ---'  '------ return the credit -----'
+ * ```
+ * Invariant: every client request in a mailbox, a ring or an append buffer holds credit, so the pools bound them all.
+ * Replies, disk completions and timers use the capacity that was reserved when their request was admitted.
+ *
+ * A request may have several targets, and takes credit from all of them or from none. Without credit, it waits in the
+ * queue of every target it needs. New requests never overtake, so the oldest waiter is first in all its queues and is
+ * served as soon as the credit is available. No request starves, and none deadlocks, because a waiter holds no credit.
+ *
+ * Source: Kung and Morris 1995, "Credit-based flow control for ATM networks"; Havender 1968, "Avoiding deadlock in
+ * multitasking systems", for taking all resources at once.
  */
 import { assert } from '../base/assert.ts'
 import type { ActorId } from '../base/ids.ts'

@@ -1,6 +1,29 @@
 /**
- * One thread's access to the memory budget of its broker. Memory that stays is measured, and decides whether the broker
- * is full. Bursts outrun the measurement, so work beyond the pools first allocates its bytes here.
+ * One thread's access to the memory budget of its broker.
+ *
+ * Every connection, partition and thread has its own bounds, but they multiply to far more than a container allows, and
+ * the kernel kills a process without warning. Counting every object would miss garbage, TLS and fragmentation, so the
+ * main thread *measures* the memory that stays, and that decides whether the broker is full. A burst outruns any
+ * measurement, so work beyond the pools first *allocates* its bytes here:
+ *
+ * ```
+ *   0                                                       budget        limit
+ *   | measured                      | allocations |   free    |  reserve  |
+ *                                   '--------- room ----------'
+ * ```
+ * The room is at least 16 MiB, because clients must be able to drain a full broker. A thread writes its allocations to
+ * its own cell of shared memory, sums all cells, and undoes an excess, which needs no lock. The main thread clears a
+ * dead thread's cells.
+ *
+ * Each thread first serves the waiting owner that holds least, and tries again every 10 ms. A large allocation could
+ * wait for ever behind small ones. After a second its thread therefore draws a ticket, and only the thread with the
+ * lowest ticket may allocate. Its allocation then counts as lone if all others hold at most 8 MiB.
+ *
+ * Invariant: an allocation that can wait is granted only if it fits into the room or counts as lone, so work of any
+ * size gets its turn. Work that frees memory or keeps Raft alive never waits for an allocation.
+ *
+ * Source: Kafka's pool for requests (KIP-72), which also admits one request beyond its size; the tickets are those of
+ * Lamport's bakery algorithm, 1974.
  */
 import { assert } from '../base/assert.ts'
 import type { MemoryUse } from './metrics/memory-uses.ts'

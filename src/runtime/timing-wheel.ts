@@ -1,6 +1,11 @@
 /**
  * A hierarchical timing wheel for millions of timers. Each entry is a due time and two numbers that identify it to the
- * caller, `owner` and `item`. The cost of an insert, a cancel and a time step does not depend on the entry count.
+ * caller, `owner` and `item`.
+ *
+ * A heap keeps all timers in order, at a cost that grows with their number, although many are cancelled and the order
+ * of distant ones does not matter yet. A wheel sorts only as finely as is needed now, as one files letters by month,
+ * and sorts a month by day when it comes. The cost of an insert, a cancel and a time step then does not depend on the
+ * entry count.
  *
  * Each level is a ring of 512 slots, and each slot is a list of entries. 256 slots of one level, called a turn, cover
  * as much time as one slot of the next level. A ring holds two turns: the present one and the next.
@@ -22,6 +27,12 @@
  *
  * List heads and entries share typed arrays, whose indexes are called places. An entry takes 22 bytes: 14 for the
  * caller's data, and 8 for the links of its list.
+ *
+ * Invariant: every entry lies in a slot that is reached no later than its due time, and leaves the wheel only from the
+ * lowest level.
+ *
+ * Source: Varghese and Lauck 1987, "Hashed and hierarchical timing wheels". Kafka's purgatory uses one too, but
+ * cascades a whole slot at once.
  */
 import { assert } from '../base/assert.ts'
 

@@ -7,6 +7,14 @@
  * may have lost (`maybe`) acknowledged entries therefore has *log loss*: it accepts appends, but neither votes nor
  * campaigns.
  *
+ * ```
+ *   A   1 2 3    unreachable
+ *   B   1 2 _    acknowledged 3, and then lost it    its vote would elect C, and entry 3 would be gone
+ *   C   1 2      campaigns
+ * ```
+ * Invariant: apart from the exceptions below, such a voter helps to elect nobody. A recovering replica of Viewstamped
+ * Replication abstains in the same way (Liskov and Cowling 2012, section 4.3).
+ *
  * That state normally ends when the voter has caught up with a leader. But all voters can lose power together, and then
  * no leader could ever be elected. So `maybe` also times out, by the rules below, which give up certainty to regain
  * availability. `surely` never times out; {@link Raft.otherOfTwo} describes the only case in which such a voter votes.

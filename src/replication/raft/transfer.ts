@@ -1,11 +1,30 @@
 /**
- * How a leader passes its leadership on. In a planned transfer it stops appending, waits until its successor holds the
- * whole log, and tells the successor to start an election.
+ * How a leader passes its leadership on.
  *
- * A new leader normally appends an entry, which takes an offset, to commit the older entries and to rule out those that
- * it lacks. Neither is needed if the old leader has *sealed* its log: all of it is committed, and that leader appends
- * nothing more in its term. A member that wins exactly the next term with that log *inherits* it, because no other
- * leader can have written in between. See docs/internals/raft.md, "Transfers".
+ * A leader that simply stopped would leave its group without one until an election timeout has passed. In a planned
+ * transfer it stops appending, waits until its successor holds the whole log, and tells the successor to start an
+ * election at once.
+ *
+ * A new leader normally appends an entry to commit the older entries and to rule out those that it lacks. That entry
+ * takes an offset, so each rolling restart would leave a gap in every partition. It is not needed if the old leader has
+ * *sealed* its log:
+ *
+ * ```
+ *   leader, term 7      stops appending --> all is committed --> timeout-now, sealed at 42
+ *                                                                   |
+ *   successor           holds the log up to 42 ---------------------'--> wins term 8 --> appends at 42
+ * ```
+ * A member that wins exactly the next term with that log *inherits* it, because no other leader can have written in
+ * between. Its high watermark is established at once, and a flag in its appends tells the followers so. They need that
+ * to serve reads and to end their log loss.
+ *
+ * Invariant: a sealed log is committed, and its leader never appends again in that term, because its message may still
+ * arrive. After an election timeout, that leader campaigns for the next term itself. A leader that could not commit in
+ * that time sends `timeout-now` without a seal. So does one that steps aside, because a failed disk may have cut
+ * batches that it had already sent.
+ *
+ * Source: Ongaro 2014, section 3.10, for the transfer. The seal is RingMQ's own;
+ * docs/internals/decisions/0030-sealed-transfers.md has the alternatives.
  */
 import { assert } from '../../base/assert.ts'
 import type { MemberId, Offset } from '../../base/ids.ts'

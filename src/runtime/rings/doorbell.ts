@@ -1,11 +1,28 @@
 /**
  * Lets a thread sleep until another thread has written to one of its rings.
  *
- * - The receiver reads the bell counter, sets 'sleeping', checks for work again, and waits for the counter to change.
- * - The sender publishes its messages, sets the mail flag that announces them, and reads 'sleeping'. Only if that is
- *   set does it increment the bell counter and call `Atomics.notify`.
+ * Polling would keep an idle core busy, and a notification for every message costs more than handling the message. So a
+ * sender notifies only a receiver that sleeps. The danger is a lost wake-up: the receiver finds no work, a message
+ * arrives, its sender sees a thread that is still awake, and the receiver falls asleep. To prevent that, each side
+ * first writes its own flag and then reads the other's:
  *
- * All of these accesses are sequentially consistent, so at least one of the two threads sees the other's write.
+ * ```
+ *   receiver                             sender
+ *   read the bell counter                publish the frames
+ *   set 'sleeping'  -------.     .-----  set the mail flag
+ *                            X
+ *   read the mail flag  <--'     '---->  read 'sleeping'
+ *   if it is clear, wait for the bell    if it is set, ring the bell and notify
+ * ```
+ * Invariant: a thread never stays asleep while it has mail. All these accesses are sequentially consistent, so at least
+ * one side sees the other's write. These rules cover the other cases:
+ *
+ * - The receiver clears the mail flag before it reads the rings, so a concurrent frame sets it again.
+ * - The receiver sets its own flag when it leaves frames unread or gets new rings.
+ * - A sender asks to be told of free capacity only after announcing its own sleep.
+ * - If a sender dies before setting the flag, its rings are discarded and its requests fail.
+ *
+ * Source: the flags are those of Dekker's algorithm. The polling thread of io_uring is woken in the same way.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
 import { bellWord, sleepingWord } from './thread-words.ts'

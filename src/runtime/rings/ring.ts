@@ -2,6 +2,10 @@
  * A single-producer, single-consumer ring of frames in a SharedArrayBuffer. Rings are the only channel between reactor
  * threads.
  *
+ * Threads of Node.js share only bytes. `postMessage` clones each message and has no bound, and a lock would let one
+ * descheduled thread stop another. With one writer and one reader, a queue needs no lock: the producer only advances
+ * the tail, and the consumer only advances the head.
+ *
  * ```
  *  byte 0        128       192       256                                             256 + capacity
  *   | head ......| tail ...| wanted .| frame | frame | (free) ...          | frame | wrap |
@@ -17,6 +21,13 @@
  * batch.
  *
  * To save RAM, small frames reuse the start of the ring. Only large frames or a backlog touch the remaining pages.
+ *
+ * Invariant: the bytes from head to tail belong to the consumer, and all others to the producer. The producer writes a
+ * frame before it publishes the tail, and the consumer is done with a frame before it publishes the head. Neither ever
+ * sees a frame half written.
+ *
+ * Source: Lamport 1983, "Specifying concurrent program modules", for the queue; the LMAX Disruptor for batches and
+ * cache lines; Seastar for a queue between each pair of cores.
  */
 import { assert } from '../../base/assert.ts'
 import type { Extent, SpillArea } from './spill-area.ts'

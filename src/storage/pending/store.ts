@@ -1,7 +1,18 @@
 /**
- * The state machine that derives a partition's pending messages from its log, as a table with a slot for each. Every
- * replica applies the same batches in the same order, wherever its log begins. The leader validates entries before it
- * writes them, so applying them makes no decisions: an entry for an unknown slot is skipped.
+ * The state machine that derives a partition's pending messages from its log, as a table with a slot for each.
+ *
+ * A log can only be appended to, but a delayed message must appear later, and a job changes its state many times. A
+ * database beside the log would need its own replication, and a commit that spans both. So every change is an entry of
+ * the partition's own log, and the table is only what the entries add up to. Bodies stay in the log, and a slot takes
+ * about 30 bytes.
+ *
+ * ```
+ *   log     put 7 | put 8 | change 7: due later | deliver 8, and the visible message
+ *   table   {7}     {7, 8}  {7, 8}                {7}
+ * ```
+ * Invariant: replicas that have applied the same batches have the same slots, wherever their logs begin. The leader
+ * validates entries before it writes them, so applying them makes no decisions: an entry for an unknown slot is
+ * skipped.
  *
  * ```
  *  put, relocated          create or overwrite the slot
@@ -12,6 +23,8 @@
  *  joined step, then a gap applied: it may end slots that compaction has not removed
  *  put in a transaction    creates `open` slots; a commit marker gives them their states, an abort marker removes them
  * ```
+ *
+ * Source: Schneider 1990, "Implementing fault-tolerant services using the state machine approach".
  */
 import { assert } from '../../base/assert.ts'
 import { PendingStatus } from '../../protocol/domain/pending-status.ts'

@@ -1,12 +1,27 @@
 /**
  * Runs the compaction rounds of one log, one at a time. The log's owner decides when and how far.
  *
+ * A topic that holds the state of each key would grow for ever, although only a key's newest record matters. A round
+ * first maps each key of the part that is not yet clean to its newest offset. It then copies the closed segments,
+ * oldest first, without the records that the map supersedes. If the map fills `log.cleaner_memory`, the next round
+ * continues at that record.
+ *
+ * ```
+ *   offset   0     1     2     3     4     5
+ *   before   a=1   b=1   a=2   c=1   b=2   c=2       map: a -> 2, b -> 4, c -> 5
+ *   after    [  gap  ]   a=2   [gap] b=2   c=2
+ * ```
+ * Invariant: every offset keeps its term, and the newest record of each key keeps its offset. This log is also the Raft
+ * log, so removed batches leave a gap, and replicas that have compacted different amounts still match.
+ *
  * ```
  *  clean-start            clean-map                        clean-copy   swap           clean-end
  *  sync log, checkpoint   wait for the cleaner, map keys   for each group of segments  save `cleaned`
  * ```
  * Each step is a background job of the log, and its completion starts the next. A log truncation need not wait while
  * keys are mapped or segments are copied, because those steps read only committed, closed segments.
+ *
+ * Source: Kafka's log cleaner, which has the same two passes, but leaves holes instead of gaps.
  */
 import type { Clock } from '../../../base/clock.ts'
 import type { Offset } from '../../../base/ids.ts'

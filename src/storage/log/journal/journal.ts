@@ -1,6 +1,17 @@
 /**
- * Lets many logs share one sync. Each log writes a group of batches to its own segment without a sync, and adds a copy
- * to the journal's next record, which is written with a sync. One record is in flight at a time.
+ * Lets many logs share one sync.
+ *
+ * A sync costs about ten times a plain write, and covers only one file. With a file for each partition, a hundred small
+ * writes would need a hundred syncs. So each log writes its group of batches to its own segment without a sync, and
+ * adds a copy to the journal's next record, which is written with a sync. One record is in flight at a time, and the
+ * groups that arrive meanwhile share the next. The journal is read only after a crash.
+ *
+ * ```
+ *    log A --group--> its segment, unsynced  --copy--.
+ *    log B --group--> its segment, unsynced  --copy--+--> one record, synced --> both are acknowledged
+ * ```
+ * Invariant: an acknowledged group is in a synced part of its segment, or in a record that a replay will find. The
+ * log's dirty marker names the journal, and a file is reused only once all logs in it are synced.
  *
  * ```
  *   oldest                               current        spare
@@ -16,6 +27,8 @@
  *
  * After its first failure, a journal accepts no more writes and overwrites none of its files, because they may hold
  * batches that a log has lost.
+ *
+ * Source: Apache BookKeeper, whose bookies acknowledge from one journal and flush their ledgers later.
  */
 import type { Offset } from '../../../base/ids.ts'
 import { syncFile, writeAt } from '../../disk/checked-file.ts'
