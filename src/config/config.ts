@@ -11,7 +11,16 @@ import { monitorProblems } from './monitor-settings.ts'
 import { registryProblems } from './registry-settings.ts'
 import { restoreProblems } from './restore-settings.ts'
 import { missingSecuritySettings } from './security-settings.ts'
-import { checkValues, ConfigError, type Given, quoted, type Setting, shownValue, suspiciousValues, withoutEffect } from './setting.ts'
+import {
+  checkValues,
+  ConfigError,
+  type Given,
+  quoted,
+  type Setting,
+  shownValue,
+  suspiciousValues,
+  withoutEffect
+} from './setting.ts'
 import { isWildcard, parseAddress } from '../base/address.ts'
 
 export { type BrokerConfig, ConfigError, type SettingName, settings }

@@ -21,7 +21,14 @@ import type { ReplicaMessage } from '../../replication/replica/replica.ts'
 import { StateMachineHost } from '../../replication/replica/state-machine.ts'
 import { Active } from './active/active.ts'
 import { rejection, type ActiveRequest, type Respond } from './replies.ts'
-import type { BetweenMessage, BrokerBeat, Forward, HandOver, LeadersAnnounced, TakeOverRequest } from './peer-messages.ts'
+import type {
+  BetweenMessage,
+  BrokerBeat,
+  Forward,
+  HandOver,
+  LeadersAnnounced,
+  TakeOverRequest
+} from './peer-messages.ts'
 import { Rejoin, type JoinAttempted } from './rejoin.ts'
 import { ReplicasNotice } from './replicas-notice.ts'
 import { controllerTick, type LeaderRequest, type ControllerMessage } from './controller-message.ts'

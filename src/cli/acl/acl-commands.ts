@@ -12,7 +12,19 @@ import { identify, securityFeature } from '../security/own-apis.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { noteUnknownUser } from '../user/unknown-user.ts'
-import { type AclFlags, aclsIn, flagsOf, hostIn, keyOf, looksLikePrefix, patternsIn, principalIn, requirePrincipal, resourceOf, type WholeAcl } from './acl-flags.ts'
+import {
+  type AclFlags,
+  aclsIn,
+  flagsOf,
+  hostIn,
+  keyOf,
+  looksLikePrefix,
+  patternsIn,
+  principalIn,
+  requirePrincipal,
+  resourceOf,
+  type WholeAcl
+} from './acl-flags.ts'
 import { overlappingIds, type Pattern, sharedAcls } from './roles.ts'
 
 export async function grant ({ cluster }: Session, flags: AclFlags): Promise<void> {

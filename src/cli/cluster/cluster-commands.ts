@@ -6,7 +6,7 @@ import { suggestion } from '../../base/text/nearest.ts'
 import { admissionLevel, featureRange } from '../../protocol/domain/versions.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { retrying } from '../../client/deadlines.ts'
-import { BrokerError, ignoreDenial } from '../../client/errors/broker-error.ts'
+import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import {
   type Move,
@@ -19,16 +19,13 @@ import {
 } from './cluster-view.ts'
 import { disksOf } from '../disk-sizes.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
+import { printLine, printNote, printResult } from '../terminal/output.ts'
 import { type Coverage, Rebalancer } from '../../client/admin/rebalancer.ts'
-import { plural, Table } from '../terminal/table.ts'
+import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import { apiVersions } from '../../protocol/apis/api-versions.ts'
 import { formatAddress } from '../../base/address.ts'
 import { reportCoverage, Wait, type WaitFlags } from './wait.ts'
-import { alterTopicDefaults, topicDefaults } from '../../client/admin/topic-defaults.ts'
-import { changesAsText, changesOf } from '../setting-flags.ts'
-import { warnOfExposedKeys } from '../topic/exposed-keys.ts'
 
 export { defaults } from './defaults-command.ts'
 export { rebalance } from './rebalance-command.ts'
@@ -404,30 +401,4 @@ function findPlace ({ partitions }: PlacementView, topic: string, partition: num
     throw new CliError(`topic ${topic} has partitions 0 to ${ofTopic.length - 1}, not ${partition}`, exitCode.notFound)
   }
   return place
-}
-
-/** Implements `cluster defaults`, which shows and changes the cluster-wide defaults of topics. */
-async function defaults ({ cluster }: Session, flags: ClientFlags): Promise<void> {
-  if (flags.set !== undefined) {
-    const bare = flags.set.find(word => !word.includes('='))
-    if (bare !== undefined) {
-      throw new CliError(`--set ${bare} has no value; write NAME=VALUE, or NAME= to remove a default`, exitCode.usage)
-    }
-    // The units are converted later, when a broker's name for a setting has been resolved.
-    const changes = changesOf(flags, (_, value) => value)
-    const before = changes.some(({ name }) => name.endsWith('cleanup.policy')) ? await policyOf(cluster) : undefined
-    await alterTopicDefaults(cluster, changes)
-    if (before !== undefined) warnOfExposedKeys('all topics without their own policy', before, await policyOf(cluster))
-    const text = `changed the defaults of topics: ${changesAsText(changes)}; a topic with its own value keeps it`
-    return printResult(flags, text, { changes })
-  }
-  const all = await topicDefaults(cluster)
-  if (flags.json === true) return printJson(all)
-  const table = new Table(['setting', 'value', 'source'])
-  for (const { name, value, source } of all) table.push([name, value, source])
-  console.log(table.toString())
-}
-
-async function policyOf (cluster: Session['cluster']): Promise<string | undefined> {
-  return (await topicDefaults(cluster).catch(ignoreDenial))?.find(({ name }) => name === 'cleanup.policy')?.value
 }

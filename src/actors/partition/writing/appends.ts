@@ -15,7 +15,18 @@ import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId, Offset } from '../../../base/ids.ts'
 import { isUint8Array } from '../../../base/host/realms.ts'
 import { Codec } from '../../../protocol/record/compression.ts'
-import { baseSequenceOf, BatchFault, codecOf, isTransactional, lastOffsetDeltaOf, producerEpochOf, producerIdOf, recordCountOf, setLogAppendTime, validateBatch } from '../../../protocol/record/record-batch.ts'
+import {
+  baseSequenceOf,
+  BatchFault,
+  codecOf,
+  isTransactional,
+  lastOffsetDeltaOf,
+  producerEpochOf,
+  producerIdOf,
+  recordCountOf,
+  setLogAppendTime,
+  validateBatch
+} from '../../../protocol/record/record-batch.ts'
 import type { PlacedReplica } from '../../../replication/replica/placed-replica.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
