@@ -76,8 +76,8 @@ export class Markers {
     if (!content.equals(await store.get(folder + sharers.self) ?? content)) return
     throw new ArchiveError(
       'missing',
-      `${store.url}/${partitionFolder} lacks the last upload, which ends at offset ${extent.end}, so this may be an old ` +
-        `copy of the store; correct archive.store or bring the copy up to date, ${ifLost}`
+      `${store.url}/${partitionFolder} lacks the last upload, which ends at offset ${extent.end}, so this may be ` +
+        `an old copy of the store; correct archive.store or bring the copy up to date, ${ifLost}`
     )
   }
 
