@@ -2,7 +2,6 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { featureLevels } from '../../src/protocol/domain/versions.ts'
 import { roles } from '../../src/cli/acl/acl-program.ts'
 import { cases } from '../../test/system/cluster/cases.ts'
 import { compactionCases } from '../../test/system/cluster/compaction/cases.ts'
@@ -40,7 +39,6 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
   'docs/internals/writing-tests.md': { soaks: () => ['```sh', ...releaseRuns('soak'), '```'].join('\n') },
   'README.md': { figures: readmeFigures },
   'docs/security/quick-start.md': { roles: roleTable },
-  'docs/operations/upgrade.md': { levels: () => markdownTable(['level', 'adds'], Object.entries(featureLevels)) },
   'docs/reference/commands.md': { ...commandTables, 'exit codes': exitCodeTable },
   'docs/reference/errors.md': errorTables,
   'docs/reference/metrics.md': { metrics: metricList },

@@ -23,7 +23,7 @@ import { defaultListenerName } from '../config/listener-names.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { countersByThread, ThreadCounters, metrics, type Metric } from '../runtime/metrics/metrics.ts'
 import { TopicMetrics } from '../runtime/metrics/topic-metrics.ts'
-import { journalLevel, savedSpansLevel } from '../protocol/domain/versions.ts'
+import { levelFor } from '../protocol/domain/versions.ts'
 import { requestSettings } from './reactor/request-settings.ts'
 import { ThreadJournals } from '../storage/log/journal/thread-journals.ts'
 import { readBurstMs, ReadThrottle } from '../storage/log/reading/read-throttle.ts'
@@ -234,7 +234,7 @@ class Reactor {
       share: fairShare(init.shares, 'journal-files', thread),
       burstFactor: burstFactor(init),
       random: io.random,
-      isAllowed: () => featureLevel() >= journalLevel,
+      isAllowed: () => featureLevel() >= levelFor.journal,
       copiesOnWrite: io.copiesOnWrite,
       markUse: askMain && (async () => await askMain({ kind: 'mark-journal-use' } satisfies MainRequest)),
       findGroups: askMain &&
@@ -257,7 +257,7 @@ class Reactor {
       onCacheTurnover: () => this.#replicas.linger.releaseAll(),
       journals: this.#journals,
       spares: descriptors?.spares,
-      savesSpans: () => featureLevel() >= savedSpansLevel,
+      savesSpans: () => featureLevel() >= levelFor.savedSpans,
       scans: this.#scans,
       cleaner: this.#cleaners.cleaner,
       metrics: this.#metrics,

@@ -1,5 +1,5 @@
 /** The fields and codes that the job APIs share. */
-import { jobControlLevel, schedulesLevelProblem } from './domain/versions.ts'
+import { featureProblem } from './domain/versions.ts'
 import { bool, byteString, int16, int32, int64, int8, string, struct } from './schema.ts'
 
 /** The most jobs or ids in one list of a request. */
@@ -15,14 +15,13 @@ export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurr
 
 /** Explains why a cluster at this feature level rejects a request, or returns undefined if it does not. */
 export const jobLevelProblem = (featureLevel: number): string | undefined =>
-  schedulesLevelProblem('results, progress, keys, flows and limits of jobs', featureLevel)
+  featureProblem('results, progress, keys, flows and limits of jobs need', 'schedules', featureLevel)
 
 /** Explains why this feature level is too low for cancelling and other job control, or returns undefined. */
 export function controlLevelProblem (featureLevel: number): string | undefined {
-  if (featureLevel >= jobControlLevel) return undefined
-  return 'cancelling, debounce, search, expiry of failed jobs, pauses without end, rate periods above a minute, ' +
-    'scheduled flows and the control of schedules ' +
-    `need feature level ${jobControlLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
+  const subject = 'cancelling, debounce, search, expiry of failed jobs, pauses without end, rate periods above a ' +
+    'minute, scheduled flows and the control of schedules need'
+  return featureProblem(subject, 'jobControl', featureLevel)
 }
 
 /** Lets the broker recognize a retried call and apply the call only once. Ignored below feature level 14. */

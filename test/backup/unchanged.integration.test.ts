@@ -5,7 +5,7 @@ import { createBackup } from '../../src/backup/create.ts'
 import { archivedChunks } from '../../src/backup/manifest.ts'
 import { damageSuffix } from '../../src/backup/names.ts'
 import type { ClusterIo } from '../../src/backup/source.ts'
-import { surveyLevel } from '../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../src/protocol/domain/versions.ts'
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.ts'
 import { cutLimits } from '../../src/protocol/domain/cut-steps.ts'
 import { openStore } from '../../src/storage/objects/open-store.ts'
@@ -20,7 +20,7 @@ import { MemoryStore } from './memory-store.ts'
 t.setTimeout(300_000)
 
 /** Returns the copies by name, the names of the partitions that needed requests, and the number of surveys. */
-async function backUp (t: Test, { broker }: Running, store: Store, featureLevel = surveyLevel) {
+async function backUp (t: Test, { broker }: Running, store: Store, featureLevel = levelFor.survey) {
   const { io: real, cluster } = cutterOf(t, broker)
   const requests: Array<{ step?: string, topicId?: string, partition?: number }> = []
   const io: ClusterIo = {
@@ -62,7 +62,7 @@ t.test('one broker keeps running', async t => {
   })
 
   await t.test('the cluster has a broker of an earlier version', async t => {
-    t.match(await backUp(t, running, new MemoryStore(), surveyLevel - 1), { surveys: 0, asked: first.asked })
+    t.match(await backUp(t, running, new MemoryStore(), levelFor.survey - 1), { surveys: 0, asked: first.asked })
   })
 
   await t.test('a message and a delayed message arrive', async t => {

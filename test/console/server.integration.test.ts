@@ -4,7 +4,7 @@ import net from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { consoleLevel } from '../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../src/protocol/domain/versions.ts'
 import { ConsoleServer } from '../../src/console/server.ts'
 import { ConsoleGate } from '../../src/net/http/console/console-gate.ts'
 import { consoleLimits, ConsoleProcess } from '../../src/net/http/console/console-process.ts'
@@ -33,7 +33,7 @@ const closing = 'connection: close\r\n'
 const statusesOf = (responses: string): number[] =>
   Array.from(responses.matchAll(/HTTP\/1\.1 (\d{3}) /g), ([, status]) => Number(status))
 
-async function openGate (t: Test, socket: LocalSocket, featureLevel = consoleLevel) {
+async function openGate (t: Test, socket: LocalSocket, featureLevel = levelFor.console) {
   const metadata = { cluster: { featureLevel, brokers: [] } as never }
   const hosts = ['console.example.com:8443']
   const gate = new ConsoleGate({ socket, dialAt: newLocalSocket(), broker, hosts, metadata, logins: undefined })
@@ -169,7 +169,7 @@ t.test('a foreign origin or host reaches no route', async t => {
 })
 
 t.test('below its feature level the console says what it waits for', async t => {
-  const { address } = await openServer(t, consoleLevel - 1)
+  const { address } = await openServer(t, levelFor.console - 1)
   for (const path of ['/ui', '/api/echo']) {
     t.match(await send(address, path), { status: 503, json: { detail: /needs feature level 12.* is at 11/ } })
   }

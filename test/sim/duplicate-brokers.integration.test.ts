@@ -1,6 +1,6 @@
 /** The sequences of events in which a data folder starts on another machine, with whole brokers in virtual time. */
 import t, { type Test } from 'tap'
-import { featureRange, duplicateBrokersLevel } from '../../src/protocol/domain/versions.ts'
+import { featureRange, levelFor } from '../../src/protocol/domain/versions.ts'
 import { DuplicateCheck, duplicateWaits } from '../../src/net/discovery/duplicate-brokers.ts'
 import { PeerLinks } from '../../src/net/peers/peer-links.ts'
 import { onStage, type Stage } from './fitness/stage.ts'
@@ -168,7 +168,7 @@ sequence('a machine restarts before its peers notice the end of its connections'
 })
 
 t.test('below the level, a copy stops and a folder moves, but nothing new is stored or sent', async t => {
-  t.teardown(adjust(featureRange, { max: duplicateBrokersLevel - 1 }))
+  t.teardown(adjust(featureRange, { max: levelFor.duplicateBrokers - 1 }))
   const incarnations = new Set<unknown>()
   t.teardown(override(PeerLinks.prototype, 'join', join =>
     function (this: PeerLinks, from, correlation, body) {

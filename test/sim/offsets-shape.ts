@@ -6,7 +6,7 @@
  * is deleted twice. Most seeds shrink the index of hidden runs so that it is pruned, and some begin at level 13 and
  * upgrade.
  */
-import { featureRange, visibleOffsetsLevel } from '../../src/protocol/domain/versions.ts'
+import { featureRange, levelFor } from '../../src/protocol/domain/versions.ts'
 import { type FaultKind, faultKindOf } from './nemesis.ts'
 import { shapeOfScenario } from './scenarios/scenario.ts'
 import { newestLevel, type Shape } from './swarm.ts'
@@ -64,7 +64,7 @@ export function offsetsShapeOf (world: World): Shape {
   return shapeOfScenario({
     shape: {
       ...sparseBase,
-      level: upgrades ? visibleOffsetsLevel - 1 : newestLevel,
+      level: upgrades ? levelFor.visibleOffsets - 1 : newestLevel,
       apart,
       brokers: apart ? 1 : 3,
       flush,

@@ -21,10 +21,9 @@
  * one partition folder is lost, and only with three or more replicas.
  */
 import type { BrokerConfig } from '../../src/config/config.ts'
-import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/protocol/domain/internal-topics.ts'
-import { pendingLevel } from '../../src/protocol/domain/pending-level.ts'
+import { jobsTopic, transactionsTopic } from '../../src/protocol/domain/internal-topics.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
-import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/protocol/domain/versions.ts'
+import { featureRange, firstFeatureLevel, levelFor } from '../../src/protocol/domain/versions.ts'
 import type { ArchiveShape } from './archive/archive-shape.ts'
 import type { BackupsShape } from './backups/backup-shape.ts'
 import type { CompactionShape } from './compaction-shape.ts'
@@ -275,11 +274,11 @@ function withWorkflows (shape: Shape, random: RandomSource): Shape {
 
 /** The lowest feature level at which the clients of a run can work. */
 function lowestLevelOf ({ deduplicated, groups, delays, jobs, transactions }: Features): number {
-  if (deduplicated) return dedupLevel
+  if (deduplicated) return levelFor.dedup
   if (transactions !== undefined) return transactionsTopic.level
   if (jobs !== undefined) return jobsTopic.level
-  if (delays !== undefined) return pendingLevel
-  return groups === undefined ? firstFeatureLevel : internalTopicsLevel
+  if (delays !== undefined) return levelFor.pending
+  return groups === undefined ? firstFeatureLevel : levelFor.internalTopics
 }
 
 /** The level before the newest is drawn most often: every cluster works at it during an upgrade. */

@@ -4,7 +4,7 @@
  */
 import type { Message } from '../../base/effect.ts'
 import type { MemberId } from '../../base/ids.ts'
-import { clockLevel, sharedExpiryLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import type { MetadataState } from './metadata/state.ts'
 
 /** While a majority agrees with this broker's clock, it asks only with every so many beats. */
@@ -71,7 +71,7 @@ export class ClockExchange {
   /** Call it after each of the controller's messages. */
   follow (now: number): void {
     const { featureLevel, brokers, topics } = this.#dependencies.state
-    const count = featureLevel < clockLevel ? 0 : brokers.size
+    const count = featureLevel < levelFor.clock ? 0 : brokers.size
     // Just after a start, the level may not be replayed yet. Without topics there is no need to decide.
     if (count + topics.size === 0) return
     if (count === this.#brokers && (now - this.#askedAt < retryMs || this.#dependencies.clock.isCompared)) return
@@ -94,7 +94,7 @@ export class ClockExchange {
     const { clock, state, send } = this.#dependencies
     const { askedAt } = message
     if (message.kind === 'clock-request') {
-      const dates = state.featureLevel >= sharedExpiryLevel && clock.readDates()
+      const dates = state.featureLevel >= levelFor.sharedExpiry && clock.readDates()
       return send(from, { kind: 'clock-response', askedAt, ...clock.read(), ...dates })
     }
     const { wallMs, expiryMs = 0, majorityExpiryMs = 0, estimateMs = 0 } = message

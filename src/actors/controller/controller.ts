@@ -9,11 +9,10 @@
  *                 +--no--> forward to the active controller --- its reply, once replayed on this broker <-----+
  * ```
  */
-import { healthLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { controllerRefusals, lostMajorityAdvice } from '../../protocol/domain/controller-refusals.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { MemberId, TopicId } from '../../base/ids.ts'
-import { internalTopicsLevel } from '../../protocol/domain/internal-topics.ts'
 import type { Actor, Outbox, Reply } from '../../runtime/actor.ts'
 import type { LeaderElected, TakeLead, TransferLeader } from '../../replication/replica/placement-messages.ts'
 import type { ControllerOut, MemberStatus, RaftGroupsChanged } from '../../replication/replica/link-messages.ts'
@@ -193,7 +192,7 @@ export class Controller implements Actor<ControllerMessage> {
       // so free space. The exception is a standalone broker that still keeps consumer groups in memory. On becoming
       // leader, it writes a higher feature level in order to store them on disk. If a full disk failed that write, the
       // groups would stay in memory until the broker stops.
-      leadsWithFullDisk: () => this.#isClustered || state.featureLevel >= internalTopicsLevel,
+      leadsWithFullDisk: () => this.#isClustered || state.featureLevel >= levelFor.internalTopics,
       replica,
       entries,
       compaction,
@@ -573,7 +572,9 @@ export class Controller implements Actor<ControllerMessage> {
   /** A cluster that this version has founded does not wait for the level, or its first topic would go unchecked. */
   #tellCapacity (members: readonly MemberId[]): void {
     const { capacities } = this.#options
-    if (capacities === undefined || (this.#state.featureLevel < healthLevel && !this.#state.replicatesByDefault)) return
+    if (capacities === undefined || (this.#state.featureLevel < levelFor.health && !this.#state.replicatesByDefault)) {
+      return
+    }
     for (const member of members) this.#send(member, capacities.report())
   }
 

@@ -7,12 +7,7 @@ import type { BrokerRetention } from '../../config/agreed-retention.ts'
 import { listenersMax } from '../../config/listener-names.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { MemberId, NodeId } from '../../base/ids.ts'
-import {
-  agreedRetentionLevel,
-  storePointerLevel,
-  offsetsRetentionLevel,
-  securityLevel
-} from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { noNode, type AdvertisedListener, type BrokerRegistration, type FeatureRange } from './messages.ts'
 import type { BrokerRegistered, MetadataRecord } from './metadata/record.ts'
 import type { BrokerState, MetadataState } from './metadata/state.ts'
@@ -124,10 +119,10 @@ export function atLevel (body: BrokerRegistration, level: number): BrokerRegistr
   const { listeners, offsetsRetentionMs, retention, storeTag, ...oldest } = body
   return {
     ...oldest,
-    ...level >= securityLevel && listeners && { listeners },
-    ...level >= offsetsRetentionLevel && offsetsRetentionMs !== undefined && { offsetsRetentionMs },
-    ...level >= agreedRetentionLevel && retention && { retention },
-    ...level >= storePointerLevel && storeTag !== undefined && { storeTag }
+    ...level >= levelFor.security && listeners && { listeners },
+    ...level >= levelFor.offsetsRetention && offsetsRetentionMs !== undefined && { offsetsRetentionMs },
+    ...level >= levelFor.agreedRetention && retention && { retention },
+    ...level >= levelFor.storePointer && storeTag !== undefined && { storeTag }
   }
 }
 

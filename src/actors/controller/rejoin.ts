@@ -14,7 +14,7 @@ import { backOffMs } from '../../base/back-off.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replication/replica/link-messages.ts'
-import { admissionLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { ControllerOptions } from './options.ts'
 import { collision } from './registration.ts'
@@ -59,7 +59,7 @@ export class Rejoin {
   }
 
   get yields (): boolean {
-    return (this.#isBack || this.#hasYielded) && this.#state.featureLevel >= admissionLevel
+    return (this.#isBack || this.#hasYielded) && this.#state.featureLevel >= levelFor.admission
   }
 
   get isRejected (): boolean {

@@ -1,5 +1,5 @@
 /** Works out the configuration of a partition and its log from the broker's configuration and the topic's settings. */
-import { letterFenceLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { agreedRetention, graceOf } from '../../config/agreed-retention.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { retrySourceKey, holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
@@ -73,7 +73,7 @@ function flushing (config: BrokerConfig, topic: TopicConfig): Pick<LogConfig, 'f
 
 function dedupConfig (config: BrokerConfig, topic: TopicConfig, featureLevel: number): PartitionConfig['dedup'] {
   const chosen = topic['ringmq.dedup']
-  const isFenced = featureLevel >= letterFenceLevel && holdsDeadLetters(topic)
+  const isFenced = featureLevel >= levelFor.letterFence && holdsDeadLetters(topic)
   const by = chosen === 'id' || chosen === 'content' ? chosen : isFenced ? 'fence' : undefined
   if (by === undefined) return undefined
   return {

@@ -1,7 +1,7 @@
 /** Connects a backup to real brokers through the SDK. */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom } from '../../base/prng.ts'
-import { backupLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import { requestExtension } from '../../client/cluster/extension-apis.ts'
@@ -13,7 +13,7 @@ import { ConnectionCache } from '../connection-cache.ts'
 import { ResponseBuffers } from '../copy/response-buffers.ts'
 import type { ClusterIo } from '../source.ts'
 
-const backups = { name: 'support for backups', level: backupLevel }
+const backups = { name: 'support for backups', level: levelFor.backup }
 /** A broker responds to a step within 10 s, even if a replica does not. */
 const silenceMs = 15_000
 

@@ -1,5 +1,5 @@
 /** Asks for the status of many logs in one request, so that an unchanged partition needs no request of its own. */
-import { surveyLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { cutLimits, noCut } from '../../protocol/domain/cut-steps.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { backupStep } from '../../protocol/apis/backup-step.ts'
@@ -33,7 +33,7 @@ export class Surveys {
 
   /** Returns a function that surveys the partition. After a failure it returns undefined, and does not retry. */
   add (located: Located): (() => Promise<Surveyed | undefined>) | undefined {
-    if (this.#featureLevel < surveyLevel) return undefined
+    if (this.#featureLevel < levelFor.survey) return undefined
     let page = this.#lastPages.get(located.broker)
     if (page === undefined || page.partitions.length === cutLimits.surveyedMax) {
       this.#lastPages.set(located.broker, page = { partitions: [], expiresAtMs: -Infinity })

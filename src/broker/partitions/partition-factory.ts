@@ -31,7 +31,7 @@ import type { ZoneTable } from '../../base/timing/zones.ts'
 import type { Balancer } from '../thread-balance/balancer.ts'
 import { moverOf } from './partition-moves.ts'
 import type { ActorId, RaftGroupKey } from '../../base/ids.ts'
-import { visibleOffsetsLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import type { Descriptors } from '../../storage/disk/descriptors.ts'
 import type { SegmentReader } from '../../storage/log/reading/segment-reader.ts'
 import type { LogLossMarkers } from '../../replication/replica/log-loss-markers.ts'
@@ -300,7 +300,7 @@ export class PartitionFactory {
       const state = new PartitionState(config?.dedup)
       // Below this feature level, the offsets that a new log reports to clients still count the broker's internal
       // batches. For an existing log, its snapshot decides this instead.
-      if (spec.featureLevel < visibleOffsetsLevel) state.starts.agreement = undefined
+      if (spec.featureLevel < levelFor.visibleOffsets) state.starts.agreement = undefined
       return state
     }
     this.#coordinators = await this.#options.coordinators()

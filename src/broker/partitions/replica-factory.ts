@@ -11,7 +11,7 @@ import type { RaftGroupKey, MemberId, ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'
-import { sealedTransfersLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import type { Log } from '../../storage/log/log.ts'
 import type { LogLossMarker, LogLossMarkers } from '../../replication/replica/log-loss-markers.ts'
 import type { ReadThrottle } from '../../storage/log/reading/read-throttle.ts'
@@ -66,7 +66,7 @@ export class ReplicaFactory {
     this.#options = options
     this.#timing = timingOf(config)
     const featureLevel = (): number => options.metadata()?.cluster.featureLevel ?? 0
-    this.#maySeal = () => featureLevel() >= sealedTransfersLevel
+    this.#maySeal = () => featureLevel() >= levelFor.sealedTransfers
     this.links = new ThreadLinks(options.clock, config.raftRttMs, featureLevel, config.enableFollowerRead)
     const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }

@@ -22,7 +22,7 @@ import { groupConfig, groupConfigDefaults } from '../../actors/coordinator/group
 import { GroupsInMemory } from '../../actors/coordinator/groups/groups-in-memory.ts'
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { ActorId } from '../../base/ids.ts'
-import { featureRange, duplicateBrokersLevel } from '../../protocol/domain/versions.ts'
+import { featureRange, levelFor } from '../../protocol/domain/versions.ts'
 import { agreedGrace } from '../../config/agreed-retention.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { archiveUrlOf } from '../../config/tiering.ts'
@@ -194,7 +194,7 @@ export async function openController (
             membership,
             request: {
               ...registration,
-              ...loggedLevel(entries) >= duplicateBrokersLevel && { incarnation },
+              ...loggedLevel(entries) >= levelFor.duplicateBrokers && { incarnation },
               ...yields && { yields }
             },
             calls: io.calls

@@ -1,6 +1,6 @@
 /** Runs the {@link ClockKeeper} on thread 0: ticks it, stores its state, and reports what it decides. */
 import { ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
-import { clockLevel, dateGapsLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { clockToleranceMs, earliestDateMs } from '../../base/timing/dates.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import type { ReactorIo } from './reactor-io.ts'
@@ -33,8 +33,8 @@ export async function openClockKeeper (init: ReactorInit, io: ReactorIo): Promis
 
   // Earlier versions ignore the file. Below its level it is created only for a jump, which a restart must not end.
   const save = async (featureLevel: number): Promise<void> => {
-    if (featureLevel < clockLevel && file?.exists !== true && !keeper.isWaiting && !keeper.isEstimate) return
-    await file?.write({ ...keeper.lastRun, ...featureLevel < dateGapsLevel && { gaps: undefined } })
+    if (featureLevel < levelFor.clock && file?.exists !== true && !keeper.isWaiting && !keeper.isEstimate) return
+    await file?.write({ ...keeper.lastRun, ...featureLevel < levelFor.dateGaps && { gaps: undefined } })
   }
   const report = (): void => {
     const [aheadSeconds, lagSeconds] = [Math.round(keeper.differenceMs / 1000), deletionLagSeconds(clock)]
@@ -66,7 +66,7 @@ export async function openClockKeeper (init: ReactorInit, io: ReactorIo): Promis
     tick: featureLevel => {
       keeper.tick()
       report()
-      const hasNewGap = featureLevel >= dateGapsLevel && file?.lacks(keeper.lastRun.gaps)
+      const hasNewGap = featureLevel >= levelFor.dateGaps && file?.lacks(keeper.lastRun.gaps)
       if (ticks++ % saveEveryTicks === 0 || file?.exists === false || hasNewGap) save(featureLevel)
     },
     close: save

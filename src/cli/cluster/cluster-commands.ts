@@ -3,7 +3,7 @@ import { type BrokerStatus, ClusterAdmin, type ClusterStatus } from '../../clien
 import { type Goal, goalsOf, plannedIn, runningIn } from '../../client/admin/move-outcomes.ts'
 import { type PartitionView, PlacementReader, type PlacementView } from '../../client/admin/placement-view.ts'
 import { suggestion } from '../../base/text/nearest.ts'
-import { admissionLevel, featureRange } from '../../protocol/domain/versions.ts'
+import { featureRange, levelFor } from '../../protocol/domain/versions.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { retrying } from '../../client/deadlines.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
@@ -280,7 +280,7 @@ async function admitIfRemoved (
   text: string,
   flags: ClusterFlags
 ): Promise<number | undefined> {
-  if (matching(status, text, flags).length > 0 || status.featureLevel < admissionLevel) return undefined
+  if (matching(status, text, flags).length > 0 || status.featureLevel < levelFor.admission) return undefined
   return await admin.admit({
     brokerId: flags.name !== true && /^\d{1,9}$/.test(text) ? Number(text) : -1,
     name: flags.id === true ? null : text,

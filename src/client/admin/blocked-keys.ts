@@ -4,7 +4,7 @@
  */
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { spanAsText } from '../../base/text/span.ts'
-import { groupProtocolsLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { isSkipHolder } from '../../protocol/domain/share-skip.ts'
 import { describeShareKeys } from '../../protocol/apis/describe-share-keys.ts'
@@ -42,7 +42,7 @@ export interface BlockedKey {
   readonly reason: string
 }
 
-const feature = { name: 'order by key', level: groupProtocolsLevel }
+const feature = { name: 'order by key', level: levelFor.groupProtocols }
 const keysPerPartition = 10
 
 /** What holds up a share group. */

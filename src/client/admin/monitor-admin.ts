@@ -6,7 +6,7 @@ import { brokerIdOf } from '../../protocol/domain/thread-node.ts'
 import { mergeTraffic } from '../../protocol/domain/traffic.ts'
 import type { HistoryRange, SeriesName } from '../../protocol/domain/series.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
-import { consoleLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import type { RequestToWrite } from '../../protocol/api.ts'
 import { alterSilence } from '../../protocol/apis/alter-silence.ts'
 import { describeAlerts } from '../../protocol/apis/describe-alerts.ts'
@@ -22,7 +22,7 @@ import { BrokerError, check, isDenial, type Needs } from '../errors/broker-error
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { type ListedAlert, mergeAlerts, mergeHistories } from './monitor-merge.ts'
 
-const feature: OwnFeature = { name: 'history and alerts', level: consoleLevel }
+const feature: OwnFeature = { name: 'history and alerts', level: levelFor.console }
 /** Keeps one hung broker from holding up the others' results. It exceeds the 5 s that a webhook test may take. */
 const brokerMsMax = 8000
 

@@ -6,7 +6,7 @@
  * is current. A broker that cannot catch up lets go after ten seconds; the controller's own broker is then asked.
  */
 import { systemClock } from '../../base/clock.ts'
-import { rebalanceLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { type Cluster, type PartitionInfo, type TopicInfo, topicsOf } from '../cluster/cluster.ts'
 import { metadataRequest } from '../cluster/lookups.ts'
@@ -46,7 +46,7 @@ export class PlacementReader {
 
   constructor (cluster: Cluster, { featureLevel }: Pick<ClusterStatus, 'featureLevel'>) {
     this.#cluster = cluster
-    this.#hasPlan = featureLevel >= rebalanceLevel
+    this.#hasPlan = featureLevel >= levelFor.rebalance
   }
 
   /** @param names  the topics to look at; all by default. One that does not exist is left out. */

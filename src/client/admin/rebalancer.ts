@@ -2,7 +2,7 @@
  * Plans rebalances, additions and drains, and hands the moves to the controller, which limits them. The client does the
  * planning, because it can collect the partitions' sizes, and can compute for a second without holding up a broker.
  */
-import { moveLimitsLevel, rebalanceLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { internalReplicas } from '../../protocol/domain/internal-topics.ts'
 import { brokersToKeep, shrunk } from '../../protocol/domain/placement/drain.ts'
@@ -114,7 +114,7 @@ export class Rebalancer {
 
   /** Whether the controller keeps a plan. Older brokers close the connection when they are asked for one. */
   get #limitsMoves (): boolean {
-    return this.#status.featureLevel >= rebalanceLevel
+    return this.#status.featureLevel >= levelFor.rebalance
   }
 
   async placement (placed?: readonly Placed[]): Promise<PlacementStatus> {
@@ -213,14 +213,14 @@ export class Rebalancer {
   /** @throws BrokerError  UNSUPPORTED_VERSION until all brokers are upgraded */
   async execute (plan: RebalancePlan, bytesPerSecond = -1): Promise<RebalancePlan> {
     if (!this.#limitsMoves) {
-      const message = `a rebalance needs feature level ${rebalanceLevel}: upgrade all brokers`
+      const message = `a rebalance needs feature level ${levelFor.rebalance}: upgrade all brokers`
       throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, message)
     }
     await this.#ask({ limitsVoters: true, bytesPerSecond })
     await this.start(plan.moves, bytesPerSecond)
     if (bytesPerSecond <= 0 || plan.moves.length > 0 || (await this.progress()).bytesPerSecond > 0) return plan
-    const reason = this.#status.featureLevel < moveLimitsLevel
-      ? `no rebalance is running, and other moves can be throttled only from feature level ${moveLimitsLevel} on`
+    const reason = this.#status.featureLevel < levelFor.moveLimits
+      ? `no rebalance is running, and other moves can be throttled only from feature level ${levelFor.moveLimits} on`
       : 'no partition is moving to another broker'
     return { ...plan, ignoredThrottle: `there is nothing to throttle: ${reason}` }
   }

@@ -1,6 +1,6 @@
 /** Ends the waits of a share group's failed and postponed messages. */
 import { bytesOrNull } from '../../base/buffers.ts'
-import { shareSkipLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { skipShareRecord } from '../../protocol/apis/skip-share-record.ts'
 import { type Bytes, isBytes, optionsProblem, topicProblem } from '../arguments.ts'
@@ -33,7 +33,7 @@ interface Choice {
   readonly offset?: number | undefined
 }
 
-const feature = { name: 'retryNow', level: shareSkipLevel }
+const feature = { name: 'retryNow', level: levelFor.shareSkip }
 const partitionsAtOnce = 20
 
 /** Asks every partition for a key, because producers may have chosen any. */

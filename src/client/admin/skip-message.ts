@@ -1,7 +1,7 @@
 /** Skips one message of a share group, after making it a dead letter. See docs/internals/share-groups.md. */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
-import { shareSkipLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { skipHoldMs, type SkipStep } from '../../protocol/domain/share-skip.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
@@ -45,7 +45,7 @@ export interface SkippedMessage extends MessagePosition {
 
 type Response = ResponseToRead<typeof skipShareRecord>
 
-const feature = { name: 'skipping of messages', level: shareSkipLevel }
+const feature = { name: 'skipping of messages', level: levelFor.shareSkip }
 
 export async function skipMessage (
   client: OpenClient,

@@ -1,6 +1,6 @@
 /** Reads and changes the cluster-wide defaults of topics, which the protocol treats as settings of all brokers. */
 import { suggestion } from '../../base/text/nearest.ts'
-import { topicDefaultsLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { settingsByDefault } from '../../config/cluster-defaults.ts'
 import { allBrokers } from '../../config/replication-rates.ts'
 import { topicSetting, withoutUnit } from '../../config/topic-config.ts'
@@ -120,6 +120,6 @@ const similar = (name: string): string => suggestion(name, Array.from(settingsBy
 /** Corrects a typing error, or the response of an older broker, for which no default can change. */
 function explained (message: string): string {
   const name = /^(\S+) cannot change while/.exec(message)?.[1] ?? ''
-  if (settingsByDefault.has(name)) return `${name} needs feature level ${topicDefaultsLevel}: upgrade all brokers`
+  if (settingsByDefault.has(name)) return `${name} needs feature level ${levelFor.topicDefaults}: upgrade all brokers`
   return message.endsWith('no such setting') ? `there is no default ${name}${similar(name)}` : message
 }

@@ -5,9 +5,7 @@
  */
 import { formatAddress } from '../../base/address.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { slotsLevel } from '../../protocol/domain/message-slots.ts'
-import { pendingLevel } from '../../protocol/domain/pending-level.ts'
-import { levelFeature, schedulesLevel } from '../../protocol/domain/versions.ts'
+import { levelFeature, levelFor } from '../../protocol/domain/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { BrokerError } from '../errors/broker-error.ts'
@@ -20,9 +18,9 @@ export interface OwnFeature {
   readonly level: number
 }
 
-const delayedMessages: OwnFeature = { name: 'delayed messages', level: pendingLevel }
-export const heldMessages: OwnFeature = { name: 'held messages', level: schedulesLevel }
-export const orderedMessages: OwnFeature = { name: 'ordered messages', level: slotsLevel }
+const delayedMessages: OwnFeature = { name: 'delayed messages', level: levelFor.pending }
+export const heldMessages: OwnFeature = { name: 'held messages', level: levelFor.schedules }
+export const orderedMessages: OwnFeature = { name: 'ordered messages', level: levelFor.slots }
 
 /** Sends an extension request. @throws BrokerError  UNSUPPORTED_VERSION if the broker does not know the API */
 export async function requestExtension<A extends AnyApi> (

@@ -11,7 +11,7 @@ import { ErrorCode, errorName } from '../../protocol/domain/error-code.ts'
 import { endlessPauseMs, jobBounds } from '../../protocol/domain/job-bounds.ts'
 import type { JobOptions } from '../../protocol/domain/job-options.ts'
 import type { KeyRateLimits } from '../../protocol/domain/key-rate.ts'
-import { securityLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import type { RequestOf, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
 import { jobCancel, jobChildren, jobFind, jobFinish, jobLimits, jobTubes, jobWait } from '../../protocol/apis/jobs.ts'
@@ -106,7 +106,7 @@ export interface Finished {
 }
 
 const tubesMax = 100_000
-const securityFeature = { name: 'ACLs', level: securityLevel }
+const securityFeature = { name: 'ACLs', level: levelFor.security }
 
 export class JobClient {
   readonly schedules: JobSchedules

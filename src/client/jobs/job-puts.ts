@@ -15,7 +15,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
-import { jobControlLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { hasControlOptions, hasOptions, type JobOptions } from '../../protocol/domain/job-options.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
@@ -246,7 +246,7 @@ export class JobPuts {
     const jobs = put.calls.length === 1 ? put.calls[0]!.jobs : put.calls.flatMap(({ jobs }) => jobs)
     checkSize(jobs, requestBytesMax)
     // Older clusters drop the token. There each job needs an idempotency key, or a root job that has one.
-    put.canRepeat = level >= jobControlLevel ||
+    put.canRepeat = level >= levelFor.jobControl ||
       jobs.every(({ uniqueId = '', parent }) => uniqueId !== '' || parent !== undefined)
     if (put.doubts > 0 && !put.canRepeat) throw doubtError()
     const { isFollowUp } = put.calls[0]!

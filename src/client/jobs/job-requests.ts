@@ -1,7 +1,7 @@
 /** Sends requests to the leader of the job queue, and retries them after a leader change or a lost response. */
 import { tubeResource } from '../../protocol/domain/acl.ts'
 import { ErrorCode, errorName } from '../../protocol/domain/error-code.ts'
-import { jobControlLevel, keyLimitsLevel, schedulesLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -30,8 +30,8 @@ const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 export const isRejection = (error: unknown): boolean => error instanceof RingMQError && rejectionCodes.has(error.code)
 
 export function levelOf ({ needsLevel, needsControl, keyOption }: StepOptions): number {
-  if (keyOption !== undefined) return keyLimitsLevel
-  return needsControl === true ? jobControlLevel : needsLevel === true ? schedulesLevel : 0
+  if (keyOption !== undefined) return levelFor.keyLimits
+  return needsControl === true ? levelFor.jobControl : needsLevel === true ? levelFor.schedules : 0
 }
 
 export interface StepOptions {

@@ -4,7 +4,7 @@
  * Every put asks once for each connection, because it may be repeated only if the broker heeds its retry token.
  */
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { keyLimitsLevelProblem, levelFeature, schedulesLevel } from '../../protocol/domain/versions.ts'
+import { featureProblem, levelFeature, levelFor } from '../../protocol/domain/versions.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { controlLevelProblem, jobLevelProblem } from '../../protocol/jobs.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -42,8 +42,8 @@ export class LevelProbes {
   check (connection: Connection, level: number, keyOption?: 'keyRate' | 'holdKey'): void {
     const reported = this.of(connection)?.level ?? 0
     const problem = keyOption === undefined
-      ? (level > schedulesLevel ? controlLevelProblem : jobLevelProblem)(reported)
-      : keyLimitsLevelProblem(keyOption, reported)
+      ? (level > levelFor.schedules ? controlLevelProblem : jobLevelProblem)(reported)
+      : featureProblem(`${keyOption} needs`, 'keyLimits', reported)
     if (problem !== undefined) throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, problem)
   }
 

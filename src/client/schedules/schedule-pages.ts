@@ -1,6 +1,6 @@
 /** Reads the responses of the schedule APIs, for topics and for tubes. */
 import { localTime } from '../../base/timing/zones.ts'
-import { jobControlLevel, schedulesLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import type { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import type { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
@@ -15,8 +15,8 @@ export type ScheduleEntry = SchedulePage['schedules'][number]
 
 export const featureOf = ({ name }: ScheduleApi): OwnFeature =>
   name === 'scheduleControl'
-    ? { name: 'control of schedules', level: jobControlLevel }
-    : { name: 'schedules', level: schedulesLevel }
+    ? { name: 'control of schedules', level: levelFor.jobControl }
+    : { name: 'schedules', level: levelFor.schedules }
 
 /** Whether the schedule named in a request existed, either now or at an earlier attempt of the same request. */
 export const wasFound = ({ schedules, isRepeated }: SchedulePage): boolean => schedules.length > 0 || isRepeated

@@ -1,7 +1,7 @@
 /** Calls the handler for one message, and decides whether the message is finished, retried or a dead letter. */
 import { systemClock } from '../../base/clock.ts'
 import { isErrorNamed } from '../../base/host/realms.ts'
-import { shareWaitsLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { shareErrorBytesMax } from '../../protocol/domain/share-skip.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { MessageAttempt, type MessageRules } from '../attempts/message-attempt.ts'
@@ -73,7 +73,9 @@ export class ShareAttempts {
   async #postpone (lock: MessageLock, waitMs: number, signal: AbortSignal): Promise<AcknowledgeType> {
     if (this.#options.canSendWaits) lock.waitMs = waitMs
     else {
-      warnOnce(`below feature level ${shareWaitsLevel}, a postponed message occupies a handler of its share consumer`)
+      warnOnce(
+        `below feature level ${levelFor.shareWaits}, a postponed message occupies a handler of its share consumer`
+      )
       await programSleep(waitMs, signal)
     }
     return AcknowledgeType.giveBack

@@ -1,6 +1,6 @@
 /** Prepares a share group for a consumer: checks the brokers, stores the group's settings, and creates its topics. */
 import { formatAddress } from '../../base/address.ts'
-import { groupProtocolsLevel, levelFeature, shareWaitsLevel } from '../../protocol/domain/versions.ts'
+import { levelFeature, levelFor } from '../../protocol/domain/versions.ts'
 import { shareBackOffMsMax } from '../../protocol/domain/dead-letters.ts'
 import type { GroupSettingName } from '../../protocol/domain/group-settings.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
@@ -62,10 +62,10 @@ export async function prepareGroup (router: TopicRouter, options: ShareOptions):
   const { cluster } = router
   const { group, topics, timeoutMs, waits, firstWaitMs } = options
   const level = await retrying(cluster.timeoutMs, async inTime => await inTime(requireSupport(cluster)))
-  const canSendWaits = level >= shareWaitsLevel
+  const canSendWaits = level >= levelFor.shareWaits
   if (!canSendWaits && waits !== undefined && (firstWaitMs ?? Infinity) > shareBackOffMsMax) {
     const message = `a share consumer's backOff must be a duration of at most 30s until all brokers are upgraded: ` +
-      `other forms need feature level ${shareWaitsLevel}, and the cluster is at level ${level}`
+      `other forms need feature level ${levelFor.shareWaits}, and the cluster is at level ${level}`
     throw new RingMQError('UNSUPPORTED_VERSION', message)
   }
   const found = new Map((await groupSettings(cluster, group)).map(setting => [setting.name, setting]))
@@ -140,13 +140,13 @@ async function requireSupport (cluster: Cluster): Promise<number> {
   const connection = await cluster.any()
   const { supportedFeatures, finalizedFeatures } = await connection.request(apiVersions, 3, ownSoftware)
   const level = finalizedFeatures.find(({ name }) => name === levelFeature)?.maxVersionLevel ?? 0
-  if (level >= groupProtocolsLevel) return level
+  if (level >= levelFor.groupProtocols) return level
   const reason = supportedFeatures.some(({ name }) => name === levelFeature)
     ? `belongs to a cluster at level ${level}: upgrade all brokers, and see \`ringmq cluster status\``
     : 'is not a RingMQ broker: with Apache Kafka, use client.consumer()'
   throw new RingMQError(
     'UNSUPPORTED_VERSION',
-    `a share consumer needs RingMQ with feature level ${groupProtocolsLevel}, ` +
+    `a share consumer needs RingMQ with feature level ${levelFor.groupProtocols}, ` +
       `but ${formatAddress(connection.address)} ${reason}`
   )
 }

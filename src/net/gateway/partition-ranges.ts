@@ -6,7 +6,7 @@
 import type { BrokerImage, PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
 import { type ListedOffset, offsetQuery } from '../../actors/partition/messages.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { securityLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { nextTurn } from '../../base/host/real-timers.ts'
 import type { Gateway } from './gateway.ts'
 import { addressTo, leaderOf } from './partition-leaders.ts'
@@ -64,7 +64,7 @@ export async function partitionRanges (
     const broker = metadata.broker(leader)
     const isLocal = leader === metadata.cluster.self
     if (!isLocal && broker?.fenced !== false) return
-    if (isLocal || metadata.cluster.featureLevel >= securityLevel) {
+    if (isLocal || metadata.cluster.featureLevel >= levelFor.security) {
       await read(led, async (partitions, timestamp) => await askLeaders(gateway, partitions, timestamp))
     } else await readAsClient(broker!, async readOffsets => await read(led, readOffsets))
   }))

@@ -2,7 +2,7 @@
  * The detailed reasons for rejecting a produced batch, where a Kafka error code alone would be too vague. Inside the
  * broker only this number is passed around; the client gets the matching error code and message.
  */
-import { schedulesLevel } from './versions.ts'
+import { levelFor } from './versions.ts'
 import { conditionHeaders, messagePriorityMax } from './conditions.ts'
 import { ErrorCode } from './error-code.ts'
 
@@ -95,7 +95,7 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   ],
   [
     ErrorCode.UNSUPPORTED_VERSION,
-    `conditions and priorities of delayed messages need feature level ${schedulesLevel}: upgrade all brokers`
+    `conditions and priorities of delayed messages need feature level ${levelFor.schedules}: upgrade all brokers`
   ],
   [
     ErrorCode.INVALID_RECORD,

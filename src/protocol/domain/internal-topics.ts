@@ -2,6 +2,7 @@
  * The topics in which the cluster stores state for its clients. The active controller creates each one on first use.
  * Their placement, reassignment and elections work as for any other topic, but users cannot change them.
  */
+import { levelFor } from './versions.ts'
 
 export interface InternalTopic {
   readonly name: string
@@ -15,14 +16,11 @@ export interface InternalTopic {
   readonly config?: Readonly<Record<string, string>>
 }
 
-/** Below this feature level there are no internal topics. */
-export const internalTopicsLevel = 2
-
 export const groupsTopic: InternalTopic = {
   name: '__consumer_offsets',
   holds: 'groups',
   partitions: 16,
-  level: internalTopicsLevel
+  level: levelFor.internalTopics
 }
 /**
  * The job queue has one partition, because priorities apply across all jobs. A closed segment is kept only while it
@@ -32,7 +30,7 @@ export const jobsTopic: InternalTopic = {
   name: '__jobs',
   holds: 'jobs',
   partitions: 1,
-  level: 4,
+  level: levelFor.jobs,
   config: { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '0', 'ringmq.pending.max': '10000000' }
 }
 /** The internal topic for transaction state. Like group ids, transactional ids map to partitions by their hash. */
@@ -40,7 +38,7 @@ export const transactionsTopic: InternalTopic = {
   name: '__transactions',
   holds: 'transactions',
   partitions: 16,
-  level: 5
+  level: levelFor.transactions
 }
 export const internalTopics: readonly InternalTopic[] = [groupsTopic, jobsTopic, transactionsTopic]
 /** The replication factor of internal topics, once the cluster has that many brokers. */

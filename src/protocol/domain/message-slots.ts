@@ -12,8 +12,6 @@ import { murmur2 } from '../../base/encoding/murmur2.ts'
 
 export const slotCount = 4096
 export const allSlots = (): number[] => Array.from({ length: slotCount }, (_, slot) => slot)
-/** The first feature level that supports slot tables. */
-export const slotsLevel = 6
 const free = 0xffff
 /** The partition limit for ordered messages. Their routing table holds 16-bit indexes, and 0xffff means "none". */
 export const slotPartitionsMax = free

@@ -4,7 +4,7 @@
  * broker with a wrong setting does not stop the others. A broker with archived history marks only a store that has it.
  */
 import type { Store } from '../objects/store.ts'
-import { storePointerLevel } from '../../protocol/domain/versions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { type ArchiveExtent, markerFolder as folder, markerText } from '../../protocol/domain/archive.ts'
 import type { StorePointer } from './store-pointer.ts'
 import { ArchiveError } from './archive-io.ts'
@@ -61,7 +61,7 @@ export class Markers {
   async probe (sharers: Sharers): Promise<void> {
     await this.checkAgain(sharers)
     // A key or a mount may allow only reads, and a broker that has given way has no upload to show that.
-    if (!this.doubtsWrites || sharers.featureLevel < storePointerLevel) return
+    if (!this.doubtsWrites || sharers.featureLevel < levelFor.storePointer) return
     const name = `${folder}${sharers.self}-probe`
     await this.#mark(name)
     // A denied write passes for a success if the object is there already.
@@ -92,7 +92,7 @@ export class Markers {
           'start all brokers with an archive.store that names the same bucket or network folder'
       )
     }
-    if (sharers.featureLevel >= storePointerLevel) await this.#pointer?.write(this.#store.url)
+    if (sharers.featureLevel >= levelFor.storePointer) await this.#pointer?.write(this.#store.url)
   }
 
   /** Returns the brokers whose markers are missing, or none if the store has enough of them. */
@@ -105,7 +105,7 @@ export class Markers {
       if ((lacksKeeper || 2 * absent.length >= brokers.length) && !await this.#hasWitness()) return absent
       this.#hasPassed = true
     }
-    const elsewhere = featureLevel < storePointerLevel ? [] : await brokersElsewhere(this.#store, sharers)
+    const elsewhere = featureLevel < levelFor.storePointer ? [] : await brokersElsewhere(this.#store, sharers)
     return 2 * elsewhere.length > brokers.length ? elsewhere : []
   }
 

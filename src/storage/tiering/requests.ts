@@ -49,7 +49,7 @@ export interface Comparison {
   readonly doubted: readonly string[]
 }
 
-/** What decides a removal from `graceLevel` on. It has either `log` or `generation`. */
+/** What decides a removal from `levelFor.grace` on. It has either `log` or `generation`. */
 export interface RemovalFacts {
   /** The committed deletions. */
   readonly ends: Readonly<Partial<Record<DeletionReason, number>>>

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { clearingLimits } from '../../../src/actors/controller/active/archive-clearing.ts'
-import { graceLevel, tieredLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { override } from '../../support/override.ts'
 import { Cluster, type ClusterOptions } from './cluster-kit.ts'
 
@@ -13,7 +13,7 @@ const down = { failure: { problem: 'unavailable', message: 'the store is down' }
 
 function open (t: Test, options: ClusterOptions = {}) {
   override(t, clearingLimits, { retryMs, secondAfterMs, foldersMax: 4 })
-  const cluster = Cluster.ready({ change: () => ({ features: { min: 1, max: tieredLevel } }), ...options })
+  const cluster = Cluster.ready({ change: () => ({ features: { min: 1, max: levelFor.tiered } }), ...options })
   const ask = (kind: string, topic: object) => {
     const correlation = cluster.leader!.ask({ kind, topics: [topic], validateOnly: false, timeoutMs: 5000 })
     cluster.settle()
@@ -132,7 +132,7 @@ const graceMs = 4 * retryMs
 const withGrace = (t: Test) => {
   const retention = { retentionMs: -1, retentionBytes: -1, isSuspended: false, graceMs }
   const site = open(t, {
-    change: member => ({ features: { min: 1, max: graceLevel }, ...member === 3 && { retention } })
+    change: member => ({ features: { min: 1, max: levelFor.grace }, ...member === 3 && { retention } })
   })
   return { ...site, request: () => site.cluster.leader!.removals[0]?.request }
 }

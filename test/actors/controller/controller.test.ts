@@ -2,7 +2,7 @@
 import t from 'tap'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/ids.ts'
-import { healthLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { clientId, groupsId } from './broker-node.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 
@@ -294,7 +294,7 @@ t.test('a new active controller places nothing on its predecessor, which has sto
 })
 
 t.test('new partitions avoid a broker whose controller is silent while its links are up', async t => {
-  const cluster = Cluster.ready({ change: () => ({ features: { min: 1, max: healthLevel } }) })
+  const cluster = Cluster.ready({ change: () => ({ features: { min: 1, max: levelFor.health } }) })
   let count = 0
   const placed = (replicas: number): number[] => {
     const name = `topic-${count++}`

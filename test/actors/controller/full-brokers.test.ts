@@ -1,7 +1,7 @@
 /** The sequences of events in which brokers could disagree about which of them are short of memory. */
 import t from 'tap'
 import { fullnessReportMs, spareReplicas } from '../../../src/actors/controller/degraded/full-brokers.ts'
-import { fullnessLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { Fullness } from '../../../src/runtime/memory-budget.ts'
 import { Cluster, shown } from './cluster-kit.ts'
@@ -9,9 +9,9 @@ import { Cluster, shown } from './cluster-kit.ts'
 const beatMs = 1000
 
 /** Broker 3 is full. */
-function open (levelOfSecond = fullnessLevel) {
+function open (levelOfSecond = levelFor.fullness) {
   const cluster = Cluster.ready({
-    change: id => ({ features: { min: 1, max: id === 2 ? levelOfSecond : fullnessLevel } })
+    change: id => ({ features: { min: 1, max: id === 2 ? levelOfSecond : levelFor.fullness } })
   })
   const set = (fullness: Fullness): void => {
     cluster.node(3).memory.setFullness(fullness)
@@ -92,7 +92,7 @@ t.test('a full broker restarts, and has room until it has replayed its logs', as
 })
 
 t.test('nothing is reported beside an older broker', async t => {
-  const { cluster, seenBy } = open(fullnessLevel - 1)
+  const { cluster, seenBy } = open(levelFor.fullness - 1)
   cluster.advance(2 * beatMs)
   t.equal(seenBy(1), undefined)
 })

@@ -4,7 +4,7 @@ import { movesMax } from '../../../src/actors/controller/active/move-limiter.ts'
 import { outrunMs, stallMs } from '../../../src/actors/controller/degraded/move-stalls.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
-import { moveLimitsLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { type AnyMessage, Cluster } from './cluster-kit.ts'
 import { registration } from './records.ts'
@@ -60,7 +60,7 @@ function clusterWith (
   founders: number,
   topics: Record<string, number[]>,
   length = many,
-  max = moveLimitsLevel
+  max = levelFor.moveLimits
 ): Cluster {
   const cluster = Cluster.ready({ founders, change: () => ({ features: { min: 1, max } }) })
   for (const [name, replicas] of Object.entries(topics)) {
@@ -313,7 +313,7 @@ t.test('a throttle holds for a drain, through the end of a rebalance, until the 
 })
 
 t.test('below the feature level, nothing new is stored or reported', async t => {
-  const cluster = clusterWith(4, { orders: [1, 2, 3] }, many, moveLimitsLevel - 1)
+  const cluster = clusterWith(4, { orders: [1, 2, 3] }, many, levelFor.moveLimits - 1)
   reassign(cluster, movesOf('orders', [1, 2, 4]))
   rebalance(cluster, { bytesPerSecond: 5000 })
   cluster.carries = (_from, _to, body) => {
@@ -346,7 +346,7 @@ t.test('a broker that refuses writes gets new replicas last, and is not made lea
 })
 
 t.test('a second broker votes only together with a third, and a cluster can shrink to one again', async t => {
-  const change = { features: { min: 1, max: moveLimitsLevel } }
+  const change = { features: { min: 1, max: levelFor.moveLimits } }
   const cluster = clusterWith(1, {})
   const join = (id: number): void => {
     ask(cluster, { kind: 'join', body: registration(id, change) })

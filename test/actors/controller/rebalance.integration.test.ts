@@ -9,7 +9,7 @@ import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import { ReplicasNotice } from '../../../src/actors/controller/replicas-notice.ts'
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
-import { rebalanceLevel, twoBrokersLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { restoredMetadata } from '../../../src/backup/restore/restored-metadata.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { type AnyMessage, Cluster } from './cluster-kit.ts'
@@ -17,8 +17,8 @@ import { created, founders, member, node, registered } from './records.ts'
 
 t.setTimeout(600_000)
 
-const current = { features: { min: 1, max: rebalanceLevel } }
-const earlier = { features: { min: 1, max: rebalanceLevel - 1 } }
+const current = { features: { min: 1, max: levelFor.rebalance } }
+const earlier = { features: { min: 1, max: levelFor.rebalance - 1 } }
 
 const clusterIn = (racks: string, version = current): Cluster =>
   Cluster.ready({ founders: racks.length, change: id => ({ ...version, rack: racks[id - 1]! }) })
@@ -199,21 +199,21 @@ t.test('the default replicas follow from who founded the cluster, and from its b
       return state.clone().defaultReplicas
     })
   }
-  const raised = { kind: 'feature-finalized', level: rebalanceLevel } as const
+  const raised = { kind: 'feature-finalized', level: levelFor.rebalance } as const
   const three = [1, 2, 3].map(id => registered(id, current))
   const fenced = { kind: 'broker-fenced', nodeId: node(3) } as const
   const drained = { kind: 'broker-draining', nodeId: node(3), draining: true } as const
   t.same(defaults(3, ...three, raised, fenced, drained), [3, 3, 3, 3, 3, 2])
   t.same(defaults(1, raised, ...three, registered(4, current)), [1, 1, 2, 3, 3], 'a single broker that grows')
   for (const past of [
-    [{ ...raised, level: rebalanceLevel - 1 }],
+    [{ ...raised, level: levelFor.rebalance - 1 }],
     [created(1, [[1]])],
     [registered(1, current), registered(2, earlier)]
   ]) t.equal(defaults(1, ...past, ...three, raised).at(-1), 1)
 })
 
 t.test('two brokers use one replica, unless they have been three or an earlier version founded them', async t => {
-  const newest = { features: { min: 1, max: twoBrokersLevel } }
+  const newest = { features: { min: 1, max: levelFor.twoBrokers } }
   const outcome = (founderCount: number, ...records: MetadataRecord[]): [number, string[]] => {
     const [warnings, applied] = [[] as string[], new MetadataState(founders(founderCount))]
     for (const record of records) applied.apply(record)
@@ -224,7 +224,7 @@ t.test('two brokers use one replica, unless they have been three or an earlier v
     return [state.defaultReplicas, warnings.map(text => /has (one|two) replica/.exec(text)![1]!)]
   }
   const [first, second, third] = [registered(1, newest), registered(2, newest), registered(3, newest)]
-  const raised = { kind: 'feature-finalized', level: twoBrokersLevel } as const
+  const raised = { kind: 'feature-finalized', level: levelFor.twoBrokers } as const
   const drained = { kind: 'broker-draining', nodeId: node(3), draining: true } as const
   const removed = { kind: 'broker-struck-off', nodeId: node(3) } as const
   t.same(outcome(2, first, second, raised), [1, ['one']])

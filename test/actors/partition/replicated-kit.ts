@@ -17,7 +17,7 @@ import { TurnShare } from '../../../src/actors/partition/pending/turn-share.ts'
 import { singleBrokerClock } from '../../broker/clock/kit.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import { brokerConfig } from '../../../src/config/config.ts'
-import { featureRange, sealedTransfersLevel, visibleOffsetsLevel } from '../../../src/protocol/domain/versions.ts'
+import { featureRange, levelFor } from '../../../src/protocol/domain/versions.ts'
 import { compactionConfig, partitionConfig } from '../../../src/actors/partition/partition-config.ts'
 import type { RoundOutcome } from '../../../src/storage/log/compaction/round.ts'
 import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
@@ -147,7 +147,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
       {
         state: () => {
           const state = new PartitionState(options.dedup)
-          if (featureLevel < visibleOffsetsLevel) state.starts.agreement = undefined
+          if (featureLevel < levelFor.visibleOffsets) state.starts.agreement = undefined
           return state
         },
         actor: ({ replica, state, node, config, handover }) => {
@@ -271,7 +271,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           return partition
         }
       },
-      { seals: featureLevel >= sealedTransfersLevel && options.holdsJobs !== true, ...options }
+      { seals: featureLevel >= levelFor.sealedTransfers && options.holdsJobs !== true, ...options }
     )
   }
 

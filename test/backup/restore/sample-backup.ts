@@ -9,7 +9,7 @@ import { dataFolder } from '../../../src/backup/names.ts'
 import { putObject } from '../../../src/storage/objects/objects.ts'
 import type { Store } from '../../../src/storage/objects/store.ts'
 import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../../src/base/ids.ts'
-import { backupLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { groupPartition } from '../../../src/protocol/domain/group-partition.ts'
 import {
   groupsTopic,
@@ -75,7 +75,7 @@ export async function writeSample (store: Store, fields: Partial<Manifest> = {})
     origin: 'salvage',
     createdMs: at,
     version: '1.0.0',
-    featureLevel: backupLevel,
+    featureLevel: levelFor.backup,
     securityMode: 'off',
     metadata: { ...await put(new LogEntries(metadata()).snapshot()), end: 40 as Offset, lastTerm: term },
     partitions: [
@@ -113,7 +113,7 @@ function metadata (): Metadata {
     const assignments = Array.from({ length: partitions }, () => oldMembers)
     machine.apply({ kind: 'topic-created', name, id: idOf(name), partitions, replicas: 3, config, assignments })
   }
-  machine.apply({ kind: 'feature-finalized', level: backupLevel })
+  machine.apply({ kind: 'feature-finalized', level: levelFor.backup })
   create('orders', 3, {
     'segment.bytes': '1200',
     'index.interval.bytes': '64',

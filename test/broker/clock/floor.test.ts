@@ -1,7 +1,7 @@
 /** The sequences of events around a start with a date before the last run. */
 import t, { type Test } from 'tap'
 import { clockToleranceMs, deliveryWaitMs } from '../../../src/base/timing/dates.ts'
-import { clockLevel, sharedExpiryLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { dateGapsMax } from '../../../src/broker/clock/date-gaps.ts'
 import { deletionWaitMs } from './kit.ts'
 import { type Machine, Machines } from './machines.ts'
@@ -44,7 +44,7 @@ function foundedAhead (count: number): Machines {
 }
 
 for (const [date, aheadMs] of [['in 1970', undefined], ['with an old but plausible date', -3 * month]] as const) {
-  for (const [count, level] of [[1, sharedExpiryLevel], [3, sharedExpiryLevel], [3, clockLevel]] as const) {
+  for (const [count, level] of [[1, levelFor.sharedExpiry], [3, levelFor.sharedExpiry], [3, levelFor.clock]] as const) {
     t.test(`${count} of ${count} boot ${date} after a long power cut, at level ${level}`, async t => {
       const all = Machines.started(count, level)
       boot(all, all.list, month, aheadMs)
@@ -64,7 +64,7 @@ for (const [date, aheadMs] of [['in 1970', undefined], ['with an old but plausib
     })
   }
 
-  for (const [count, level] of [[1, sharedExpiryLevel], [2, sharedExpiryLevel], [2, clockLevel]] as const) {
+  for (const [count, level] of [[1, levelFor.sharedExpiry], [2, levelFor.sharedExpiry], [2, levelFor.clock]] as const) {
     t.test(`${count} of 3 boot ${date} at level ${level}: all follow the clock that has kept running`, async t => {
       const all = Machines.started(3, level)
       const [a, , c] = three(all)

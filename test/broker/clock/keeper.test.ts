@@ -1,7 +1,7 @@
 /** The sequences of events that could make a broker act on a wrong date. */
 import t, { type Test } from 'tap'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { clockLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { deletionWaitMs } from './kit.ts'
 import { type Machine, Machines } from './machines.ts'
 
@@ -270,7 +270,7 @@ t.test('the last broker that runs sleeps, just after the others have responded',
 })
 
 t.test('below the level, brokers send nothing, and have only the rule for jumps', async t => {
-  const all = Machines.started(3, clockLevel - 1)
+  const all = Machines.started(3, levelFor.clock - 1)
   const [, b] = three(all)
   b.aheadMs = month
   all.run(2 * minute)

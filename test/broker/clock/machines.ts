@@ -2,7 +2,7 @@
 import { ClockExchange, type ClockMessage } from '../../../src/actors/controller/clock-exchange.ts'
 import type { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import type { MemberId } from '../../../src/base/ids.ts'
-import { sharedExpiryLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import type { LastRun } from '../../../src/broker/clock/clock-file.ts'
 import { ClockKeeper } from '../../../src/broker/clock/clock-keeper.ts'
 import { earliestDateMs } from '../../../src/base/timing/dates.ts'
@@ -94,7 +94,7 @@ export class Machines {
   readonly state: MetadataState
   #inFlight: Array<{ atMs: number, from: Machine, to: Machine, message: ClockMessage }> = []
 
-  constructor (count: number, featureLevel = sharedExpiryLevel) {
+  constructor (count: number, featureLevel = levelFor.sharedExpiry) {
     this.list = Array.from({ length: count }, (_, index) => new Machine(this, index + 1))
     this.state = { featureLevel, brokers: { size: count }, topics: { size: 1 } } as MetadataState
   }

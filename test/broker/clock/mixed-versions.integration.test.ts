@@ -1,7 +1,7 @@
 /** The clock of version 0.5.0 beside today's, which also says by which date it deletes. */
 import { join } from 'node:path'
 import t from 'tap'
-import { sharedExpiryLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { openRelease, withoutRelease } from '../../compat/0.5.0/release.ts'
 import { type Machine, Machines } from './machines.ts'
 
@@ -28,7 +28,7 @@ t.test('a broker returns beside one of the release, and waits until the upgrade'
   released.stop()
   released.program = returning.program
   released.start()
-  Object.assign(all.state, { featureLevel: sharedExpiryLevel })
+  Object.assign(all.state, { featureLevel: levelFor.sharedExpiry })
   all.run(10_000)
   t.same(returning.errors, [0, 0, 0])
 })

@@ -1,6 +1,6 @@
 /** The sequences of events in which a broker must, or must not, take the date of its deletions from its peers. */
 import t from 'tap'
-import { sharedExpiryLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { deletionWaitMs } from './kit.ts'
 import { type Machine, Machines } from './machines.ts'
 
@@ -34,12 +34,12 @@ for (const [count, running] of [[3, 2], [3, 1], [2, 1], [5, 2]] as const) {
 }
 
 t.test('a broker returns below the level: it waits until the level rises', async t => {
-  const all = withAbsentBroker(3, sharedExpiryLevel - 1)
+  const all = withAbsentBroker(3, levelFor.sharedExpiry - 1)
   const [a] = three(all)
   a.start()
   all.run(exchangeMs)
   t.equal(expiryErrorMs(a), -day)
-  Object.assign(all.state, { featureLevel: sharedExpiryLevel })
+  Object.assign(all.state, { featureLevel: levelFor.sharedExpiry })
   all.run(exchangeMs)
   t.equal(expiryErrorMs(a), 0)
 })

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { securityLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { type BrokerSecurity, faultsOf, statusAsText } from '../../../src/cli/security/status-view.ts'
 
 const nowMs = Date.parse('2027-01-01')
@@ -7,7 +7,7 @@ const broker = {
   nodeId: 1,
   name: 'b1',
   mode: 'migrate',
-  featureLevel: securityLevel,
+  featureLevel: levelFor.security,
   appliedOffset: 7,
   certificates: [],
   problems: [],

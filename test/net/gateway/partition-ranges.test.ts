@@ -1,7 +1,7 @@
 /** Offsets of partitions that another broker leads. The test of group lag covers them in a cluster. */
 import t from 'tap'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
-import { securityLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import type { Gateway } from '../../../src/net/gateway/gateway.ts'
 import { partitionRanges } from '../../../src/net/gateway/partition-ranges.ts'
 import { undeliverable } from '../../../src/runtime/actor.ts'
@@ -24,8 +24,8 @@ t.test('the client port serves only below the feature level, and a silent leader
       callAsync: async () => undeliverable(asked++, 'expired')
     }) as unknown as Gateway
 
-  t.same([...(await partitionRanges(gatewayAt(securityLevel - 1), wanted)).values()], [{ start: 0, end: 2 }])
+  t.same([...(await partitionRanges(gatewayAt(levelFor.security - 1), wanted)).values()], [{ start: 0, end: 2 }])
   t.equal(asked, 0)
-  t.equal((await partitionRanges(gatewayAt(securityLevel), wanted)).size, 0)
+  t.equal((await partitionRanges(gatewayAt(levelFor.security), wanted)).size, 0)
   t.equal(asked, 500, 'both offsets of the first 250 partitions')
 })

@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import type { MemberId } from '../../../src/base/ids.ts'
-import { healthLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
 import { lingerTuning } from '../../../src/replication/replica/pacing/broker-speed.ts'
 import { ThreadLinks } from '../../../src/replication/replica/pacing/thread-links.ts'
@@ -32,7 +32,7 @@ interface Options extends ClusterOptions {
 
 /** Starts a stream in a group that member 1 leads. */
 async function streaming (options: Options = {}) {
-  const { initial = [1, 2, 3], bytes = 100, everyMs = 20, distancesMs = {}, level = healthLevel } = options
+  const { initial = [1, 2, 3], bytes = 100, everyMs = 20, distancesMs = {}, level = levelFor.health } = options
   const clock = { monotonicMs: () => cluster.scheduler.now, wallMs: () => 0 }
   const cluster: ValuesCluster = new ValuesCluster({
     limits: { messageBytesMax: 1 << 20, inflightBytesMax: 8 << 20 },
@@ -103,7 +103,7 @@ for (
     ['a distant third broker gets few messages', { distancesMs: { 3: 40 } }, [false, true]],
     ['a distant follower is not the quick one, although it is next', { distancesMs: { 2: 3 } }, [true, false]],
     ['an unfit follower is not relied on', { isUnfit: member => member === quick }, [false, false]],
-    ['followers that need all heartbeats get few appends', { level: healthLevel - 1 }, [false, true]]
+    ['followers that need all heartbeats get few appends', { level: levelFor.health - 1 }, [false, true]]
   ] satisfies Array<[string, Options, boolean[]]>
 ) {
   t.test(name, async t => {

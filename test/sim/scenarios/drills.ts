@@ -1,5 +1,5 @@
 /** Scenarios that press hard on one part of the broker, so that most of their seeds find the planted bugs there. */
-import { visibleOffsetsLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { alone, delays, groups, jobs, producers, quiet, transactions } from './clients.ts'
 import { type Scenario, type Step, times } from './scenario.ts'
 
@@ -104,7 +104,7 @@ export const drills = {
   },
   fillers: {
     story: 'a consumer follows delayed messages at a level whose end offsets include hidden batches',
-    shape: { ...quiet, ...alone, level: visibleOffsetsLevel - 1, delays: { ...delays, pauseMs: 400 } },
+    shape: { ...quiet, ...alone, level: levelFor.visibleOffsets - 1, delays: { ...delays, pauseMs: 400 } },
     script: [{ waitMs: 3000 }]
   },
   'slow-replay': {

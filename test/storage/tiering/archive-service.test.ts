@@ -15,7 +15,7 @@ import type { Store } from '../../../src/storage/objects/store.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import { createMetrics, ThreadCounters, metrics } from '../../../src/runtime/metrics/metrics.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { storePointerLevel } from '../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { replaceWhole } from '../../../src/storage/disk/checked-file.ts'
 import { MemoryDisk } from '../../../src/storage/disk/memory-disk.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
@@ -62,7 +62,13 @@ function open (
     ...options
   })
   const brokers = members.map((member, index) => ({ member, name: `b${member}`, storeTag: tags[index] }))
-  const sharers = { self, mayHaveHistory, brokers, keepers, featureLevel: options.featureLevel ?? storePointerLevel }
+  const sharers = {
+    self,
+    mayHaveHistory,
+    brokers,
+    keepers,
+    featureLevel: options.featureLevel ?? levelFor.storePointer
+  }
   /** Returns `ok` or the failure, without letting time pass. */
   const start = async (job: keyof typeof requests, request: unknown = requests[job]): Promise<string> => {
     const { failure } = await service.run({ job, request, sharers } as ArchiveCall)
@@ -216,7 +222,7 @@ t.test('the store is copied with its markers, and one broker names another copy 
 t.test('each broker mounts the same store at another path, before and after the upgrade is finished', async t => {
   const [store, options] = [new MemoryStore(), { members, tags: [7, 8, 9] }]
   for (const self of members) {
-    await open(store, { ...options, self, featureLevel: storePointerLevel - 1 }).run('announce')
+    await open(store, { ...options, self, featureLevel: levelFor.storePointer - 1 }).run('announce')
   }
   t.same([...store.objects.keys()], members.map(member => `c/brokers/${member}`))
   for (const self of members) await open(store, { ...options, self }).run('announce')

@@ -4,7 +4,7 @@
  * decision is committed. When it loses leadership, the whole object is discarded: each uncommitted decision is either
  * committed by the next leader or lost, and none of them was acknowledged.
  */
-import { moveLimitsLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { Trouble, WaitingMoves } from '../../../protocol/domain/placement/move-waits.ts'
 import type { UnfitCause } from '../../../protocol/domain/unfitness.ts'
 import { controllerRefusals } from '../../../protocol/domain/controller-refusals.ts'
@@ -165,7 +165,7 @@ export class Active {
     this.#now = now
     if (request.kind === 'describe-quorum') {
       const { sessions, state } = this
-      const reasons = state.featureLevel >= moveLimitsLevel &&
+      const reasons = state.featureLevel >= levelFor.moveLimits &&
         { waitingMoves: this.#waitingMoves ??= waitingMoves(this.#limiterContext()) }
       const isFull = (member: MemberId): boolean => this.#troubleOf(member) === 'full'
       return respond({ ...describeQuorum({ ...this.#dependencies, sessions, state, isFull, now }), ...reasons }, out)

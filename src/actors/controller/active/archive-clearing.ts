@@ -6,7 +6,7 @@
 import { GraceTimer } from '../../common/grace-timer.ts'
 import type { ArchiveResults, RemovalFacts } from '../../../storage/tiering/requests.ts'
 import type { TopicId } from '../../../base/ids.ts'
-import { graceLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { Grace } from '../../../protocol/domain/archive.ts'
 import type { Decided } from '../../../replication/replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -91,7 +91,7 @@ export class ArchiveClearing {
   #next (out: Outbox): void {
     const { archive, committed, term } = this.#dependencies
     if (this.#folder !== undefined || committed.endedArchives.size === 0) return
-    const [grace, hasManifests] = [archive!.grace(committed), committed.featureLevel >= graceLevel]
+    const [grace, hasManifests] = [archive!.grace(committed), committed.featureLevel >= levelFor.grace]
     // A grace cannot be counted without manifests.
     if (!hasManifests && grace.setMs > 0) return
     this.#rules = JSON.stringify(grace)

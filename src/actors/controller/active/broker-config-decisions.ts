@@ -5,7 +5,7 @@ import { allBrokers, isRate, rateRange } from '../../../config/replication-rates
 import { readValue } from '../../../config/setting-value.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { NodeId } from '../../../base/ids.ts'
-import { brokerConfigLevel, topicDefaultsLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { BrokerConfigRequest, ConfigChange, NamedResult } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
@@ -40,8 +40,8 @@ export function decideBrokerConfigs (
 }
 
 function brokerProblem (broker: string, { featureLevel, brokers }: MetadataState): Problem | undefined {
-  if (featureLevel < brokerConfigLevel) {
-    return problem(ErrorCode.INVALID_CONFIG, `replication throttles need feature level ${brokerConfigLevel}`)
+  if (featureLevel < levelFor.brokerConfig) {
+    return problem(ErrorCode.INVALID_CONFIG, `replication throttles need feature level ${levelFor.brokerConfig}`)
   }
   return broker === allBrokers || brokers.has(Number(broker) as NodeId)
     ? undefined
@@ -84,7 +84,7 @@ function readDefault (
   before: string | undefined,
   featureLevel: number
 ): string | Problem {
-  const tooEarly = levelProblem(change.name, topicDefaultsLevel, featureLevel)
+  const tooEarly = levelProblem(change.name, levelFor.topicDefaults, featureLevel)
   if (tooEarly !== undefined) return problem(ErrorCode.INVALID_CONFIG, tooEarly)
   const wanted = wantedValue({ ...change, name }, before)
   if (wanted.problem !== undefined) return problem(ErrorCode.INVALID_CONFIG, wanted.problem)

@@ -2,7 +2,7 @@
 import { notesOf, storeNotesMax } from '../../../protocol/domain/backup-note.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { NodeId } from '../../../base/ids.ts'
-import { moveLimitsLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { isClosed, isInternal } from '../../../protocol/domain/internal-topics.ts'
 import { electionsOf } from './leader-choice.ts'
 import type { AdmitBroker, AlterReassignments, DrainBroker, FinalizeFeature, PartitionResult } from '../messages.ts'
@@ -191,7 +191,7 @@ export function decideReassignments (
     const isCopy = record !== undefined && record.adding.length > 0
     const move = { id, partition, assignment, target: members }
     const isHarmful = record !== undefined && limiter.reliesOnFullDisk(move)
-    const limitsMoves = (isCopy || isHarmful) && state.featureLevel >= moveLimitsLevel
+    const limitsMoves = (isCopy || isHarmful) && state.featureLevel >= levelFor.moveLimits
     // A drain corrects only running moves.
     const namesDrained = replicas.some(node => state.brokers.get(node)!.draining)
     const waits = limitsMoves &&

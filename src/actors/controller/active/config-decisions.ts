@@ -4,7 +4,7 @@ import { pendingProblem } from '../../../protocol/domain/pending-level.ts'
 import { listElements, type ReadValue } from '../../../config/setting-value.ts'
 import { hasCleanupPolicy, readTopicSetting, topicSetting } from '../../../config/topic-config.ts'
 import { generationKey, generationOf, isTiered, tieringSetting } from '../../../config/tiering.ts'
-import { compactionLevel, dedupLevel, keyPartitionsLevel, tieredLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { ConfigChange, ConfigRequest } from '../messages.ts'
 import { type WithDefaults, withInherited } from '../../../config/cluster-defaults.ts'
 import { localRetentionProblem, switchProblem, type TieringContext } from './tiering-decisions.ts'
@@ -61,9 +61,9 @@ function effectiveProblem (config: Config, context: ConfigContext): string | und
     (hasCleanupPolicy(config, 'compact') ? compactionProblem(config, featureLevel) : undefined) ??
     (config['ringmq.delay'] === 'true' ? pendingProblem(featureLevel) : undefined) ??
     (keyPartitionsSetting in config
-      ? levelProblem(keyPartitionsSetting, keyPartitionsLevel, featureLevel)
+      ? levelProblem(keyPartitionsSetting, levelFor.keyPartitions, featureLevel)
       : undefined) ??
-    (isDeduplicated(config) ? levelProblem('ringmq.dedup', dedupLevel, featureLevel) : undefined)
+    (isDeduplicated(config) ? levelProblem('ringmq.dedup', levelFor.dedup, featureLevel) : undefined)
 }
 
 const isDeduplicated = (config: Config): boolean => (config['ringmq.dedup'] ?? 'off') !== 'off'
@@ -74,12 +74,12 @@ export function levelProblem (setting: string, neededLevel: number, featureLevel
     'after all brokers are upgraded, run: ringmq cluster upgrade'
 }
 
-/** Topic settings that need feature level {@link compactionLevel}. Older brokers ignore them or fail on them. */
+/** Topic settings that need feature level {@link levelFor.compaction}. Older brokers ignore them or fail on them. */
 const newValues = [['message.timestamp.type', 'LogAppendTime'], ['compression.type', 'uncompressed']] as const
 
 function newValueProblem (config: Config, featureLevel: number): string | undefined {
   const found = newValues.find(([name, value]) => config[name] === value)
-  return found === undefined ? undefined : levelProblem(found.join('='), compactionLevel, featureLevel)
+  return found === undefined ? undefined : levelProblem(found.join('='), levelFor.compaction, featureLevel)
 }
 
 function compactionProblem (config: Config, featureLevel: number): string | undefined {
@@ -91,14 +91,14 @@ function compactionProblem (config: Config, featureLevel: number): string | unde
     return 'ringmq.dedup and cleanup.policy=compact exclude each other: ' +
       'deduplication would drop a write that returns a key to an earlier value; set ringmq.dedup=off'
   }
-  return levelProblem('cleanup.policy=compact', compactionLevel, featureLevel)
+  return levelProblem('cleanup.policy=compact', levelFor.compaction, featureLevel)
 }
 
 function tieringProblem (config: Config, context: ConfigContext): string | undefined {
   if (hasCleanupPolicy(config, 'compact')) {
     return `${tieringSetting} and cleanup.policy=compact exclude each other: archived segments cannot be compacted`
   }
-  return levelProblem(tieringSetting, tieredLevel, context.featureLevel) ?? localRetentionProblem(config, context)
+  return levelProblem(tieringSetting, levelFor.tiered, context.featureLevel) ?? localRetentionProblem(config, context)
 }
 
 function lagProblem ({ 'min.compaction.lag.ms': min, 'max.compaction.lag.ms': max }: Config): string | undefined {
@@ -109,13 +109,13 @@ function lagProblem ({ 'min.compaction.lag.ms': min, 'max.compaction.lag.ms': ma
 
 /**
  * Returns an error text if `min.insync.replicas` exceeds the number of replicas and the cluster is below
- * {@link compactionLevel}. Brokers below that level would wait for more replicas than exist, and reject every write.
+ * {@link levelFor.compaction}. Older brokers would wait for more replicas than exist, and reject every write.
  */
 export function insyncProblem (config: Config, { replicas, featureLevel }: ConfigContext): string | undefined {
   const insync = Number(config['min.insync.replicas'] ?? 1)
   if (insync <= replicas) return undefined
   const setting = `min.insync.replicas=${insync} with ${replicas} ${replicas === 1 ? 'replica' : 'replicas'}`
-  return levelProblem(setting, compactionLevel, featureLevel)
+  return levelProblem(setting, levelFor.compaction, featureLevel)
 }
 
 /** Applies the changes. Unchanged values are not validated, because a more lenient version may have stored them. */

@@ -8,7 +8,6 @@ import {
   internalReplicas,
   internalTopic,
   internalTopics,
-  internalTopicsLevel,
   isClosed,
   isInternal
 } from '../../../protocol/domain/internal-topics.ts'
@@ -21,6 +20,7 @@ import { type Chosen, completions, type MoverContext } from './mover.ts'
 import type { MetadataRecord, PartitionReassigned, TopicCreated } from '../metadata/record.ts'
 import { targetOf, type MetadataState, type TopicState } from '../metadata/state.ts'
 import type { Decision } from './topic-decisions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 
 /**
  * Creates an internal topic. Repeated or concurrent requests create it only once. If a user's topic took the name
@@ -104,7 +104,9 @@ function freeName (wanted: string, state: MetadataState): string {
  */
 export function groupsToCome (level: number, { state, random }: TopicContext): MetadataRecord[] {
   // A cluster without topics has no committed offsets to migrate.
-  if (state.featureLevel >= internalTopicsLevel || level < internalTopicsLevel || state.topics.size === 0) return []
+  if (state.featureLevel >= levelFor.internalTopics || level < levelFor.internalTopics || state.topics.size === 0) {
+    return []
+  }
   const [holder] = [...state.brokers.values()].filter(({ fenced }) => !fenced).sort((a, b) => a.nodeId - b.nodeId)
   if (holder === undefined) return []
   const { name, partitions } = groupsTopic

@@ -4,7 +4,7 @@
  * request and a new active controller both find nothing to do twice. These functions change no state.
  */
 import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
-import { moveLimitsLevel, rebalanceLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { isClosed, isInternal } from '../../../protocol/domain/internal-topics.ts'
 import { nodesOf } from '../image.ts'
@@ -27,8 +27,8 @@ export function decideRebalance (
   state: MetadataState,
   capacities?: Capacities
 ): Verdict {
-  if (state.featureLevel < rebalanceLevel) {
-    const message = `a rebalance needs feature level ${rebalanceLevel}: upgrade all brokers`
+  if (state.featureLevel < levelFor.rebalance) {
+    const message = `a rebalance needs feature level ${levelFor.rebalance}: upgrade all brokers`
     return denied(ErrorCode.UNSUPPORTED_VERSION, message)
   }
   if (cancels) return { ...allowed(), records: cancellation(state) }
@@ -46,7 +46,7 @@ export function decideRebalance (
   const shortage = added.length === 0 ? undefined : capacities && shortageOf(added, state, capacities)
   if (shortage !== undefined) return denied(ErrorCode.INVALID_REPLICA_ASSIGNMENT, shortage)
   const records: MetadataRecord[] = limitsVoters && !state.limitsVoters ? [{ kind: 'voters-limited' }] : []
-  const outlastsPlan = state.featureLevel >= moveLimitsLevel
+  const outlastsPlan = state.featureLevel >= levelFor.moveLimits
   if (
     added.length > 0 || (bytesPerSecond >= 0 && (outlastsPlan ? hasWorkToThrottle(state) : state.movePlan.size > 0))
   ) {

@@ -1,7 +1,7 @@
 /** Decides on changes to users, ACLs and quotas. The network actor has already validated the form of each change. */
 import type { Acl, AclFilter } from '../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
-import { securityLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { aclsMatching, isOneAcl } from '../../../security/acl-filter.ts'
 import type { SecurityEdit } from '../../../security/edit.ts'
 import { entityKey } from '../../../security/quota.ts'
@@ -43,10 +43,11 @@ export function decideSecurity (
     records: [],
     results: []
   })
-  if (featureLevel < securityLevel) {
+  if (featureLevel < levelFor.security) {
     return rejected(
       ErrorCode.UNSUPPORTED_VERSION,
-      `users, ACLs and quotas need feature level ${securityLevel}; upgrade all brokers, then run ringmq cluster upgrade`
+      `users, ACLs and quotas need feature level ${levelFor.security}; ` +
+        'upgrade all brokers, then run ringmq cluster upgrade'
     )
   }
   const scans = edits.filter(edit => edit.kind === 'delete-acls' && !isOneAcl(edit.filter)).length

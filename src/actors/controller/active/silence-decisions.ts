@@ -2,7 +2,7 @@
 import { ruleNames, type Silence, silenceLimits } from '../../../protocol/domain/alert.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { suggestion } from '../../../base/text/nearest.ts'
-import { consoleLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { Verdict } from './cluster-decisions.ts'
 
@@ -13,8 +13,8 @@ const denied = (errorCode: number, errorMessage: string): Verdict => ({ records:
  * controller has no wall clock, so it takes the requested start time as the current time.
  */
 export function decideSilence (silence: Silence, { featureLevel, silences }: MetadataState): Verdict {
-  if (featureLevel < consoleLevel) {
-    const cause = `silences need feature level ${consoleLevel}, and the cluster is at ${featureLevel}`
+  if (featureLevel < levelFor.console) {
+    const cause = `silences need feature level ${levelFor.console}, and the cluster is at ${featureLevel}`
     return denied(ErrorCode.UNSUPPORTED_VERSION, `${cause}; upgrade all brokers`)
   }
   const { id, startsAtMs: nowMs, endsAtMs } = silence

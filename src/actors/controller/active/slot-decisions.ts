@@ -11,10 +11,9 @@ import {
   slotCount,
   slotCounts,
   slotPartition,
-  slotPartitionsMax,
-  slotsLevel
+  slotPartitionsMax
 } from '../../../protocol/domain/message-slots.ts'
-import { schedulesLevel, schedulesLevelProblem } from '../../../protocol/domain/versions.ts'
+import { featureProblem, levelFor } from '../../../protocol/domain/versions.ts'
 import type { AssignSlots, ReleaseSlots, SlotsAssigned, SlotsReleased } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
@@ -41,12 +40,8 @@ export function decideSlots (
   { topicId, slots, namesGeneration = false }: Pick<AssignSlots, 'topicId' | 'slots' | 'namesGeneration'>,
   { featureLevel, topics }: MetadataState
 ): SlotsDecided {
-  if (featureLevel < slotsLevel) {
-    return rejection(
-      ErrorCode.UNSUPPORTED_VERSION,
-      `ordered messages need feature level ${slotsLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
-    )
-  }
+  const tooEarly = featureProblem('ordered messages need', 'slots', featureLevel)
+  if (tooEarly !== undefined) return rejection(ErrorCode.UNSUPPORTED_VERSION, tooEarly)
   const topic = topics.get(topicId)
   if (topic === undefined || isInternal(topic)) return rejection(ErrorCode.UNKNOWN_TOPIC_ID, 'there is no such topic')
   if (slots.some(slot => !Number.isInteger(slot) || slot < 0 || slot >= slotCount)) {
@@ -64,7 +59,7 @@ export function decideSlots (
   }
   const records: MetadataRecord[] = []
   const { generation = 0, finished = 0 } = topic.slotRelease ?? {}
-  const isFirst = topic.slots === undefined && chosen.size > 0 && featureLevel >= schedulesLevel
+  const isFirst = topic.slots === undefined && chosen.size > 0 && featureLevel >= levelFor.schedules
   if (namesGeneration ? isFirst : topic.slotRelease?.isPinned === false) {
     records.push({ kind: 'slot-release-changed', id: topicId, generation, finished, isPinned: !namesGeneration })
   }
@@ -83,7 +78,7 @@ export function decideSlotRelease (
   const refusal = (errorCode: number, errorMessage: string): ReleaseDecided => (
     { records: [], errorCode, errorMessage, generation: 0, partitions: 0, slots: 0 }
   )
-  const levelProblem = schedulesLevelProblem('releases of slots', featureLevel)
+  const levelProblem = featureProblem('releases of slots need', 'schedules', featureLevel)
   if (levelProblem !== undefined) return refusal(ErrorCode.UNSUPPORTED_VERSION, levelProblem)
   const topic = topics.get(id)
   if (topic === undefined) return refusal(ErrorCode.UNKNOWN_TOPIC_ID, 'there is no such topic')

@@ -7,7 +7,7 @@
  */
 import type { Effect, Message } from '../../../base/effect.ts'
 import type { MemberId } from '../../../base/ids.ts'
-import { fullnessLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { memoryShortageText } from '../../../protocol/domain/memory-shortage.ts'
 import type { Fullness, MemoryBudget } from '../../../runtime/memory-budget.ts'
 import type { ClusterImage } from '../messages.ts'
@@ -97,7 +97,7 @@ export class FullBrokers {
     const fullness = this.fullnessOf(self)
     if (fullness === 'room') this.#forget(self)
     else this.#shortAt = this.#now
-    if (this.#now - this.#shortAt > fullnessReportMs || state.featureLevel < fullnessLevel) return
+    if (this.#now - this.#shortAt > fullnessReportMs || state.featureLevel < levelFor.fullness) return
     for (const member of others()) send(member, { kind: 'fullness-report', fullness })
   }
 

@@ -7,7 +7,7 @@
  * copy covers. A restart returns to the stored metadata, which is not trusted until it has caught up.
  */
 import type { MemberId } from '../../../base/ids.ts'
-import { fullDisksLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { ControllerOptions } from '../options.ts'
 import type { MetadataCopy, MetadataWanted } from '../peer-messages.ts'
 
@@ -27,7 +27,7 @@ export class MetadataCopies {
   tick (): void {
     const { replica: { cannotStore, leader }, entries: { machine, appliedEnd }, member } = this.#sources
     if (!cannotStore || leader === 0 || leader === member) return
-    if (machine.state.featureLevel >= fullDisksLevel) this.#send(leader, { kind: 'metadata-wanted', appliedEnd })
+    if (machine.state.featureLevel >= levelFor.fullDisks) this.#send(leader, { kind: 'metadata-wanted', appliedEnd })
   }
 
   receive (from: MemberId, message: MetadataWanted | MetadataCopy): void {

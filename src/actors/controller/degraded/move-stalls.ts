@@ -3,7 +3,7 @@
  * to one broker take turns on a slow or throttled link, so one has stalled only if none of them gets on for a while.
  */
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
-import { moveLimitsLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { LeaderElected } from '../../../replication/replica/placement-messages.ts'
 import { type MetadataState, targetOf } from '../metadata/state.ts'
 
@@ -41,7 +41,7 @@ export class MoveStalls {
 
   /** Returns the moving partitions that this broker leads, whose leaders must now report. It forgets all others. */
   watch (leads: (id: TopicId, partition: number) => boolean): Array<readonly [TopicId, PartitionIndex]> {
-    const moving = this.#state.featureLevel < moveLimitsLevel ? [] : this.#state.moving()
+    const moving = this.#state.featureLevel < levelFor.moveLimits ? [] : this.#state.moving()
     const led = Array.from(moving, ({ topic, partition }) => [topic.id, partition] as const).filter(one =>
       leads(...one)
     )
@@ -57,7 +57,7 @@ export class MoveStalls {
     now: number
   ): MemberId | undefined {
     const assignment = this.#state.topics.get(topicId)?.partitions[partition]
-    if (behind === undefined || !assignment?.origin || this.#state.featureLevel < moveLimitsLevel) return undefined
+    if (behind === undefined || !assignment?.origin || this.#state.featureLevel < levelFor.moveLimits) return undefined
     const late = targetOf(assignment).flatMap(member => behind.find(one => one.member === member) ?? [])
     const { adding, generation } = assignment
     const member = late.find(({ member }) => adding.includes(member))?.member ?? late[0]?.member ?? adding[0] ?? leader!

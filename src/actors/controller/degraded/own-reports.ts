@@ -4,7 +4,7 @@
  */
 import type { Message } from '../../../base/effect.ts'
 import type { ActorId, PartitionIndex, Term, TopicId } from '../../../base/ids.ts'
-import { fullDisksLevel, healthLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import {
   announceLeader,
   type LeaderElected,
@@ -53,7 +53,8 @@ export class OwnReports {
     const thread = threads?.threadOf(actor)
     const stalledOn = this.#stalls.check(message, now)
     const leadership = { topicId, partition, term, leader, inSync, voters, joint, generation, saidAt: now, thread }
-    const deletion = deletedEnd !== undefined && entries.machine.state.featureLevel >= fullDisksLevel && { deletedEnd }
+    const deletion = deletedEnd !== undefined && entries.machine.state.featureLevel >= levelFor.fullDisks &&
+      { deletedEnd }
     const report = { ...leadership, ...stalledOn !== undefined && { stalledOn }, ...deletion }
     if (learn(report)) gossip.add(report, out)
   }
@@ -81,6 +82,6 @@ export class OwnReports {
     const leadership = leaders.get(topicId, partition)
     if (leadership?.term !== term) return
     const report: LeaderReport = { ...leadership, topicId, partition, saidAt: now, isWithdrawn: true }
-    if (learn(report) && entries.machine.state.featureLevel >= healthLevel) gossip.add(report, out)
+    if (learn(report) && entries.machine.state.featureLevel >= levelFor.health) gossip.add(report, out)
   }
 }

@@ -6,7 +6,7 @@
  * No id is given twice. A block is committed before it is sent, and only the request that asked for it accepts it. A
  * lost reply or a restart wastes the block.
  */
-import { healthLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { MetadataState } from '../metadata/state.ts'
@@ -52,7 +52,7 @@ export class SpareProducerIds {
   refill (now: number): void {
     const { featureLevel, producerIdEndAtDeletion } = this.#state
     const isStocked = this.#end - this.#next > spareCount / 2 && this.#next >= producerIdEndAtDeletion
-    if (isStocked || now < this.#refillAt || featureLevel < healthLevel) return
+    if (isStocked || now < this.#refillAt || featureLevel < levelFor.health) return
     this.#refillAt = Infinity
     this.#ask({ kind: 'allocate-producer-id', count: spareCount }, reply => {
       this.#refillAt = now + waitMs

@@ -40,13 +40,13 @@ export interface BrokerRegistration {
   readonly raftPort: number
   readonly rack: string | null
   readonly features: FeatureRange
-  /** Any Kafka listeners besides `default`. They are stored only if the feature level is at least `securityLevel`. */
+  /** Any Kafka listeners besides `default`. They are stored from `levelFor.security` on. */
   readonly listeners?: readonly AdvertisedListener[] | undefined
-  /** Its `offsets.retention_minutes`, unless that is the default. It is stored from `offsetsRetentionLevel` on. */
+  /** Its `offsets.retention_minutes`, unless that is the default. It is stored from `levelFor.offsetsRetention` on. */
   readonly offsetsRetentionMs?: number | undefined
-  /** It is stored from `agreedRetentionLevel` on. A broker that others cannot join omits it. */
+  /** It is stored from `levelFor.agreedRetention` on. A broker that others cannot join omits it. */
   readonly retention?: BrokerRetention | undefined
-  /** A checksum of its `archive.store`, which itself may hold a secret. It is stored from `storePointerLevel` on. */
+  /** A checksum of its `archive.store`, which may hold a secret. It is stored from `levelFor.storePointer` on. */
   readonly storeTag?: number | undefined
 }
 

@@ -14,12 +14,7 @@ import type { Silence } from '../../../protocol/domain/alert.ts'
 import type { BackupNote, StoreNote } from '../../../protocol/domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { type SlotRelease, type SlotTable, withSlots } from '../../../protocol/domain/message-slots.ts'
-import {
-  admissionLevel,
-  firstFeatureLevel,
-  rebalanceLevel,
-  twoBrokersLevel
-} from '../../../protocol/domain/versions.ts'
+import { firstFeatureLevel, levelFor } from '../../../protocol/domain/versions.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import { type PackedSecurity, SecurityTables } from '../../../security/tables.ts'
 import type { BrokerRegistration } from '../messages.ts'
@@ -83,7 +78,7 @@ export interface MemberState {
   readonly directoryId: string
   /** False for an initial voter of the metadata Raft group that has no registration in the log yet. */
   readonly registered: boolean
-  /** Whether the broker was removed, which bans this data folder. Needs feature level {@link admissionLevel}. */
+  /** Whether the broker was removed, which bans this data folder. Needs feature level {@link levelFor.admission}. */
   readonly isRemoved?: boolean
 }
 
@@ -162,11 +157,11 @@ export class MetadataState {
   movePlan = new MovePlan()
   /** What each member will hold once all reassignments are complete. */
   loads = new Loads()
-  /** Whether no broker below {@link rebalanceLevel} has ever been in this cluster. Otherwise its defaults stay. */
+  /** Whether no broker below {@link levelFor.rebalance} has ever been in this cluster. Otherwise its defaults stay. */
   replicatesByDefault = false
   /**
-   * Whether the cluster has never had a broker below {@link twoBrokersLevel}, nor three brokers at once. One that has
-   * had three keeps two replicas, so that a drain does not leave new topics without a copy.
+   * Whether the cluster has never had a broker below {@link levelFor.twoBrokers}, nor three brokers at once. One that
+   * has had three keeps two replicas, so that a drain does not leave new topics without a copy.
    */
   avoidsTwoReplicas = false
   #wereVotersLimited = false
@@ -328,7 +323,7 @@ export class MetadataState {
 
   /** Whether the metadata group gives up the voters beyond `controller_voters`. */
   get limitsVoters (): boolean {
-    return this.#wereVotersLimited || (this.replicatesByDefault && this.featureLevel >= rebalanceLevel)
+    return this.#wereVotersLimited || (this.replicatesByDefault && this.featureLevel >= levelFor.rebalance)
   }
 
   /** Yields the partitions that are being reassigned. */
@@ -592,7 +587,7 @@ export class MetadataState {
 
   #markRemoved (nodeId: NodeId, isRemoved: boolean): void {
     // All brokers must compute the same state, so set `isRemoved` only at a feature level where all support it.
-    if (this.featureLevel < admissionLevel) return
+    if (this.featureLevel < levelFor.admission) return
     for (const [member, known] of this.members) {
       if (known.nodeId === nodeId) this.members.set(member, { ...known, isRemoved })
     }
@@ -601,8 +596,8 @@ export class MetadataState {
   /** The log's first record shows which version founded the cluster: a registration, or a single broker's level. */
   #noteVersion (level: number): void {
     const isFirst = this.featureLevel === firstFeatureLevel && this.brokers.size + this.topics.size === 0
-    this.replicatesByDefault = level >= rebalanceLevel && (isFirst || this.replicatesByDefault)
-    this.avoidsTwoReplicas = level >= twoBrokersLevel && (isFirst || this.avoidsTwoReplicas)
+    this.replicatesByDefault = level >= levelFor.rebalance && (isFirst || this.replicatesByDefault)
+    this.avoidsTwoReplicas = level >= levelFor.twoBrokers && (isFirst || this.avoidsTwoReplicas)
   }
 
   #raiseLevel (level: number): Change {

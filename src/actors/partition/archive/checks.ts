@@ -5,7 +5,7 @@
 import type { ArchiveFailure, ArchiveRequests, CheckDepth, RunArchiveJob } from '../../../storage/tiering/requests.ts'
 import { backOffMs } from '../../../base/back-off.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { archiveRepairLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import {
   type ArchiveCheck,
   type ArchiveLoss,
@@ -211,7 +211,7 @@ export class Checks extends JobSlot<'check'> {
       .map(({ base, size }, at, all) => ({ base, size, end: all[at + 1]?.base ?? end as Offset }))
     const start = Math.max(state.starts.committed, offsets.unloggedEnd)
     const range = { start, end: Infinity, localStart: log.visibleStart }
-    const mayRepair = readable || offsets.featureLevel >= archiveRepairLevel
+    const mayRepair = readable || offsets.featureLevel >= levelFor.archiveRepair
     const sources = { mayRepair, allExtents: this.#extents, directory: log.directory, segments }
     this.#hasTried = true
     this.start(

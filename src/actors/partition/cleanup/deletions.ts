@@ -10,7 +10,7 @@ import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { Message } from '../../../base/effect.ts'
-import { graceLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { UnloggedDeletions } from '../../../storage/log/recovery/unlogged-deletions.ts'
 import { logStartBatch, type StartReason } from '../../../protocol/record/control-record.ts'
 import { type RemovalReason, removalReasons } from '../archive/start-reasons.ts'
@@ -70,7 +70,7 @@ export class Deletions {
   }
 
   get namesReasons (): boolean {
-    return this.#offsets.featureLevel >= graceLevel || this.#state.reasons !== undefined
+    return this.#offsets.featureLevel >= levelFor.grace || this.#state.reasons !== undefined
   }
 
   /** The deletions that would hold after a restart. Only these may remove objects from the archive. */

@@ -4,7 +4,7 @@
  * active one. The controller sends any new settings before it replies.
  */
 import type { ActorId } from '../../../base/ids.ts'
-import { fullDisksLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { MetadataRead, ReadMetadata } from '../../controller/messages.ts'
@@ -45,7 +45,7 @@ export class RetentionGuard {
       this.#request = { correlation, endMs: now + replyMsMax }
     }
     // At lower levels, a broker with a full disk cannot catch up.
-    return isFull && (this.#featureLevel() < fullDisksLevel || now - this.#waitsSince >= fullWaitMsMax)
+    return isFull && (this.#featureLevel() < levelFor.fullDisks || now - this.#waitsSince >= fullWaitMsMax)
   }
 
   /** Returns whether the reply shows that the settings are current. */

@@ -13,7 +13,7 @@ import { appendErrorCode, AppendProblem, type AppendRejection } from '../../../p
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { packBodies } from '../../../storage/pending/body-packer.ts'
-import { schedulesLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { DelayedBatch, mayDelay } from '../../../storage/pending/delayed-batch.ts'
 import { EntryWriter, joinedFlag, transactionFlag } from '../../../storage/pending/entries.ts'
 import { HalfTerms } from '../../../storage/pending/half-terms.ts'
@@ -159,7 +159,7 @@ export class Intake {
     if (problem === undefined) return undefined
     if (problem !== AppendProblem.none) return rejection(appendErrorCode(problem), problem, batch.badRecord)
     if (this.#entries.count === 0) return undefined
-    if (batch.hasConditions && this.featureLevel < schedulesLevel) {
+    if (batch.hasConditions && this.featureLevel < levelFor.schedules) {
       return this.featureLevel === 0
         ? rejection(ErrorCode.LEADER_NOT_AVAILABLE)
         : rejection(ErrorCode.UNSUPPORTED_VERSION, AppendProblem.conditionsLevel)
@@ -193,7 +193,7 @@ export class Intake {
       })
       if (refusal !== undefined) return { ...rejection(refusal.errorCode), ...refusal }
     }
-    const mayCompress = this.featureLevel >= schedulesLevel && !prepares
+    const mayCompress = this.featureLevel >= levelFor.schedules && !prepares
     const codec = mayCompress ? limits.waitingCodec ?? codecOf(records, 0) as Codec : Codec.none
     return this.#append(records, codec, nowMs, out)
   }

@@ -12,7 +12,7 @@ import { assert } from '../../../base/assert.ts'
 import type { Message } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { isUint8Array } from '../../../base/host/realms.ts'
-import { storeInPartsLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { StorePart, SavedStore } from '../../../storage/log/recovery/state-snapshots.ts'
 import type { ReadPlan } from '../../../storage/log/reading/read-plan.ts'
 import { FreshEntries } from '../../../storage/pending/fresh-entries.ts'
@@ -318,7 +318,7 @@ export class LogReplay {
   }
 
   get #needsParts (): boolean {
-    return this.store.slots.end > replayLimits.wholeSlotsMax && this.#featureLevel() >= storeInPartsLevel
+    return this.store.slots.end > replayLimits.wholeSlotsMax && this.#featureLevel() >= levelFor.storeInParts
   }
 
   #wouldForget (end: number): boolean {

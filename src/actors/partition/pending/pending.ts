@@ -32,7 +32,7 @@ import type { DeliveryAwaited } from './due-appends.ts'
 import { LateCopies } from './late-copies.ts'
 import type { ScheduleEvent, Schedules, SchedulesOptions, ScheduleStatus } from './schedules/schedules.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
-import { jumpDelaysLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { beganDuringJump, JumpDelays } from './jump-delays.ts'
 import { QueueTime } from './queue-time.ts'
 import type { ReplayPause } from './replay-pause.ts'
@@ -407,7 +407,7 @@ export abstract class Pending implements SlotsWatcher {
     const jump = clockJump?.(now)
     time.now = now
     time.wallMs = this.wallMs(now)
-    time.setJump(jump && { ...jump, canStore: (featureLevel?.() ?? Infinity) >= jumpDelaysLevel })
+    time.setJump(jump && { ...jump, canStore: (featureLevel?.() ?? Infinity) >= levelFor.jumpDelays })
     this.jumpDelays?.followDate()
     return time
   }

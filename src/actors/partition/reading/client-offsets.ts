@@ -9,7 +9,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { visibleOffsetsLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { logStartBatch } from '../../../protocol/record/control-record.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -96,7 +96,7 @@ export class ClientOffsets {
   maybeAgree (out: Outbox): void {
     const replica = this.#replica
     const { starts } = this.#state
-    if (starts.agreement !== undefined || this.featureLevel < visibleOffsetsLevel) return
+    if (starts.agreement !== undefined || this.featureLevel < levelFor.visibleOffsets) return
     if (replica.isAlone) starts.agreement = agreedFromStart
     else if (replica.canAppend && replica.established) {
       const start = this.visibleEnd(this.stableEnd(replica.highWatermark))

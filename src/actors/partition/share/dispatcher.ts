@@ -1,5 +1,5 @@
 /** Chooses the records that a member gets from an open share state, and scans the log only as far as that needs. */
-import { wideKeysLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { ArchiveWait } from './archive-wait.ts'
 import { ChunkReader } from './chunk-reader.ts'
@@ -193,5 +193,5 @@ function usesWideHashes (window: Window, featureLevel: number): boolean {
   for (let slot = window.firstSlot; known === noKey && window.offsetAt(slot) < window.scanOffset; slot++) {
     if (window.stateAt(slot) !== finished) known = window.chains.keyAt(slot)
   }
-  return known === noKey ? featureLevel >= wideKeysLevel : isWideHash(known)
+  return known === noKey ? featureLevel >= levelFor.wideKeys : isWideHash(known)
 }

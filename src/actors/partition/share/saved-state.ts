@@ -12,7 +12,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { decode, encode } from '../../../base/encoding/msgpack.ts'
-import { parkedKeysLevel, postponementsLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { ParkedRange } from './parking/parked-keys.ts'
 import {
   finished,
@@ -63,7 +63,7 @@ export interface SavedState {
  * @param level  the cluster's feature level
  */
 export function encodeState (window: Window, isWhole: boolean, term: number, now: number, level = 0) {
-  const allowsExtras = level >= parkedKeysLevel
+  const allowsExtras = level >= levelFor.parkedKeys
   const extras: Extras = {}
   const runs = encodeRuns(window, isWhole ? -1 : window.trackedEnd)
   const members = new Map<string, number>()
@@ -78,7 +78,7 @@ export function encodeState (window: Window, isWhole: boolean, term: number, now
     if (firmUntil !== 0 && firmUntil < until) (extras.extended ??= []).push(index, Math.floor(until - firmUntil))
     if (groupSize !== 0) (extras.suspects ??= []).push(index, groupSize)
     if (now - failedAt >= 1000) (extras.failing ??= []).push(index, Math.floor((now - failedAt) / 1000))
-    const savesWait = (dueDateMs !== 0 || postponements > 0) && level >= postponementsLevel
+    const savesWait = (dueDateMs !== 0 || postponements > 0) && level >= levelFor.postponements
     if (savesWait) (extras.waits ??= []).push(index, dueDateMs, postponements)
     if (expired === null || !allowsExtras) continue
     extras.expired ??= []

@@ -1,5 +1,5 @@
 /** Fills a window from the log, and finishes the records that the log no longer has. */
-import { parkedKeysLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ChunkReader } from './chunk-reader.ts'
 import type { Chunk } from './chunk.ts'
@@ -64,7 +64,7 @@ export class Scan {
 
   get #canPark (): boolean {
     return this.#isOrdered && !this.isOpaque && this.#now >= this.#parking.retryAt &&
-      this.#featureLevel() >= parkedKeysLevel
+      this.#featureLevel() >= levelFor.parkedKeys
   }
 
   /** Whether unfinished records lie before the scan. */

@@ -9,7 +9,7 @@
  * Every event only queues its input. {@link ShareState.advance} then does whatever has become possible.
  */
 import { assert } from '../../../base/assert.ts'
-import { parkedKeysLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Dispatcher } from './dispatcher.ts'
@@ -253,7 +253,7 @@ export class ShareState {
   /** A handler that blocks its process also loses its membership, so its late accept may find the group empty. */
   get #needsNoMember (): boolean {
     const acknowledges = this.#acknowledging.some(({ request }) => request.ranges.length > 0)
-    return this.#skipping.length > 0 || (acknowledges && this.#io.featureLevel() >= parkedKeysLevel)
+    return this.#skipping.length > 0 || (acknowledges && this.#io.featureLevel() >= levelFor.parkedKeys)
   }
 
   /** Whether an acquisition could be saved soon. If not, it would only delay the other partitions of its fetch. */

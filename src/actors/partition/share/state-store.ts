@@ -9,7 +9,7 @@
 import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'
 import type { Offset, Term } from '../../../base/ids.ts'
-import { parkedKeysLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { defaultGroupSettings } from '../../../protocol/domain/group-settings.ts'
 import type { AskLeader } from '../../../replication/replica/link-messages.ts'
@@ -258,7 +258,7 @@ export class StateStore implements GroupFacts {
   }
 
   #ifAllowed<Report> (holders: Report): Report | undefined {
-    return this.#io.featureLevel() >= parkedKeysLevel ? holders : undefined
+    return this.#io.featureLevel() >= levelFor.parkedKeys ? holders : undefined
   }
 
   #ask (body: RequestBody<ShareStateRequest>, out: Outbox, now: number): void {

@@ -1,5 +1,5 @@
 /** The routes for the cluster, its brokers, and the placement of replicas. */
-import { admissionLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { type MoveWait, waitText } from '../../../protocol/domain/placement/move-waits.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { type BrokerStatus, ClusterAdmin, type ClusterStatus, keyOf } from '../../../client/admin/cluster-admin.ts'
@@ -58,7 +58,7 @@ export const clusterRoutes = [
 
   route(schemas.admitBroker, async (context, { params: { id } }) => {
     const { admin, status } = await about(context, [])
-    if (status.featureLevel < admissionLevel) throw conflict('UNSUPPORTED_VERSION', 'upgrade all brokers first')
+    if (status.featureLevel < levelFor.admission) throw conflict('UNSUPPORTED_VERSION', 'upgrade all brokers first')
     if (await admin.admit({ brokerId: id, name: null }) === undefined) throw unknownBroker(id)
   }),
 

@@ -5,7 +5,7 @@
 import { formatAddress } from '../../../base/address.ts'
 import { callbackPath, pathPrefixOf, signInPath } from '../../../base/public-url.ts'
 import { SharedPool } from '../../../base/shared-pool.ts'
-import { consoleLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import { adminPrincipal, anonymousCaller, originOf } from '../../../security/caller.ts'
 import { bodyBytesMax, type Delegation, type LocalSocket } from '../../../security/delegation.ts'
 import type { MetadataCache } from '../../gateway/metadata-cache.ts'
@@ -75,10 +75,10 @@ export class ConsoleGate {
     if (listener.tls === 'required' && !isTls) {
       return { status: 403, detail: 'this port serves only /health and /ready without TLS; use https' }
     }
-    if (featureLevel < consoleLevel) {
+    if (featureLevel < levelFor.console) {
       return {
         status: 503,
-        detail: `the console needs feature level ${consoleLevel}, and the cluster is at ${featureLevel}; ` +
+        detail: `the console needs feature level ${levelFor.console}, and the cluster is at ${featureLevel}; ` +
           'it rises when every broker runs this version'
       }
     }

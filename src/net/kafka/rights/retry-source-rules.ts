@@ -12,7 +12,7 @@ import {
   parseRetrySource,
   retrySuffix
 } from '../../../protocol/domain/dead-letters.ts'
-import { retryOwnersLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { RetryOwner } from '../../gateway/retry-owners.ts'
 import { ownerOf } from '../../gateway/owner-rights.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -43,7 +43,7 @@ const managerRights = [shows<RetrySource>(Create, cluster), shows(Create, retryT
 const [writes, feeds] = [shows(Write, topic), shows(Write, retryTopic)]
 const denial: Denial = {
   errorCode: topic.errorCode,
-  errorMessage: `denied: until the cluster reaches feature level ${retryOwnersLevel}, ` +
+  errorMessage: `denied: until the cluster reaches feature level ${levelFor.retryOwners}, ` +
     `ACLs must allow Read on the topic and on the group that ${retrySourceKey} names`
 }
 
@@ -75,7 +75,7 @@ function setsUp (exchange: Exchange, name: string, source: RetrySource, context:
  * value needs no right, because some tools resend all settings in order to change one.
  */
 export const maySetSource: Need<ConfiguredTopic> = (exchange, { name, configs }, context) => {
-  if (context.metadata.cluster.featureLevel >= retryOwnersLevel) return undefined
+  if (context.metadata.cluster.featureLevel >= levelFor.retryOwners) return undefined
   const stored = context.metadata.byName(name)?.config[retrySourceKey]
   const isDenied = sourcesIn(configs).some(source =>
     source.value !== stored && !setsUp(exchange, name, source, context) && readsBoth(exchange, source, context)
@@ -94,7 +94,7 @@ export function withRetryOwner<Given extends Setting> (
   const given = configs.filter(setting => setting.name !== retryOwnerKey)
   const sources = sourcesIn(given)
   const source = sources.at(-1)
-  if (source === undefined || metadata.cluster.featureLevel < retryOwnersLevel) return given
+  if (source === undefined || metadata.cluster.featureLevel < levelFor.retryOwners) return given
   const stored = metadata.byName(name)?.config ?? {}
   const isLasting = setsUp(exchange, name, source, context)
   const keepsOwner = sources.every(({ value }) => value === stored[retrySourceKey]) &&

@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../../../base/clock.ts'
 import type { MemberId } from '../../../base/ids.ts'
-import { healthLevel, duplicateBrokersLevel } from '../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { RaftLinks } from '../../raft/io.ts'
 import type { Outage } from '../link-messages.ts'
 import { AppendWindow } from './append-window.ts'
@@ -61,11 +61,11 @@ export class ThreadLinks implements ReplicaLinks {
   }
 
   get allRely (): boolean {
-    return this.#featureLevel() >= healthLevel
+    return this.#featureLevel() >= levelFor.health
   }
 
   get tellsIncarnation (): boolean {
-    return Math.max(this.loggedLevel, this.#featureLevel()) >= duplicateBrokersLevel
+    return Math.max(this.loggedLevel, this.#featureLevel()) >= levelFor.duplicateBrokers
   }
 
   mayRetry (to: MemberId): boolean {

@@ -18,12 +18,7 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../../../src/actors/controller/active/topic-decisions.ts'
-import {
-  compactionLevel,
-  dedupLevel,
-  offsetsRetentionLevel,
-  securityLevel
-} from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, member, members, node, registered, registration, topicId } from '../records.ts'
@@ -205,11 +200,11 @@ t.test('messages can be left out where every broker knows how replicas remember 
   const problem = (by: string, featureLevel: number) =>
     configProblem({ 'ringmq.dedup': by }, { replicas: 1, featureLevel })
   t.match(
-    problem('id', dedupLevel - 1),
+    problem('id', levelFor.dedup - 1),
     /^ringmq.dedup needs feature level \d+, and the cluster is at level \d+; .* run: ringmq cluster upgrade$/
   )
-  t.equal(problem('off', dedupLevel - 1), undefined)
-  t.equal(problem('content', dedupLevel), undefined)
+  t.equal(problem('off', levelFor.dedup - 1), undefined)
+  t.equal(problem('content', levelFor.dedup), undefined)
 })
 
 t.test('settings that earlier versions would misread need the feature level of compaction', async t => {
@@ -224,10 +219,10 @@ t.test('settings that earlier versions would misread need the feature level of c
   ) {
     const problem = (featureLevel: number) => configProblem({ [name]: value }, { replicas: 1, featureLevel })
     t.match(
-      problem(compactionLevel - 1),
+      problem(levelFor.compaction - 1),
       new RegExp(`^${name}=.* needs feature level 9, and the cluster is at level 8`)
     )
-    t.equal(problem(compactionLevel), undefined, `${name}=${value}`)
+    t.equal(problem(levelFor.compaction), undefined, `${name}=${value}`)
   }
 })
 
@@ -236,7 +231,7 @@ t.test('compaction excludes delays and deduplication, whichever is set first', a
     alteredConfig(
       before,
       { replace: false, changes: Object.entries(changes).map(([name, value]) => ({ name, operation: 'set', value })) },
-      { replicas: 1, featureLevel: compactionLevel }
+      { replicas: 1, featureLevel: levelFor.compaction }
     ).problem
   const compact = { 'cleanup.policy': 'compact' }
   for (const [name, on, off] of [['ringmq.delay', 'true', 'false'], ['ringmq.dedup', 'id', 'off']] as const) {
@@ -374,7 +369,7 @@ t.test('a founder has its place before it registers, by its folder', async t => 
 t.test('the retention of offsets is registered from its feature level on', async t => {
   const state = cluster(3)
   const context = { state, isReachable: () => true }
-  const body = registration(2, { features: { min: 1, max: offsetsRetentionLevel } })
+  const body = registration(2, { features: { min: 1, max: levelFor.offsetsRetention } })
   const decide = (offsetsRetentionMs?: number) =>
     decideRegistration(
       { kind: 'register-broker', nodeId: node(2), member: member(2), body: { ...body, offsetsRetentionMs } },
@@ -385,9 +380,9 @@ t.test('the retention of offsets is registered from its feature level on', async
     t.equal(decide(ms).record, undefined, 'the broker registers only once')
     return state.brokers.get(node(2))!.offsetsRetentionMs
   }
-  state.apply({ kind: 'feature-finalized', level: offsetsRetentionLevel - 1 })
+  state.apply({ kind: 'feature-finalized', level: levelFor.offsetsRetention - 1 })
   t.equal(stored(60_000), undefined)
-  state.apply({ kind: 'feature-finalized', level: offsetsRetentionLevel })
+  state.apply({ kind: 'feature-finalized', level: levelFor.offsetsRetention })
   t.equal(stored(60_000), 60_000)
   t.equal(decideJoin(body, context).record, undefined, 'a repeated join keeps it')
   t.equal(decide(NaN).errorCode, ErrorCode.INVALID_REQUEST)
@@ -398,7 +393,7 @@ t.test('listeners are registered from their feature level on', async t => {
   const state = cluster(3)
   const context = { state, isReachable: () => true }
   const listeners = [{ name: 'outside', host: 'b2.example', port: 19092, threadPorts: [19093] }]
-  const features = { min: 1, max: securityLevel }
+  const features = { min: 1, max: levelFor.security }
   const register = (change: object) =>
     decideRegistration(
       { kind: 'register-broker', nodeId: node(2), member: member(2), body: registration(2, { features, ...change }) },
@@ -407,7 +402,7 @@ t.test('listeners are registered from their feature level on', async t => {
   t.notOk('listeners' in register({ listeners }).record!)
   state.apply(register({ listeners }).record!)
   t.equal(register({ listeners }).record, undefined, 'the broker does not register again and again')
-  state.apply({ kind: 'feature-finalized', level: securityLevel })
+  state.apply({ kind: 'feature-finalized', level: levelFor.security })
   state.apply(register({ listeners }).record!)
   t.same(state.brokers.get(node(2))!.listeners, listeners)
   t.equal(register({ listeners }).record, undefined)

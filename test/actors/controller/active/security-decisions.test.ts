@@ -5,7 +5,7 @@ import { Metadata } from '../../../../src/actors/controller/metadata/metadata.ts
 import type { PackedState } from '../../../../src/actors/controller/metadata/snapshot.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { decode, encode } from '../../../../src/base/encoding/msgpack.ts'
-import { securityLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import type { SecurityEdit } from '../../../../src/security/edit.ts'
 import { securityLimits } from '../../../../src/security/tables.ts'
 import { aclOf, verifier } from '../../../security/acls.ts'
@@ -32,7 +32,7 @@ const setQuota = (name: unknown): SecurityEdit => ({
   remove: []
 })
 
-function open (level = securityLevel) {
+function open (level = levelFor.security) {
   const metadata = new Metadata([])
   metadata.apply({ kind: 'feature-finalized', level })
   const dependencies = { options: { member: 1 }, state: metadata.state, changed: () => {} }
@@ -46,7 +46,7 @@ function open (level = securityLevel) {
 }
 
 t.test('below the feature level nothing is stored, and snapshots keep their form', async t => {
-  const { metadata, alter } = open(securityLevel - 1)
+  const { metadata, alter } = open(levelFor.security - 1)
   t.match(alter(createAcl('a')), { errorCode: UNSUPPORTED_VERSION, errorMessage: /cluster upgrade/ })
   t.notOk('security' in metadata.snapshot()[1])
 })

@@ -6,7 +6,7 @@ import { decideAlterConfigs } from '../../../../src/actors/controller/active/top
 import type { ConfigChange } from '../../../../src/actors/controller/messages.ts'
 import { MetadataState } from '../../../../src/actors/controller/metadata/state.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
-import { agreedRetentionLevel, tieredLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { partitionConfig } from '../../../../src/actors/partition/partition-config.ts'
 import { withInherited } from '../../../../src/config/cluster-defaults.ts'
 import { brokerConfig } from '../../../../src/config/config.ts'
@@ -19,7 +19,7 @@ type Values = Record<string, string | null>
 const on = { 'remote.storage.enable': 'true' }
 const deleting = { 'remote.log.delete.on.disable': 'true' }
 
-function topicWith (config: Record<string, string>, level = tieredLevel, lacks?: string) {
+function topicWith (config: Record<string, string>, level = levelFor.tiered, lacks?: string) {
   const archive = { lacks, defaults: { 'retention.ms': 1000, 'retention.bytes': -1 } }
   const state = new MetadataState([])
   state.apply({ kind: 'feature-finalized', level })
@@ -78,7 +78,7 @@ t.test('local limits stay within the total ones, wherever those come from', asyn
 })
 
 t.test("a local limit may exceed the controller's default if another broker's is longer", async t => {
-  const { state, alter } = topicWith(on, agreedRetentionLevel)
+  const { state, alter } = topicWith(on, levelFor.agreedRetention)
   state.apply(registered(1, { retention: { retentionMs: 9000, retentionBytes: -1, isSuspended: false } }))
   t.equal(alter({ 'local.retention.ms': '5000' }), null)
   t.match(alter({ 'local.retention.ms': '9001' }), /which is 9000 by default$/)
@@ -86,11 +86,11 @@ t.test("a local limit may exceed the controller's default if another broker's is
 
 t.test('values that had no effect in earlier releases matter only once the topic is tiered', async t => {
   const stored = { 'local.retention.ms': '-1', 'local.retention.bytes': '1', 'remote.log.copy.disable': 'true' }
-  for (const level of [tieredLevel - 1, tieredLevel]) {
+  for (const level of [levelFor.tiered - 1, levelFor.tiered]) {
     const { alter, ofReplica } = topicWith(stored, level)
     t.equal(alter({ 'retention.ms': '5', 'local.retention.bytes': '2', 'remote.storage.enable': 'false' }), null)
     t.has(ofReplica(), { archive: undefined, retentionMs: 5, retentionBytes: -1 })
-    t.match(alter(on), level === tieredLevel ? /local.retention.bytes must be -2/ : /needs feature level 16/)
+    t.match(alter(on), level === levelFor.tiered ? /local.retention.bytes must be -2/ : /needs feature level 16/)
   }
 })
 
@@ -108,7 +108,7 @@ t.test('compacted and internal topics are refused, in either order and through d
 })
 
 t.test('a tiered topic can be altered and turned off after the store has been taken away', async t => {
-  const { alter } = topicWith(on, tieredLevel, 'a store')
+  const { alter } = topicWith(on, levelFor.tiered, 'a store')
   t.equal(alter({ 'retention.ms': '5' }), null)
   t.equal(alter(deleting, true), null)
   t.equal(alter(on), 'remote.storage.enable needs a store')

@@ -1,6 +1,6 @@
 /** The cost to a job of each way in which a reservation ends: an attempt, a crash, or nothing. */
 import t from 'tap'
-import { jobCrashesLevel, postponementsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { type Jobs, setUp, textsOf } from './kit.ts'
 
 async function countsOf (jobs: Jobs, id: number): Promise<[state: string, attempts: number, crashes: number]> {
@@ -65,7 +65,7 @@ t.test('a claim that is abandoned before its response costs nothing', async t =>
 })
 
 t.test('below the feature level nothing is postponed and no crash is written', async t => {
-  const jobs = await setUp({ jobs: { featureLevel: () => jobCrashesLevel - 1 } })
+  const jobs = await setUp({ jobs: { featureLevel: () => levelFor.jobCrashes - 1 } })
   const id = await jobs.put('x', { ttrMs: 1000 })
   await jobs.finish(id, (await jobs.claim())[0].token, 'ready', { postpone: true })
   await jobs.claim()
@@ -75,7 +75,7 @@ t.test('below the feature level nothing is postponed and no crash is written', a
 })
 
 t.test('a count of postponements survives a repeat and a failover, and waits for its feature level', async t => {
-  for (const [level, count] of [[postponementsLevel, 1], [postponementsLevel - 1, undefined]] as const) {
+  for (const [level, count] of [[levelFor.postponements, 1], [levelFor.postponements - 1, undefined]] as const) {
     const jobs = await setUp({ jobs: { featureLevel: () => level } })
     const id = await jobs.put('x')
     const [{ token }] = await jobs.claim()

@@ -3,7 +3,7 @@ import t from 'tap'
 import { Progress } from '../../../../src/actors/partition/jobs/flows/progress.ts'
 import { UnreadableResults } from '../../../../src/actors/partition/jobs/flows/unreadable-results.ts'
 import { QueueTime } from '../../../../src/actors/partition/pending/queue-time.ts'
-import { debouncedBurialsLevel, jobControlLevel, jobCrashesLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { BusySlots } from '../../../../src/actors/partition/pending/busy-slots.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { jobBounds } from '../../../../src/protocol/domain/job-bounds.ts'
@@ -83,19 +83,19 @@ t.test('a buried job is cancelled as soon as its keepFailedMs has passed', async
 
 t.test('each feature is stored from its feature level on', async t => {
   const features: Array<[level: number, isStored: (jobs: Jobs) => Promise<boolean>]> = [
-    [jobCrashesLevel, async jobs => {
+    [levelFor.jobCrashes, async jobs => {
       await jobs.call({ kind: 'abandon-jobs', tokens: [(await jobs.claim())[0].token] })
       return (await jobs.find(1)).crashes === 1
     }],
-    [jobControlLevel, async jobs => {
+    [levelFor.jobControl, async jobs => {
       await jobs.finish(1, 0, 'buried', { error: 'oops', stack: 'at line 1' })
       return (await jobs.find(1)).stack !== undefined
     }],
-    [jobControlLevel, async jobs => {
+    [levelFor.jobControl, async jobs => {
       await jobs.finish(1, 0, 'deleted', { retry: retryOf(1) })
       return await jobs.finish(1, 0, 'deleted', { retry: retryOf(1) })
     }],
-    [jobControlLevel, async jobs => {
+    [levelFor.jobControl, async jobs => {
       await jobs.call(limitsRequest({ rate: 2, perMs: 60_000, isStrict: true }))
       await jobs.claim()
       await jobs.restart()
@@ -103,14 +103,14 @@ t.test('each feature is stored from its feature level on', async t => {
       await jobs.put('z')
       return (await jobs.claim({ limit: 9 })).length === 1
     }],
-    [jobControlLevel, async jobs => {
+    [levelFor.jobControl, async jobs => {
       const [{ token }] = await jobs.claim()
       await jobs.call({ kind: 'abandon-jobs', tokens: [token], postpone: true, wasReceived: true })
       const ended = jobs.send(waitRequest(1, [1]))
       await jobs.finish(1, 0, 'deleted', { mayBeLate: true })
       return ended().jobs[0].outcome === 'completed'
     }],
-    [debouncedBurialsLevel, async jobs => {
+    [levelFor.debouncedBurials, async jobs => {
       const id = await jobs.put('x', { debounceId: 'd' })
       await jobs.finish(id, 0, 'buried')
       return (await jobs.find(id)).wasDebounced === true

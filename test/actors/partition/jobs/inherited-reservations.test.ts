@@ -1,10 +1,10 @@
 import t, { type Test } from 'tap'
-import { jobControlLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { type Jobs, open, setUp } from './kit.ts'
 
 const ttrMs = 20_000
 
-async function reserved (t: Test, level = jobControlLevel): Promise<{ jobs: Jobs, id: number, token: number }> {
+async function reserved (t: Test, level = levelFor.jobControl): Promise<{ jobs: Jobs, id: number, token: number }> {
   const jobs = await setUp({ jobs: { featureLevel: () => level } })
   t.teardown(async () => await jobs.done())
   await jobs.put('x', { ttrMs })
@@ -30,7 +30,7 @@ for (const [name, renew] of Object.entries(renewals)) {
 }
 
 t.test('nothing is recorded that older brokers could not read', async t => {
-  const { jobs } = await reserved(t, jobControlLevel - 1)
+  const { jobs } = await reserved(t, levelFor.jobControl - 1)
   await jobs.failOver()
   const end = jobs.leader.log.logEndOffset
   await jobs.cluster.run(ttrMs / 2)

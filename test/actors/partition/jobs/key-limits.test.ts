@@ -1,7 +1,7 @@
 /** The rates and holds of fairness keys, through slow commits, failovers and requests of older clients. */
 import t from 'tap'
 import { commitSlackMs } from '../../../../src/actors/partition/jobs/limits/keys.ts'
-import { keyLimitsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { finishRequest, jobOf, type Jobs, limitsRequest, open } from './kit.ts'
 
@@ -112,7 +112,7 @@ t.test('a late copy of a hold arrives after its job was kicked', async t => {
 })
 
 t.test('both options arrive before the last broker is upgraded', async t => {
-  const jobs = await open(t, {}, { jobs: { featureLevel: () => keyLimitsLevel - 1 } })
+  const jobs = await open(t, {}, { jobs: { featureLevel: () => levelFor.keyLimits - 1 } })
   const errorCode = ErrorCode.UNSUPPORTED_VERSION
   t.match(await jobs.call(limitsRequest(rate)), { errorCode, errorMessage: /^keyRate needs feature level/ })
   await put(jobs, 'a')

@@ -6,7 +6,7 @@ import type { JobSettings } from '../../../../src/actors/partition/jobs/job-queu
 import { idleWaitMsMax } from '../../../../src/actors/partition/jobs/messages.ts'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { schedulesLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { expiredText } from '../../../../src/jobs/storage/storage.ts'
 import { deletionWaitMs } from '../../../broker/clock/kit.ts'
 import { type Jobs, setUp } from './kit.ts'
@@ -260,7 +260,7 @@ t.test('an expired TTR and a lost worker are last errors, and postponing without
 
 for (
   const [why, settings] of [
-    ['below the feature level', { featureLevel: () => schedulesLevel - 1 }],
+    ['below the feature level', { featureLevel: () => levelFor.schedules - 1 }],
     ['beyond their budget', limited({ errorsBytesMax: 1 })]
   ] as const
 ) {

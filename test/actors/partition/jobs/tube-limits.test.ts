@@ -2,7 +2,7 @@
 import t from 'tap'
 import { jobLimitsOf } from '../../../../src/actors/partition/jobs/job-limits.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { schedulesLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { type Jobs, limitsRequest, setUp, textsOf } from './kit.ts'
 import { complete, flowRequest, leaves } from './results-kit.ts'
 
@@ -183,7 +183,7 @@ t.test('a repeated flow is recognised when there is no room for the keys of its 
 })
 
 t.test('what exceeds a bound is refused with its cause', async t => {
-  let level = schedulesLevel - 1
+  let level = levelFor.schedules - 1
   const jobLimits = { ...jobLimitsOf(), limitedTubesMax: 1, keysMax: 2 }
   const jobs = await setUp({ initial: [1], jobs: { jobLimits, featureLevel: () => level } })
   const refused = (errorCode: number, errorMessage: RegExp): object => ({ errorCode, errorMessage })

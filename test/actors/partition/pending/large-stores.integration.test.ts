@@ -1,7 +1,7 @@
 /** The sequences of events of a store snapshot that is written in parts, or that moves to another thread. */
 import t, { type Test } from 'tap'
 import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
-import { storeInPartsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { readChecked } from '../../../../src/storage/disk/checked-file.ts'
 import { SnapshotReader, SnapshotWriter } from '../../../../src/storage/pending/store-snapshot.ts'
 import { directory } from '../../../replication/replica/kit.ts'
@@ -10,7 +10,7 @@ import { ask, done, later, put, setUp } from './kit.ts'
 
 const count = replayLimits.wholeSlotsMax + 100
 
-async function filled (t: Test, featureLevel = storeInPartsLevel) {
+async function filled (t: Test, featureLevel = levelFor.storeInParts) {
   override(t, replayLimits, { unsavedBytesMax: 0 })
   const { cluster, leader } = await setUp({ initial: [1], featureLevel })
   const ids = await put(
@@ -77,11 +77,11 @@ t.test('a start uses all parts, but replays the log if a later one is damaged or
 })
 
 t.test('earlier versions can read the file until the feature level rises', async t => {
-  for (const level of [storeInPartsLevel - 1, storeInPartsLevel]) {
+  for (const level of [levelFor.storeInParts - 1, levelFor.storeInParts]) {
     const { cluster, leader, files } = await filled(t, level)
     await leader.stop()
     const [path] = await files()
-    t.equal(await cluster.within(readChecked(leader.disk, path!, 1)) !== undefined, level < storeInPartsLevel)
+    t.equal(await cluster.within(readChecked(leader.disk, path!, 1)) !== undefined, level < levelFor.storeInParts)
   }
 })
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { type JobScheduleTiming, timingOf } from '../../../../src/client/schedule-timing.ts'
 import type { UnconfirmedJump } from '../../../../src/base/timing/dates.ts'
-import { jumpDelaysLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { batchHeaderBytes, isControl, recordCountOf } from '../../../../src/protocol/record/record-batch.ts'
 import { readRecords, type RecordInput } from '../../../../src/protocol/record/records.ts'
 import { openRelease, withoutRelease } from '../../../compat/0.6.0/release.ts'
@@ -229,7 +229,7 @@ t.test('the due time of a duration can be given back as a date', async t => {
 })
 
 t.test('below the feature level of the columns, all goes by the estimate', async t => {
-  const { cluster, site, startMs, runTo, begin } = await start(hourMs, { featureLevel: jumpDelaysLevel - 1 })
+  const { cluster, site, startMs, runTo, begin } = await start(hourMs, { featureLevel: levelFor.jumpDelays - 1 })
   begin()
   await put(cluster, site.leader, at('dated', startMs + minuteMs))
   await runTo(5000)

@@ -1,7 +1,7 @@
 /** Waiting messages that are stored compressed. */
 import { createHash } from 'node:crypto'
 import t from 'tap'
-import { schedulesLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { unpack } from '../../../../src/storage/pending/packs.ts'
 import { Codec, compress } from '../../../../src/protocol/record/compression.ts'
 import { encodeRecords, frameBatch, type RecordInput } from '../../../../src/protocol/record/records.ts'
@@ -36,7 +36,7 @@ t.test("they take the producer's codec, and are delivered unchanged in any order
 })
 
 t.test("they take the topic's codec, once all brokers can read it", async t => {
-  let level = schedulesLevel - 1
+  let level = levelFor.schedules - 1
   const { cluster, leader } = await setUp({
     settings: { 'compression.type': 'lz4' },
     jobs: { featureLevel: () => level }

@@ -5,7 +5,7 @@ import { signalLimits } from '../../../../src/actors/partition/pending/signals.t
 import { AppendProblem } from '../../../../src/protocol/domain/append-problem.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
-import { schedulesLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import type { RecordInput } from '../../../../src/protocol/record/records.ts'
 import { override } from '../../../support/override.ts'
 import type { PartitionCluster, PartitionClusterOptions, Replying } from '../replicated-kit.ts'
@@ -218,7 +218,7 @@ t.test('a full partition takes cancels, and a key that its batch has named is re
 })
 
 t.test('bad conditions reject the whole batch', async t => {
-  let level = schedulesLevel
+  let level = levelFor.schedules
   const { cluster, leader } = await setUp({ jobs: { featureLevel: () => level } })
   const end = leader.log.logEndOffset
   const moment = [{ key: 'ringmq-deliver-at', value: '0' }]

@@ -1,6 +1,6 @@
 /** Members choose how long a record waits after they have released it or given it back. */
 import t, { type Test } from 'tap'
-import { postponementsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { Leader } from './kit.ts'
 
 const hourMs = 3_600_000
@@ -54,7 +54,7 @@ t.test('postponed records take turns as retries, and the member learns which the
 
 /** Returns a leader at which the first record of each key has just been postponed. */
 function postponing (keys: string, waitMs: number, more: Partial<Leader> = {}): Leader {
-  const leader = Object.assign(new Leader('key'), { featureLevel: postponementsLevel }, more).append(keys)
+  const leader = Object.assign(new Leader('key'), { featureLevel: levelFor.postponements }, more).append(keys)
   const offsets = leader.take('x')
   leader.acknowledge('x', 'giveBack', offsets, false, offsets.flatMap(offset => [offset, waitMs]))
   return leader
@@ -105,7 +105,9 @@ t.test('a wait that begins during a clock jump keeps its length when the date is
 })
 
 t.test('a postponement counts once, and the count outlasts a failure, a stop and a change of leader', async t => {
-  const leader = Object.assign(new Leader('key', { backoffMs: 0 }), { featureLevel: postponementsLevel }).append('abc')
+  const leader = Object.assign(new Leader('key', { backoffMs: 0 }), { featureLevel: levelFor.postponements }).append(
+    'abc'
+  )
   const offsets = leader.take('x')
   for (let copies = 0; copies < 2; copies++) leader.acknowledge('x', 'giveBack', offsets, false, [1, 0])
   leader.acknowledge('x', 'release', leader.take('x'), false, [1, 0])
@@ -129,7 +131,7 @@ t.test('an operator ends the wait of a key, of an offset or of all records, but 
 })
 
 t.test('a new leader of a stopped group finds the key by either hash, and saves the end of its wait', async t => {
-  for (const featureLevel of [15, postponementsLevel]) {
+  for (const featureLevel of [15, levelFor.postponements]) {
     const leader = postponing('abb', hourMs, { featureLevel })
     leader.changeLeader()
     leader.isGroupEmpty = true

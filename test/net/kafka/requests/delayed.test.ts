@@ -3,7 +3,6 @@ import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { AppendProblem, appendErrorCode, appendProblemText } from '../../../../src/protocol/domain/append-problem.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { pendingLevel } from '../../../../src/protocol/domain/pending-level.ts'
 import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
 import { delayedCancel } from '../../../../src/protocol/apis/delayed-cancel.ts'
 import { delayedList } from '../../../../src/protocol/apis/delayed-list.ts'
@@ -22,11 +21,12 @@ import {
   topic,
   topicId
 } from '../../network-kit.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 
 t.setTimeout(600_000)
 
 const records = Uint8Array.of(1, 2, 3)
-const cluster = clusterImage([brokerImage(ownNode)], { featureLevel: pendingLevel })
+const cluster = clusterImage([brokerImage(ownNode)], { featureLevel: levelFor.pending })
 
 t.test('a batch with delays is an append that says so; one without is not', async t => {
   const requested: unknown[] = []
@@ -119,7 +119,7 @@ t.test('what is wrong with a delayed message is told in words, by Produce too', 
 
 t.test('a cluster that is being upgraded takes no delayed messages yet, and says what is left to do', async t => {
   const kit = await NetworkKit.open(t, {
-    cluster: { ...cluster, featureLevel: pendingLevel - 1 },
+    cluster: { ...cluster, featureLevel: levelFor.pending - 1 },
     react: () => t.fail('no partition is asked')
   })
   const client = await kit.connect(t)

@@ -1,7 +1,7 @@
 /** The handlers of the job APIs reject some requests before they ask the leader. */
 import t from 'tap'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
-import { jobControlLevel, schedulesLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { handleJobChildren, handleJobWait } from '../../../../src/net/kafka/requests/jobs/job-statuses.ts'
 import {
   handleJobCancel,
@@ -19,7 +19,7 @@ import { NetworkKit } from '../../network-kit.ts'
 type Handler = (exchange: never, request: never, context: never) => boolean
 
 /** The gateway has no methods, so a request that is passed on throws. */
-function responseTo (handler: Handler, request: object, featureLevel = jobControlLevel): unknown {
+function responseTo (handler: Handler, request: object, featureLevel = levelFor.jobControl): unknown {
   let response: unknown
   const exchange = { version: 1, session: {}, respond: (given: unknown) => (response = given) }
   const context = { gateway: {}, metadata: { cluster: { featureLevel } } }
@@ -58,7 +58,7 @@ t.test('below the feature level, the error names it', async t => {
   ] as const
   for (const [handler, request] of requests) {
     const expected = { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /level 13, and the cluster is at 12/ }
-    t.match(responseTo(handler, request, schedulesLevel - 1), expected, handler.name)
+    t.match(responseTo(handler, request, levelFor.schedules - 1), expected, handler.name)
   }
 })
 
@@ -72,7 +72,7 @@ t.test('the control of jobs needs the next level', async t => {
     [handleJobLimits, { tube: 'a', only: [], rate: 1, perMs: 60_001 }]
   ] as const
   for (const [handler, request] of requests) {
-    t.match(responseTo(handler, request, schedulesLevel), { errorMessage: /level 14, and the cluster is at 13/ })
+    t.match(responseTo(handler, request, levelFor.schedules), { errorMessage: /level 14, and the cluster is at 13/ })
   }
 })
 

@@ -1,11 +1,11 @@
 import t from 'tap'
-import { groupProtocolsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
 import { brokerImage, clusterImage, NetworkKit } from '../../network-kit.ts'
 
 t.test('below their feature level, the newer group APIs tell clients to fall back', async t => {
-  const cluster = clusterImage([brokerImage(1)], { featureLevel: groupProtocolsLevel - 1 })
+  const cluster = clusterImage([brokerImage(1)], { featureLevel: levelFor.groupProtocols - 1 })
   const client = await (await NetworkKit.open(t, { cluster })).connect(t)
   const [join, unsupported] = [
     { groupId: 'g', memberId: 'm', memberEpoch: 0 },

@@ -1,7 +1,7 @@
 /** ShareFetch and ShareAcknowledge, between a client's socket and the partitions. */
 import t from 'tap'
 import { metrics } from '../../../../src/runtime/metrics/metrics.ts'
-import { groupProtocolsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { ThreadAddresses } from '../../../../src/net/kafka/thread-addresses.ts'
 import { shareAcknowledge } from '../../../../src/protocol/apis/share-acknowledge.ts'
@@ -168,7 +168,9 @@ t.test('both responses name the leader of a partition that is elsewhere', async 
 
 t.test("a thread's own port redirects fetches for another thread, but applies their acknowledgements", async t => {
   const threads = new ThreadAddresses(0, () => 1)
-  const cluster = clusterImage([brokerImage(1, { threadPorts: [7000, 7001] })], { featureLevel: groupProtocolsLevel })
+  const cluster = clusterImage([brokerImage(1, { threadPorts: [7000, 7001] })], {
+    featureLevel: levelFor.groupProtocols
+  })
   const kit = await ShareKit.open(t, { cluster, network: { threads } })
   await kit.fetch({ maxRecords: 0 })
   for (const session of kit.network.kafka.connections.sessions) session.thread = threads

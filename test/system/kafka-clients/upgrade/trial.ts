@@ -8,7 +8,7 @@
  */
 import type { Test } from 'tap'
 import { projectRoot } from '../../../support/folders.ts'
-import { featureRange, visibleOffsetsLevel } from '../../../../src/protocol/domain/versions.ts'
+import { featureRange, levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { ClusterClient, sleep } from '../../../support/cluster-client.ts'
 import { importPackage } from '../../../compat/kit/installation.ts'
 import { commit, fetchAt, levelsOf } from '../../../compat/kit/offsets.ts'
@@ -38,7 +38,7 @@ async function each<T> (items: readonly T[], act: (item: T) => Promise<unknown>)
 }
 
 export async function upgradeTrial (t: Test, { release, clients, round, isShort }: TrialOptions): Promise<void> {
-  const endsFall = release.level < visibleOffsetsLevel
+  const endsFall = release.level < levelFor.visibleOffsets
   const silence = endsFall ? [longSilence] : []
   const roots = [release.root, release.root, release.root]
   const cluster = await prepareCluster(t, roots.length, {

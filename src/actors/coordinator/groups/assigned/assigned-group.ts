@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '../../../../base/assert.ts'
 import { longPatterns, Pattern, shortPatterns } from '../../../../base/text/pattern.ts'
-import { longPatternsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { SessionSettings } from '../../../../protocol/domain/group-settings.ts'
 import type { Deadlines } from '../../../../runtime/deadlines.ts'
@@ -288,9 +288,9 @@ export class AssignedGroup {
     }
     if (index.hasPattern(pattern)) return undefined
     if (index.patternCount >= allPatternsMax) return full
-    const allowsLong = index.catalog.featureLevel() >= longPatternsLevel
+    const allowsLong = index.catalog.featureLevel() >= levelFor.longPatterns
     if (Pattern.compile(pattern, allowsLong ? longPatterns : shortPatterns) !== undefined) return undefined
-    const hint = allowsLong ? '' : ` for a cluster below feature level ${longPatternsLevel}`
+    const hint = allowsLong ? '' : ` for a cluster below feature level ${levelFor.longPatterns}`
     return rejection(
       ErrorCode.INVALID_REGULAR_EXPRESSION,
       `the pattern is not valid RE2 syntax, or is too large${hint}`

@@ -1,6 +1,6 @@
 /** Serves JoinGroup, SyncGroup and Heartbeat in consumer groups. No member leads, and none waits for another. */
 import type { RandomSource } from '../../../../base/prng.ts'
-import { mixedGroupsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { AssignedGroup } from '../assigned/assigned-group.ts'
@@ -42,7 +42,7 @@ export class ClassicMembers {
     if (group?.type !== 'consumer' || request.protocolType !== protocolType) return false
     // The client must share an assignor with the classic members, so theirs has already decided.
     if (group.roster.classicCount > 0) return true
-    return catalog.featureLevel() >= mixedGroupsLevel &&
+    return catalog.featureLevel() >= levelFor.mixedGroups &&
       !request.protocols.some(({ name, metadata }) => mayNeedLeader(name, metadata))
   }
 

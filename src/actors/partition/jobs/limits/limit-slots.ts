@@ -7,7 +7,7 @@ import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { jobBounds } from '../../../../protocol/domain/job-bounds.ts'
 import { keyRateProblem } from '../../../../protocol/domain/key-rate.ts'
-import { jobControlLevel, keyLimitsLevelProblem, schedulesLevelProblem } from '../../../../protocol/domain/versions.ts'
+import { featureProblem, levelFor } from '../../../../protocol/domain/versions.ts'
 import type { OptionalColumns } from '../../../../storage/pending/optional-columns.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
@@ -54,8 +54,8 @@ export class LimitSlots {
     const { replica, busy, tables, entries, receipts, responses, featureLevel } = this.#options
     const { tube: name } = request
     const levelProblem = request.limits.keyRate
-      ? keyLimitsLevelProblem('keyRate', featureLevel())
-      : schedulesLevelProblem('limits', featureLevel())
+      ? featureProblem('keyRate needs', 'keyLimits', featureLevel())
+      : featureProblem('limits need', 'schedules', featureLevel())
     if (levelProblem !== undefined) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, levelProblem)
     const waiting = this.#waiting.get(name)
     if (waiting !== undefined) {
@@ -87,7 +87,7 @@ export class LimitSlots {
    */
   recordUsage (limiter: Limiter): number {
     const { tables, busy, entries, time, featureLevel } = this.#options
-    if (!limiter.isCharged || !isSlow(limiter.limits) || featureLevel() < jobControlLevel) return -1
+    if (!limiter.isCharged || !isSlow(limiter.limits) || featureLevel() < levelFor.jobControl) return -1
     const slot = tables.slots.find(limiter.id)
     if (busy.has(slot)) return slot
     limiter.isCharged = false
@@ -158,7 +158,7 @@ export class LimitSlots {
   #columnsOf (limits: TubeLimits, limiter: Limiter | undefined): OptionalColumns {
     const { time, featureLevel } = this.#options
     const numbers = { ...limiter?.limits.keyRate !== undefined && noKeyRate, ...limitsOf(column => limits[column]) }
-    if (featureLevel() < jobControlLevel) return numbers
+    if (featureLevel() < levelFor.jobControl) return numbers
     const usage = isSlow(limits) ? limiter?.usage(time.wallMs) ?? noUsage : ''
     return { ...numbers, isStrict: isStrict(limits) ? 1 : 0, usage }
   }

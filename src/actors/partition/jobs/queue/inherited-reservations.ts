@@ -8,7 +8,7 @@
  * - Records are durations on a monotonic clock, so the brokers' clocks may differ.
  * - If the job is reserved again, the log entry that reserves it clears the record.
  */
-import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
 import type { Reservation } from './reservations.ts'
@@ -71,7 +71,7 @@ export class InheritedReservations {
   processDue (): void {
     if (this.waitMs > 0) return
     const { time, featureLevel, isDiskLow } = this.#options
-    const mayWrite = featureLevel() >= jobControlLevel && !isDiskLow()
+    const mayWrite = featureLevel() >= levelFor.jobControl && !isDiskLow()
     this.#round ??= this.#untouched.values()
     for (let left = recordsPerTurn; left > 0; left--) {
       const { value: reservation } = this.#round.next()

@@ -10,16 +10,10 @@
  *
  * If no handler has got the job, the end of its reservation also refunds the rates of its tube and its key.
  *
- * Postponing jobs and counting crashes need the feature level {@link jobCrashesLevel}. A job's last error is kept only
- * in the leader's memory below {@link schedulesLevel}, or if the space for storing errors is used up.
+ * Postponing jobs and counting crashes need {@link levelFor.jobCrashes}. A job's last error is kept only
+ * in the leader's memory below {@link levelFor.schedules}, or if the space for storing errors is used up.
  */
-import {
-  debouncedBurialsLevel,
-  jobControlLevel,
-  jobCrashesLevel,
-  postponementsLevel,
-  schedulesLevel
-} from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { crashesMax, type JobColumns } from '../../../../storage/pending/entries.ts'
 import type { TextColumn } from '../../../../storage/pending/optional-columns.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
@@ -88,7 +82,7 @@ export class JobChanges {
     if (holdsKey !== tables.slots.optional.number(slot, 'holdsKey')) change.optional = { ...change.optional, holdsKey }
     const count = to === 'buried' ? 'buries' : tables.slots.state(slot) === SlotState.reserved ? 'releases' : 'kicks'
     const isPostponed = count === 'releases' && postpone === true
-    if (isPostponed && request.postponements !== undefined && this.#options.featureLevel() >= postponementsLevel) {
+    if (isPostponed && request.postponements !== undefined && this.#options.featureLevel() >= levelFor.postponements) {
       change.optional = { ...change.optional, postponements: request.postponements }
     }
     const uncounted = count === 'kicks' ? this.#reset(slot, change) : isPostponed ? this.#postpone(slot, change) : 0
@@ -129,7 +123,9 @@ export class JobChanges {
     const change: Change = isExhausted
       ? { ...this.#burial(slot), token: 0 }
       : { state: SlotState.job, due: atOnce, token: 0 }
-    if (abandoned === 'interrupted' && this.#options.featureLevel() >= jobControlLevel) change.token = interruptedToken
+    if (abandoned === 'interrupted' && this.#options.featureLevel() >= levelFor.jobControl) {
+      change.token = interruptedToken
+    }
     const uncounted = isPostponed ? this.#postpone(slot, change) : 0
     if (!isPostponed && this.#countsCrashes) change.crashes = Math.min(tables.slots.jobs!.crashes(slot) + 1, crashesMax)
     const { totals } = tables.tubes.pick(slot)!
@@ -194,7 +190,7 @@ export class JobChanges {
     setText('lastError', lastError)
     if (error !== undefined) setText('stack', isStored && this.#storesStacks ? stack : '')
     if (change.state === SlotState.buried) setText('debounceId', '')
-    if (change.optional?.debounceId === '' && this.#options.featureLevel() >= debouncedBurialsLevel) {
+    if (change.optional?.debounceId === '' && this.#options.featureLevel() >= levelFor.debouncedBurials) {
       change.optional.wasDebounced = 1
     }
     tables.tubes.pick(slot)
@@ -225,12 +221,13 @@ export class JobChanges {
   /** Whether the feature level and memory budget allow storing error texts. If not, only the text is left out. */
   get #storesErrors (): boolean {
     const { tables, featureLevel, jobLimits } = this.#options
-    return featureLevel() >= schedulesLevel && tables.slots.optional.textMemory('lastError') < jobLimits.errorsBytesMax
+    return featureLevel() >= levelFor.schedules &&
+      tables.slots.optional.textMemory('lastError') < jobLimits.errorsBytesMax
   }
 
   get #storesStacks (): boolean {
     const { tables, featureLevel, jobLimits } = this.#options
-    return featureLevel() >= jobControlLevel && tables.slots.optional.textMemory('stack') < jobLimits.stacksBytesMax
+    return featureLevel() >= levelFor.jobControl && tables.slots.optional.textMemory('stack') < jobLimits.stacksBytesMax
   }
 
   /** Whether the broker took the job back from its last worker. A job that the worker gave back keeps its token. */
@@ -240,7 +237,7 @@ export class JobChanges {
   }
 
   get #countsCrashes (): boolean {
-    return this.#options.featureLevel() >= jobCrashesLevel
+    return this.#options.featureLevel() >= levelFor.jobCrashes
   }
 
   /** Takes the current attempt off the job's attempt count. Returns 1, or 0 if the feature level is too low. */

@@ -2,7 +2,7 @@
  * Serves the requests that name a job by its id, or a reservation by its token. If an earlier change to the job is
  * still being committed, the request waits for that change and is then handled from the start.
  */
-import { cancelledReleasesLevel, keyLimitsLevelProblem } from '../../../../protocol/domain/versions.ts'
+import { featureProblem, levelFor } from '../../../../protocol/domain/versions.ts'
 import { Operation } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { jobBounds } from '../../../../protocol/domain/job-bounds.ts'
@@ -83,7 +83,8 @@ export class JobCommands {
     const { replica, busy, tables, entries, changes, receipts, responses, time } = this.#options
     const { id, token, to, result } = request
     if (this.#isTooLarge(request, 'result', result, jobBounds.resultBytesMax, out)) return
-    const problem = request.holdKey === true && keyLimitsLevelProblem('holdKey', this.#options.featureLevel())
+    const problem = request.holdKey === true &&
+      featureProblem('holdKey needs', 'keyLimits', this.#options.featureLevel())
     if (problem) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, problem)
     const { slots, outcomes } = tables.store
     const slot = this.#slotOf(request, 'jobFinish', finishOperation(request))
@@ -143,7 +144,7 @@ export class JobCommands {
   /** Whether a release cancels the job, and the response may say so. */
   #isOutdated (slot: number): boolean {
     const { tables: { debounces, flows }, featureLevel } = this.#options
-    return featureLevel() >= cancelledReleasesLevel && (debounces.hasSuccessor(slot) || flows.isDoomed(slot))
+    return featureLevel() >= levelFor.cancelledReleases && (debounces.hasSuccessor(slot) || flows.isDoomed(slot))
   }
 
   extend (request: ExtendJob, out: Outbox): void {

@@ -1,6 +1,6 @@
 /** Serves the read-only requests about jobs and tubes. */
 import { assert } from '../../../../base/assert.ts'
-import { tubeBytesLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { Operation } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { endlessPauseMs } from '../../../../protocol/domain/job-bounds.ts'
@@ -302,7 +302,7 @@ export class JobViews {
     return {
       name,
       ...counts,
-      ...featureLevel() >= tubeBytesLevel && { bytes: tube.bytes },
+      ...featureLevel() >= levelFor.tubeBytes && { bytes: tube.bytes },
       oldestReadyMs: tables.tubes.oldestReadyMs(tube, ages, dateMs),
       ...limitsView(tube, isAlone),
       waiting: waiting.size,

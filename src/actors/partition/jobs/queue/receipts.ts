@@ -10,7 +10,7 @@
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { decode, encodeInPlace } from '../../../../base/encoding/msgpack.ts'
-import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import type { JobColumns } from '../../../../storage/pending/entries.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
@@ -133,7 +133,7 @@ export class Receipts {
 
   /** Runs `change`, and stores a success response in the same batch, so that a retry does not repeat the change. */
   cover (request: JobRequest & Retried, change: () => void, result: object = wasDone): void {
-    if (request.retry === undefined || this.#options.featureLevel() < jobControlLevel) return change()
+    if (request.retry === undefined || this.#options.featureLevel() < levelFor.jobControl) return change()
     this.#options.entries.together(() => {
       this.write(request, result)
       change()

@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../../base/ids.ts'
 import type { Owner } from '../../../../protocol/domain/owner.ts'
 import type { ZoneTable } from '../../../../base/timing/zones.ts'
-import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
+import { type Feature, featureProblem } from '../../../../protocol/domain/versions.ts'
 import type { EntryWriter } from '../../../../storage/pending/entries.ts'
 import type { PendingStore } from '../../../../storage/pending/store.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
@@ -66,11 +66,8 @@ export const cronTickWork = 4096
 export function levelRejection (
   { featureLevel }: ScheduleDependencies,
   features: string,
-  level = jobControlLevel
+  feature: Feature = 'jobControl'
 ): Rejection | undefined {
-  if (featureLevel() >= level) return undefined
-  return [
-    ErrorCode.UNSUPPORTED_VERSION,
-    `${features} need feature level ${level}, and the cluster is at ${featureLevel()}: upgrade all brokers`
-  ]
+  const problem = featureProblem(`${features} need`, feature, featureLevel())
+  return problem === undefined ? undefined : [ErrorCode.UNSUPPORTED_VERSION, problem]
 }

@@ -15,7 +15,6 @@ import { normalCron } from '../../../../base/timing/cron.ts'
 import { afterSet } from '../../../../protocol/domain/schedules/progression.ts'
 import { Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
 import { ambiguityText, scheduleNameProblem, timingProblem } from '../../../../protocol/domain/schedules/timing.ts'
-import { waitingRunsLevel } from '../../../../protocol/domain/versions.ts'
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import { ReadIndexQueue } from '../../../../replication/replica/read-index-queue.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
@@ -157,7 +156,7 @@ export class ScheduleRequests {
     if (problem !== undefined) return [ErrorCode.INVALID_REQUEST, problem]
     return runs.check(request) ?? this.#flowDenial(request, template) ??
       (timing.overlap === 'wait'
-        ? levelRejection(this.#dependencies, 'runs that wait', waitingRunsLevel)
+        ? levelRejection(this.#dependencies, 'runs that wait', 'waitingRuns')
         : undefined) ??
       (needsPacking(template) ? levelRejection(this.#dependencies, 'schedules with flows or keepFailed') : undefined)
   }

@@ -16,7 +16,7 @@ import {
 } from '../../../../protocol/domain/schedules/progression.ts'
 import { isAhead, type Position, skewMsMax, Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
 import { timingOfRule } from '../../../../protocol/domain/schedules/timing.ts'
-import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import { Changed } from '../../../../storage/pending/entries.ts'
 import type { NumberColumn, OptionalColumns } from '../../../../storage/pending/optional-columns.ts'
@@ -80,7 +80,7 @@ export class ScheduleTable {
     return this.#count
   }
   get hasControl (): boolean {
-    return this.#dependencies.featureLevel() >= jobControlLevel
+    return this.#dependencies.featureLevel() >= levelFor.jobControl
   }
   /** The schedule that is due first, except those that the leader is working on. Its `rank` is the due time. */
   get first (): Schedule | undefined {

@@ -10,7 +10,7 @@
  * rejected or reaches the delivery limit, every such fetch serves the keys in turn, until the lowest first attempt lies
  * beyond that key's next record.
  */
-import { suspectGroupsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { shareLimits } from '../limits.ts'
 import type { GroupFacts, Locks } from '../locks.ts'
 import type { ShareAcquire } from '../messages.ts'
@@ -102,7 +102,7 @@ export class Turns {
   }
 
   get #canGroup (): boolean {
-    return this.#featureLevel() >= suspectGroupsLevel
+    return this.#featureLevel() >= levelFor.suspectGroups
   }
 
   #firstSlots (): IteratorObject<number> {

@@ -6,7 +6,7 @@
 import type { ConfigChange, ConfigsAltered } from '../../../../actors/controller/messages.ts'
 import { allBrokers, isRate } from '../../../../config/replication-rates.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import { brokerConfigLevel, groupProtocolsLevel, topicDefaultsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterConfigs } from '../../../../protocol/apis/alter-configs.ts'
 import type { incrementalAlterConfigs } from '../../../../protocol/apis/incremental-alter-configs.ts'
@@ -182,7 +182,7 @@ function decidedHere (
         : notHere
     case configResource.group:
       if (resourceName === '') return rejection('the name of the group is missing')
-      return decidedBelow(groupProtocolsLevel, written, metadata.cluster.featureLevel)
+      return decidedBelow(levelFor.groupProtocols, written, metadata.cluster.featureLevel)
     case configResource.clientMetrics:
       return written.length === 0
         ? done
@@ -201,8 +201,8 @@ function decidedForBroker (broker: string, written: readonly string[], context: 
   const { featureLevel } = context.metadata.cluster
   const defaults = written.filter(name => !isRate(name))
   return defaults.length > 0
-    ? decidedBelow(topicDefaultsLevel, defaults, featureLevel)
-    : decidedBelow(brokerConfigLevel, written, featureLevel)
+    ? decidedBelow(levelFor.topicDefaults, defaults, featureLevel)
+    : decidedBelow(levelFor.brokerConfig, written, featureLevel)
 }
 
 /** Answers a change while the cluster is below the level it needs, because an older broker would not understand it. */

@@ -2,7 +2,7 @@
 import type { BackupFound, BackupStepped } from '../../../../actors/common/backup/messages.ts'
 import { noActor } from '../../../../actors/controller/messages.ts'
 import type { ActorId, TopicId } from '../../../../base/ids.ts'
-import { backupLevel } from '../../../../protocol/domain/versions.ts'
+import { featureProblem } from '../../../../protocol/domain/versions.ts'
 import { cutSteps, noCut } from '../../../../protocol/domain/cut-steps.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
@@ -125,11 +125,8 @@ function resultOf<Result extends Reply> (reply: Reply): Partial<Result> & { read
 }
 
 function rejectsLevel (exchange: Exchange, { metadata: { cluster: { featureLevel } } }: RequestContext): boolean {
-  return featureLevel < backupLevel && reject(
-    exchange,
-    ErrorCode.UNSUPPORTED_VERSION,
-    `backups need feature level ${backupLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
-  )
+  const problem = featureProblem('backups need', 'backup', featureLevel)
+  return problem !== undefined && reject(exchange, ErrorCode.UNSUPPORTED_VERSION, problem)
 }
 
 function reject (exchange: Exchange, errorCode: number, errorMessage: string | null = null): true {

@@ -3,7 +3,7 @@
  * and groups by their coordinators.
  */
 import { withChosenReplicas } from './topic-defaults.ts'
-import { groupProtocolsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import {
   groupSettingDefault,
   groupSettingDefinitions,
@@ -96,7 +96,8 @@ function resultOf (
   return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs }
 }
 
-const hasGroupSettings = ({ metadata }: RequestContext): boolean => metadata.cluster.featureLevel >= groupProtocolsLevel
+const hasGroupSettings = ({ metadata }: RequestContext): boolean =>
+  metadata.cluster.featureLevel >= levelFor.groupProtocols
 
 function describeGroup (values: GroupSettingValues | undefined, detail: Detail): readonly Entry[] | Outcome {
   if (values === undefined) return noCoordinator

@@ -2,7 +2,7 @@
 import type { NoteDecided, SilenceAltered } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { historyRanges, isSeriesName } from '../../../../protocol/domain/series.ts'
-import { backupLevel, storeNotesLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterSilence } from '../../../../protocol/apis/alter-silence.ts'
 import type { describeHistory } from '../../../../protocol/apis/describe-history.ts'
@@ -77,8 +77,8 @@ export function handleNoteBackup (
   context: RequestContext
 ): boolean {
   const { featureLevel } = context.metadata.cluster
-  if (featureLevel < backupLevel) {
-    const cause = `backups need feature level ${backupLevel}, and the cluster is at ${featureLevel}`
+  if (featureLevel < levelFor.backup) {
+    const cause = `backups need feature level ${levelFor.backup}, and the cluster is at ${featureLevel}`
     exchange.respond({ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: `${cause}; upgrade all brokers` })
     return true
   }
@@ -88,7 +88,7 @@ export function handleNoteBackup (
     {
       kind: 'note-backup',
       backup: { id, createdMs, bytes },
-      ...place && featureLevel >= storeNotesLevel && { place },
+      ...place && featureLevel >= levelFor.storeNotes && { place },
       nowMs: Math.floor(context.options.wallMs?.() ?? 0)
     },
     deadlineMs,

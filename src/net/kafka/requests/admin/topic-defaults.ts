@@ -1,7 +1,7 @@
 /** The settings that a broker gives to topics that clients create. Internal topics are created without them. */
 import { withInherited } from '../../../../config/cluster-defaults.ts'
 import { hasCleanupPolicy } from '../../../../config/topic-config.ts'
-import { dedupLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import type { RequestContext } from '../../request-context.ts'
 
 type Settings = Readonly<Record<string, string>>
@@ -12,7 +12,7 @@ type Settings = Readonly<Record<string, string>>
  * active controller may still run an older version that rejects it.
  */
 export function newTopicSettings (own: Settings, { options, metadata: { cluster } }: RequestContext): Settings {
-  if (cluster.featureLevel < dedupLevel) return own
+  if (cluster.featureLevel < levelFor.dedup) return own
   const effective = withInherited(own, cluster)
   const added = Object.entries(options.topicDefaults ?? {}).filter(([name]) =>
     !(name in effective) && (name !== 'ringmq.dedup' || !hasCleanupPolicy(effective, 'compact'))

@@ -16,7 +16,7 @@ import type {
 } from '../../../../actors/coordinator/groups/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { TopicId } from '../../../../base/ids.ts'
-import { begunGroupsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { deleteGroups } from '../../../../protocol/apis/delete-groups.ts'
 import type { describeGroups } from '../../../../protocol/apis/describe-groups.ts'
@@ -202,7 +202,7 @@ export function handleOffsetCommit (
       memberId,
       instanceId: groupInstanceId,
       topics: offsets.topics,
-      hasBegun: request.hasBegun && context.metadata.cluster.featureLevel >= begunGroupsLevel
+      hasBegun: request.hasBegun && context.metadata.cluster.featureLevel >= levelFor.begunGroups
     },
     groupDeadlineMs,
     (errorCode): Response => offsets.respond(() => errorCode),

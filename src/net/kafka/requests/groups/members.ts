@@ -7,7 +7,7 @@ import type {
   Rejection
 } from '../../../../actors/coordinator/groups/assigned/messages.ts'
 import type { TopicId } from '../../../../base/ids.ts'
-import { groupProtocolsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { consumerGroupDescribe } from '../../../../protocol/apis/consumer-group-describe.ts'
@@ -151,10 +151,10 @@ function memberEntry (member: DescribedMember): MemberEntry {
 function checkLevel (
   { metadata: { cluster: { featureLevel }, hasSeenController } }: RequestContext
 ): Rejection | undefined {
-  if (featureLevel >= groupProtocolsLevel) return undefined
+  if (featureLevel >= levelFor.groupProtocols) return undefined
   return {
     // A broker that has just started may not have learned the cluster's level yet.
     errorCode: hasSeenController && featureLevel > 0 ? ErrorCode.UNSUPPORTED_VERSION : ErrorCode.NOT_COORDINATOR,
-    errorMessage: `this protocol needs feature level ${groupProtocolsLevel}, and the cluster is at ${featureLevel}`
+    errorMessage: `this protocol needs feature level ${levelFor.groupProtocols}, and the cluster is at ${featureLevel}`
   }
 }

@@ -5,7 +5,7 @@ import type {
   ShareOffsetsDescribed,
   ShareProgress
 } from '../../../../actors/coordinator/groups/share/messages.ts'
-import { groupProtocolsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { groupsTopic, isClosed } from '../../../../protocol/domain/internal-topics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
@@ -141,7 +141,7 @@ async function ask<R extends Reply> (
   { gateway, metadata }: RequestContext
 ): Promise<R | Outcome> {
   const failure = (errorCode: number): Outcome => ({ errorCode, errorMessage: null })
-  if (metadata.cluster.featureLevel < groupProtocolsLevel) return failure(ErrorCode.UNSUPPORTED_VERSION)
+  if (metadata.cluster.featureLevel < levelFor.groupProtocols) return failure(ErrorCode.UNSUPPORTED_VERSION)
   const target = gateway.coordinators.actorOf(body.groupId)
   if (target === noActor) return failure(ErrorCode.NOT_COORDINATOR)
   // The groups are still moving out of memory, and that move carries only classic groups.

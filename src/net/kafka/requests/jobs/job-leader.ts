@@ -10,7 +10,7 @@ import {
 import { ErrorCode, isRetriable } from '../../../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../../../base/ids.ts'
 import { isInternal, jobsTopic } from '../../../../protocol/domain/internal-topics.ts'
-import { jobControlLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type * as jobApis from '../../../../protocol/apis/jobs.ts'
 import { controlLevelProblem, jobLevelProblem } from '../../../../protocol/jobs.ts'
@@ -134,7 +134,8 @@ export function rejectsControl (exchange: Exchange, { metadata }: RequestContext
   return problem !== undefined && reject(exchange, ErrorCode.UNSUPPORTED_VERSION, problem)
 }
 
-export const hasControl = ({ metadata }: RequestContext): boolean => metadata.cluster.featureLevel >= jobControlLevel
+export const hasControl = ({ metadata }: RequestContext): boolean =>
+  metadata.cluster.featureLevel >= levelFor.jobControl
 
 export const isValidRetry = (retry: RetryToken | null): boolean => retry === null || isRetryToken(retry)
 

@@ -1,7 +1,7 @@
 /**
  * The job queue APIs on the Kafka port. Clients send them to the leader of `__jobs`, which the first request creates.
  */
-import { partialLimitsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { noActor } from '../../../../actors/controller/messages.ts'
 import {
   earlierState,
@@ -294,7 +294,7 @@ export const handleJobLimits: JobHandler<'jobLimits'> = (exchange, { tube, retry
   if (!isTubeName(tube) || !isValidRetry(retry) || names.length < only.length) {
     return reject(exchange, ErrorCode.INVALID_REQUEST)
   }
-  const isPartial = names.length > 0 && context.metadata.cluster.featureLevel >= partialLimitsLevel
+  const isPartial = names.length > 0 && context.metadata.cluster.featureLevel >= levelFor.partialLimits
   return rejectsForLevel(exchange, context) ||
     (limits.perMs > jobBounds.unrecordedPeriodMsMax && rejectsControl(exchange, context)) ||
     askLeader<JobDone>(

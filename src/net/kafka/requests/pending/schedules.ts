@@ -3,7 +3,7 @@ import { noActor } from '../../../../actors/controller/messages.ts'
 import type { ScheduleRequest, SchedulesFound } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Timing } from '../../../../protocol/domain/schedules/timing.ts'
-import { schedulesLevelProblem } from '../../../../protocol/domain/versions.ts'
+import { featureProblem } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type { scheduleControl } from '../../../../protocol/apis/schedule-control.ts'
 import type { scheduleDelete } from '../../../../protocol/apis/schedule-delete.ts'
@@ -78,7 +78,7 @@ function ask (
   given: RequestBody<ScheduleRequest>
 ): boolean {
   const body = 'retry' in given && given.retry ? { ...given, retry: ownToken(given.retry, exchange) } : given
-  const levelProblem = schedulesLevelProblem('schedules', context.metadata.cluster.featureLevel)
+  const levelProblem = featureProblem('schedules need', 'schedules', context.metadata.cluster.featureLevel)
   if (levelProblem !== undefined) return reject(exchange, ErrorCode.UNSUPPORTED_VERSION, levelProblem)
   if (topic === '') return askLeader(exchange, context, { ...body, caller: callerOf(exchange, context) }, responseOf)
   const image = context.metadata.byName(topic)

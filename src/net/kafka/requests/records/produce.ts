@@ -4,7 +4,6 @@ import type { Append, Appended } from '../../../../actors/partition/messages.ts'
 import { AppendProblem, appendErrorCode, appendProblemText } from '../../../../protocol/domain/append-problem.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { isHashedOtherwise } from '../../../../protocol/domain/key-partitions.ts'
-import { pendingLevel } from '../../../../protocol/domain/pending-level.ts'
 import { metrics } from '../../../../runtime/metrics/metrics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { delayedProduce } from '../../../../protocol/apis/delayed-produce.ts'
@@ -20,6 +19,7 @@ import { LeaderHints } from './leader-hints.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 import { endsStreams } from '../transactions/streams-errors.ts'
 import { inheritedValue, settingsByDefault, type WithDefaults } from '../../../../config/cluster-defaults.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 
 type Request = RequestOf<typeof produce>
 type Response = ResponseOf<typeof produce>
@@ -170,7 +170,7 @@ class ProduceRequest implements Requester {
     const deadlineMs = keepsCredit ? Math.max(wantedMs, shortTimeoutMsMin) : wantedMs
     const { delays, prepares } = this.#use
     const isOwn = delays || prepares
-    const problem = isOwn && this.#context.metadata.cluster.featureLevel < pendingLevel
+    const problem = isOwn && this.#context.metadata.cluster.featureLevel < levelFor.pending
       ? AppendProblem.featureLevel
       : AppendProblem.none
     let rejection = problem === AppendProblem.none ? ErrorCode.NONE : appendErrorCode(problem)

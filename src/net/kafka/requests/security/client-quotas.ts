@@ -1,5 +1,5 @@
 /** The APIs that list and change client quotas (KIP-546). */
-import { anonymousQuotasLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { alterClientQuotas } from '../../../../protocol/apis/alter-client-quotas.ts'
@@ -31,7 +31,7 @@ const MatchType = { exact: 0, default: 1, any: 2 } as const
 const unknownType = `the entity types are ${entityTypes.join(', ')}`
 const needsUpgrade = rejected(
   ErrorCode.SECURITY_DISABLED,
-  `without security, quotas need feature level ${anonymousQuotasLevel}; ` +
+  `without security, quotas need feature level ${levelFor.anonymousQuotas}; ` +
     'upgrade all brokers, then run ringmq cluster upgrade'
 )
 
@@ -89,7 +89,8 @@ export function handleAlterClientQuotas (
 ): boolean {
   const seen = new Set<string>()
   // An older broker would ignore a new quota. One that is already stored, as by an import, can always be removed.
-  const maySet = context.gateway.security !== undefined || context.metadata.cluster.featureLevel >= anonymousQuotasLevel
+  const maySet = context.gateway.security !== undefined ||
+    context.metadata.cluster.featureLevel >= levelFor.anonymousQuotas
   alterSecurity(exchange, context, {
     needsSecurity: false,
     items: entries,

@@ -3,7 +3,7 @@
  * which member holds each lock. A client can therefore acknowledge on one connection while it fetches on another.
  */
 import type { OffsetRanges, ShareAcknowledged } from '../../../../actors/partition/share/messages.ts'
-import { shareWaitsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { AcknowledgeType, ShareSessionEpoch } from '../../../../protocol/group-fields.ts'
 import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
@@ -68,7 +68,7 @@ export class Acknowledgements implements Requester {
     this.#context = context
     this.#done = done
     this.#closes = request.shareSessionEpoch === ShareSessionEpoch.close
-    if (request.waits?.length && context.metadata.cluster.featureLevel >= shareWaitsLevel) {
+    if (request.waits?.length && context.metadata.cluster.featureLevel >= levelFor.shareWaits) {
       this.#waits = waitsOf(request.waits)
     }
   }

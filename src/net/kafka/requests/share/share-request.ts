@@ -1,7 +1,7 @@
 /** What ShareFetch and ShareAcknowledge have in common: their checks, and the way from a partition to its result. */
 import { noActor } from '../../../../actors/controller/messages.ts'
 import type { ActorId } from '../../../../base/ids.ts'
-import { groupProtocolsLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type { shareAcknowledge } from '../../../../protocol/apis/share-acknowledge.ts'
@@ -47,8 +47,8 @@ export function problemOf (
   { groupId, memberId, topics }: ShareRequest,
   { metadata }: RequestContext
 ): Failure | undefined {
-  if (metadata.cluster.featureLevel < groupProtocolsLevel) {
-    const errorMessage = `share groups need feature level ${groupProtocolsLevel}`
+  if (metadata.cluster.featureLevel < levelFor.groupProtocols) {
+    const errorMessage = `share groups need feature level ${levelFor.groupProtocols}`
     return { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }
   }
   if (!groupId) return invalid('the group id is missing')

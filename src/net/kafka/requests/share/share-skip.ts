@@ -2,7 +2,7 @@
 import { noActor } from '../../../../actors/controller/messages.ts'
 import { hashesOf } from '../../../../protocol/domain/share-key-hashes.ts'
 import type { ShareSkipped } from '../../../../actors/partition/share/messages.ts'
-import { shareSkipLevel } from '../../../../protocol/domain/versions.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { retrySourceKey, derivedName, parseRetrySource, retrySuffix } from '../../../../protocol/domain/dead-letters.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { skipHolderPrefix, type SkipRefusal, type SkipStep, skipSteps } from '../../../../protocol/domain/share-skip.ts'
@@ -50,8 +50,8 @@ export function handleSkipShareRecord (exchange: Exchange, request: Request, con
 }
 
 function problemOf ({ groupId, offset, step, skipId }: Request, { metadata }: RequestContext): Failure | undefined {
-  if (metadata.cluster.featureLevel < shareSkipLevel) {
-    const errorMessage = `skipping needs feature level ${shareSkipLevel}; upgrade all brokers`
+  if (metadata.cluster.featureLevel < levelFor.shareSkip) {
+    const errorMessage = `skipping needs feature level ${levelFor.shareSkip}; upgrade all brokers`
     return { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }
   }
   if (groupId === '') return invalid('the group id is missing')
