@@ -76,7 +76,7 @@ export interface ReactorInit {
   /** The settings as operators see them, for DescribeBroker. */
   readonly shownSettings?: readonly ShownSetting[]
   readonly metrics: SharedArrayBuffer
-  /** The per-topic metrics of all threads; see base/metrics/topic-metrics.ts. */
+  /** The per-topic metrics of all threads; see runtime/metrics/topic-metrics.ts. */
   readonly topicMetrics: SharedArrayBuffer
   /** Where each thread publishes how busy it is, for load balancing; see runtime/threads/load-board.ts. */
   readonly loadBoard: SharedArrayBuffer

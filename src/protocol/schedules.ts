@@ -4,7 +4,7 @@ import { array, bool, byteString, int16, int32, int64, int8, string, struct } fr
 /** The request goes to the leader of this partition or, if `topic` is empty, to the leader of the job queue. */
 export const schedulePlace = { topic: string().or(''), partition: int32().or(0) }
 
-/** Either `cron` and `timeZone` are set, or `everyMs` and `offsetMs`; see base/timing/timing.ts. */
+/** Either `cron` and `timeZone` are set, or `everyMs` and `offsetMs`; see schedules/timing.ts. */
 export const scheduleTiming = struct({
   cron: string(),
   timeZone: string(),

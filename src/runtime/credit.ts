@@ -3,16 +3,16 @@
  *
  * Clients can send faster than a partition writes. If its mailbox refused the surplus, the broker would already have
  * read and parsed those requests, and the clients would send them again. The surplus should instead stay in the
- * clients' sockets, where TCP slows the senders down. So each target actor, such as a partition, has a pool of credit,
- * counted in requests and in bytes:
+ * clients' sockets, where TCP slows the senders down. So each target actor, such as a partition, has a pool of credit
+ * on each thread, counted in requests and in bytes:
  *
  * ```
  *   socket --> take credit --> mailbox --> log --> reply
  *     ^            |  ^                              |
  *     '-- pause ---'  '------ return the credit -----'
  * ```
- * Invariant: every client request in a mailbox, a ring or an append buffer holds credit, so the pools bound them all.
- * Replies, disk completions and timers use the capacity that was reserved when their request was admitted.
+ * Invariant: a request holds its credit for as long as it is in a mailbox, a ring or an append buffer, so the pools
+ * bound those. Replies, disk completions and timers use the capacity that was reserved when their request was admitted.
  *
  * A request may have several targets, and takes credit from all of them or from none. Without credit, it waits in the
  * queue of every target it needs. New requests never overtake, so the oldest waiter is first in all its queues and is

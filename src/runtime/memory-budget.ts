@@ -4,7 +4,7 @@
  * Every connection, partition and thread has its own bounds, but they multiply to far more than a container allows, and
  * the kernel kills a process without warning. Counting every object would miss garbage, TLS and fragmentation, so the
  * main thread *measures* the memory that stays, and that decides whether the broker is full. A burst outruns any
- * measurement, so work beyond the pools first *allocates* its bytes here:
+ * measurement, so work that needs more than the fixed pools of buffers first *allocates* its bytes here:
  *
  * ```
  *   0                                                       budget        limit
@@ -19,8 +19,8 @@
  * wait for ever behind small ones. After a second its thread therefore draws a ticket, and only the thread with the
  * lowest ticket may allocate. Its allocation then counts as lone if all others hold at most 8 MiB.
  *
- * Invariant: an allocation that can wait is granted only if it fits into the room or counts as lone, so work of any
- * size gets its turn. Work that frees memory or keeps Raft alive never waits for an allocation.
+ * Invariant: an allocation that can wait is granted only if it fits into the room or is the only one, or counts as
+ * that, so no size is too large. Work that frees memory or keeps Raft alive never waits for an allocation.
  *
  * Source: Kafka's pool for requests (KIP-72), which also admits one request beyond its size; the tickets are those of
  * Lamport's bakery algorithm, 1974.

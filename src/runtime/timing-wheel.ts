@@ -20,7 +20,7 @@
  * ```
  * An entry starts in the lowest ring that reaches its due time, and cascades down as that time approaches. A slot is
  * cascaded while the time is still in the slot before it, incrementally, and only after all due entries are delivered.
- * A slot with a million entries therefore delays no delivery.
+ * Even a slot with a million entries therefore delays no delivery, unless its time comes before it is empty.
  *
  * The lowest slots are single milliseconds, the resolution of the due times, so an entry is never early, not even by a
  * fraction of a tick. Bitmaps of the occupied slots let the wheel skip 40 empty days in one step.

@@ -1,4 +1,4 @@
-/** Requests whose work would grow faster than their bytes. trials/large-requests.ts measures every API. */
+/** Requests whose work would grow faster than their bytes. trials/security/large-requests.ts measures every API. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

@@ -137,17 +137,15 @@ export function problemOf ({ seed, shape, outcome, error, tookMs }: SeedResult):
  */
 const replicatedCode = [
   'actors',
-  'archive',
   'backup',
-  'disk',
-  'log',
   'net/peers',
-  'pending',
-  'raft',
-  'record',
-  'recovery',
-  'replica',
-  'runtime'
+  'protocol/record',
+  'replication',
+  'runtime',
+  'storage/disk',
+  'storage/log',
+  'storage/pending',
+  'storage/tiering'
 ]
 
 /**

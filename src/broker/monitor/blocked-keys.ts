@@ -41,7 +41,7 @@ export interface KeyReading {
 }
 
 /** The head that blocks a group. Alerts are built from this, so it must hold no message data. */
-export interface Blockage {
+export interface BlockedKeyStats {
   readonly topic: string
   readonly partition: number
   readonly offset: number
@@ -58,11 +58,11 @@ interface Watched {
   readonly start: number
   /** The lowest stuck head, or Infinity. */
   readonly stuckOffset: number
-  readonly blockage: Blockage | undefined
+  readonly blockage: BlockedKeyStats | undefined
 }
 
 type AgedHead = Head & { readonly ageMs: number }
-type Cause = Omit<Blockage, 'topic' | 'partition'>
+type Cause = Omit<BlockedKeyStats, 'topic' | 'partition'>
 type Limits = Pick<MonitorConfig, 'alertsForMs' | 'alertsKeyBlockedMs'>
 
 /** This many hung handlers count as all, because a leader lists only some of its locks. */
@@ -77,9 +77,9 @@ export class KeyWatchdog {
   }
 
   /** Returns the worst blockage of each group that has one, and forgets the partitions that have no reading. */
-  observe (readings: readonly KeyReading[], nowMs: number): Map<string, Blockage> {
+  observe (readings: readonly KeyReading[], nowMs: number): Map<string, BlockedKeyStats> {
     const before = this.#watched
-    const worst = new Map<string, Blockage>()
+    const worst = new Map<string, BlockedKeyStats>()
     this.#watched = new Map()
     for (const reading of readings) {
       const id = `${reading.topic}/${reading.partition}/${reading.groupId}`
@@ -119,7 +119,7 @@ export class KeyWatchdog {
     if (before?.start !== start || before.stuckOffset === Infinity) return undefined
     const offset = before.stuckOffset
     const ageMs = nowMs - before.sinceMs.get(offset)!
-    const blockage: Blockage = { topic, partition, offset, ageMs, effect: 'empty' }
+    const blockage: BlockedKeyStats = { topic, partition, offset, ageMs, effect: 'empty' }
     const isDue = before.blockage !== undefined || ageMs >= this.#limits.alertsKeyBlockedMs
     return { ...before, starvedSinceMs: Infinity, blockage: isDue ? blockage : undefined }
   }
@@ -156,7 +156,7 @@ const hasFailed = ({ deliveryCount, memberId }: Head): boolean => deliveryCount 
 /** A head that does not move is worse than a backlog, which ends by itself. */
 const ranks = { backlog: 0, key: 1, members: 2, empty: 2, window: 3 }
 
-const isWorse = (one: Blockage, other: Blockage | undefined): boolean =>
+const isWorse = (one: BlockedKeyStats, other: BlockedKeyStats | undefined): boolean =>
   other === undefined || (ranks[one.effect] - ranks[other.effect] || one.ageMs - other.ageMs) > 0
 
 const effects = {
@@ -166,7 +166,11 @@ const effects = {
   window: 'which blocks its key, and holds up the others while the window is full'
 }
 
-export function blockageAsText (group: string, { topic, partition, offset, effect }: Blockage, age: string): string {
+export function blockageAsText (
+  group: string,
+  { topic, partition, offset, effect }: BlockedKeyStats,
+  age: string
+): string {
   const place = `offset ${offset} of ${topic}/${partition}`
   return effect === 'backlog'
     ? `Group ${group} has had idle members for ${age}, because the window is full; its longest backlog is at ${place}`

@@ -1,5 +1,5 @@
 /** Uses committed and end offsets to compute consumer groups' lag and rates, and how uneven each topic's load is. */
-import type { Blockage } from './blocked-keys.ts'
+import type { BlockedKeyStats } from './blocked-keys.ts'
 import { PartitionEnds } from './lag-ages.ts'
 import type { Sample } from './sample.ts'
 
@@ -44,7 +44,7 @@ export interface Offsets {
   /** The lag and offsets of each consumer group; undefined if the coordinators or leaders responded too slowly. */
   readonly groups: ReadonlyMap<string, GroupReading> | undefined
   /** The share groups that a key blocks; undefined if `groups` is. */
-  readonly blockages?: ReadonlyMap<string, Blockage> | undefined
+  readonly blockages?: ReadonlyMap<string, BlockedKeyStats> | undefined
   /** The waiting retries of each group that has a retry topic, or NaN; undefined if `groups` is. */
   readonly retries?: ReadonlyMap<string, number> | undefined
   /** The end offsets of the partitions of ordered topics; NaN where the leader did not respond. */

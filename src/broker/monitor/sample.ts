@@ -1,7 +1,7 @@
 /** One sample of a broker: the values that its history stores and its alert rules check. */
 import type { archiveProblems, OutageCause } from '../../runtime/metrics/metrics.ts'
 import type { SeriesName } from '../../protocol/domain/series.ts'
-import type { Blockage } from './blocked-keys.ts'
+import type { BlockedKeyStats } from './blocked-keys.ts'
 
 /** Values that alert rules use but the history does not store. A suffix such as `.topic` means one per topic. */
 type RuleInput =
@@ -56,7 +56,7 @@ export type Values = ReadonlyMap<string, number>
 export class Sample {
   readonly signals = new Map<Signal, Map<string, number>>()
   /** The share groups that a key blocks, or undefined if that is unknown. */
-  blockages: ReadonlyMap<string, Blockage> | undefined
+  blockages: ReadonlyMap<string, BlockedKeyStats> | undefined
 
   /** Marks metrics as measured even if they get no value, so that their alerts can resolve. */
   measured (...signals: readonly Signal[]): void {

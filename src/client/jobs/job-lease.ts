@@ -8,7 +8,7 @@
  */
 import { programClock } from '../../base/host/program-time.ts'
 
-/** Older news of a reservation is confirmed even within its TTR, because the job may have been cancelled since. */
+/** An older reservation is confirmed even within its time to run (TTR), because the job may have been cancelled. */
 const trustedMsMax = 1000
 const trustedFraction = 1 / 3
 
@@ -23,7 +23,7 @@ export class JobLease {
     return Math.max(programClock.monotonicMs() - this.#monotonicMs, programClock.wallMs() - this.#wallMs)
   }
 
-  /** Notes that a renewal has succeeded. Its latency raises no new doubt, or no job would start on a slow network. */
+  /** Notes that a renewal has succeeded. Its latency is excused, or no job would start on a slow network. */
   confirm (): this {
     this.#latencyMs = this.ageMs
     return this

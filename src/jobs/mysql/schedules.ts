@@ -5,7 +5,7 @@
 import { afterRun, planTrigger } from '../../protocol/domain/schedules/progression.ts'
 import { schedulesMax } from '../../protocol/domain/schedules/timing.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { aliasRange, dueRanges, freeId, rowOf, scheduleOf, shiftMs } from '../schedules/rows.ts'
+import { hashedIdRange, dueRanges, freeId, rowOf, scheduleOf, shiftMs } from '../schedules/rows.ts'
 import {
   chosen,
   jobsOf,
@@ -244,7 +244,7 @@ export class MySQLSchedules {
     const rows = await session.rows(
       `SELECT ${columns} FROM ${this.#tables.schedules} FORCE INDEX (PRIMARY)
       WHERE name = ? OR name BETWEEN ? AND ? LIMIT 3 FOR UPDATE`,
-      [name, ...aliasRange(name, topic)].map(text => Buffer.from(text))
+      [name, ...hashedIdRange(name, topic)].map(text => Buffer.from(text))
     )
     return rows.map(readOf)
   }

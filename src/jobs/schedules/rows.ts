@@ -46,7 +46,7 @@ const digest = (text: string): string => createHash('sha256').update(text).diges
 export const aliasOf = (name: string, topic: string): string => `~${digest(name)}${digest(topic)}`
 
 /** Returns the inclusive range of hashed ids that schedules with this name can have, in one topic or in all. */
-export const aliasRange = (name: string, topic: string | undefined): [string, string] =>
+export const hashedIdRange = (name: string, topic: string | undefined): [string, string] =>
   topic === undefined ? [`~${digest(name)}`, `~${digest(name)}g`] : [aliasOf(name, topic), aliasOf(name, topic)]
 
 /** Returns a new schedule's id. That is its name or, if another topic has taken that, a hash of name and topic. */

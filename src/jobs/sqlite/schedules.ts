@@ -4,7 +4,7 @@
 import { bufferOf } from '../../base/buffers.ts'
 import type { ScheduledJobs } from '../../protocol/domain/scheduled-jobs.ts'
 import type { ScheduleStore } from '../schedules/local-schedules.ts'
-import { aliasRange, dueRanges, rowOf, scheduleOf, type ScheduleRow, shiftMs } from '../schedules/rows.ts'
+import { hashedIdRange, dueRanges, rowOf, scheduleOf, type ScheduleRow, shiftMs } from '../schedules/rows.ts'
 import type { Schedule, Template } from '../schedules/schedule.ts'
 import { sweepStepsMax } from '../schedules/ticking.ts'
 import type { NewFlowJob } from '../storage/storage-features.ts'
@@ -67,7 +67,7 @@ export class SQLiteSchedules implements ScheduleStore {
   }
 
   named (name: string, topic?: string): Schedule[] {
-    return this.#select('WHERE name = ? OR name BETWEEN ? AND ?', name, ...aliasRange(name, topic))
+    return this.#select('WHERE name = ? OR name BETWEEN ? AND ?', name, ...hashedIdRange(name, topic))
   }
 
   due (offset: number): string[] {

@@ -2,7 +2,7 @@
  * Serves the beanstalkd clients of one thread.
  *
  * ```
- *  socket -> Connection -> Session -> Input -> Client -> JobsPort.ask
+ *  socket -> Connection -> Session -> Input -> Client -> JobsIo.ask
  *     ... onReply -> ResponseQueue (order) -> flush at turn end
  * ```
  */

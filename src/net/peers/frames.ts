@@ -30,7 +30,7 @@ export const FrameKey = {
   response: 20011
 } as const
 
-/** The fixed version of the handshake frames. Later frames use a version in `protocolRange` of base/versions.ts. */
+/** The fixed version of the handshake frames. Later frames use a version in `protocolRange` of domain/versions.ts. */
 const openingVersion = 0
 /** The first protocol version whose welcome has an {@link Acceptor}. */
 const acceptorVersion = 2

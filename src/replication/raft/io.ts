@@ -147,7 +147,7 @@ export interface RaftIo {
   /** Whether a member's broker should lead only if no other can. This is a hint, and safety does not depend on it. */
   readonly isUnfit?: ((member: MemberId) => boolean) | undefined
   /** Whether this member should lead only if no other can, for a reason that the others do not know. */
-  isReluctant?(): boolean
+  avoidsLeadership?(): boolean
   /** Returns a uniformly distributed number in [0, 1). */
   random(): number
 }

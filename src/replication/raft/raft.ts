@@ -446,7 +446,7 @@ export class Raft implements Member {
    */
   get #canLead (): boolean {
     if (this.#leaderlessTimeouts >= fullTimeouts) return this.log.writable || this.log.full
-    if (!this.isOnlyVoter && this.io.isReluctant?.() === true) return false
+    if (!this.isOnlyVoter && this.io.avoidsLeadership?.() === true) return false
     return this.log.writable && (this.isOnlyVoter || this.io.isUnfit?.(this.self) !== true)
   }
 

@@ -19,9 +19,9 @@
  * to serve reads and to end their log loss.
  *
  * Invariant: a sealed log is committed, and its leader never appends again in that term, because its message may still
- * arrive. After an election timeout, that leader campaigns for the next term itself. A leader that could not commit in
- * that time sends `timeout-now` without a seal. So does one that steps aside, because a failed disk may have cut
- * batches that it had already sent.
+ * arrive. After an election timeout, that leader campaigns for the next term itself, if it can still lead. A leader
+ * that could not commit in that time sends `timeout-now` without a seal, if its successor is ready. So does one that
+ * steps aside, because a failed disk may have cut batches that it had already sent.
  *
  * Source: Ongaro 2014, section 3.10, for the transfer. The seal is RingMQ's own;
  * docs/internals/decisions/0030-sealed-transfers.md has the alternatives.

@@ -64,9 +64,9 @@ export class Replica {
   readonly state: ReplicaState
   readonly inSyncSet: InSyncSet
   readonly linger: Linger
-  /** See {@link RaftIo.mayLeave} and {@link RaftIo.isReluctant}. */
+  /** See {@link RaftIo.mayLeave} and {@link RaftIo.avoidsLeadership}. */
   mayLeave = (): boolean => true
-  isReluctant = (): boolean => false
+  avoidsLeadership = (): boolean => false
   readonly #options: ReplicaOptions
   #owner: ReplicaOwner = { appended: () => {}, truncated: () => {} }
   #raft: Raft | undefined
@@ -153,7 +153,7 @@ export class Replica {
   }
 
   /**
-   * A number that grows with the term, the configuration, the high watermark and the committed part of the own disk. It
+   * A number that grows with the term, the configuration, the high watermark and the committed part of its own disk. It
    * is -1 during elections, transfers, truncations and disk failures, when those can also fall.
    */
   get commitStamp (): number {
@@ -301,7 +301,7 @@ export class Replica {
 
   /**
    * Appends a batch in the leader's term. The batches of an event loop turn are written together at its end.
-   * @param isLent  writes the batch after this `receive`, so it must not change until then; see {@link Log.append}
+   * @param isLent  whether the batch is written after this `receive`, and stays unchanged; see {@link Log.append}
    * @returns the offset after the batch. The batch is committed once the high watermark reaches it.
    */
   append (batch: Uint8Array, out: Outbox, isLent = false): Offset {
@@ -648,7 +648,7 @@ export class Replica {
       maySeal: this.#options.maySeal,
       isClosing: () => this.#isLeaving,
       mayLeave: () => this.mayLeave(),
-      isReluctant: () => this.isReluctant(),
+      avoidsLeadership: () => this.avoidsLeadership(),
       isLogLossMarked: () => this.#logLoss.isMarked,
       random: () => this.#options.random.next()
     }

@@ -15,10 +15,10 @@
  *   if it is clear, wait for the bell    if it is set, ring the bell and notify
  * ```
  * Invariant: a thread never stays asleep while it has mail. All these accesses are sequentially consistent, so at least
- * one side sees the other's write. These rules cover the other cases:
+ * one side sees the other's write. link.ts and links.ts keep the mail flag, by these rules:
  *
  * - The receiver clears the mail flag before it reads the rings, so a concurrent frame sets it again.
- * - The receiver sets its own flag when it leaves frames unread or gets new rings.
+ * - The receiver sets the mail flag itself when it leaves frames unread or gets new rings.
  * - A sender asks to be told of free capacity only after announcing its own sleep.
  * - If a sender dies before setting the flag, its rings are discarded and its requests fail.
  *

@@ -1,6 +1,6 @@
 /**
- * A single-producer, single-consumer ring of frames in a SharedArrayBuffer. Rings are the only channel between reactor
- * threads.
+ * A single-producer, single-consumer ring of frames in a SharedArrayBuffer. All messages between reactor threads cross
+ * rings.
  *
  * Threads of Node.js share only bytes. `postMessage` clones each message and has no bound, and a lock would let one
  * descheduled thread stop another. With one writer and one reader, a queue needs no lock: the producer only advances
@@ -20,7 +20,8 @@
  * Each has its own cache line and one writer. The producer publishes its tail, and the consumer its head, once per
  * batch.
  *
- * To save RAM, small frames reuse the start of the ring. Only large frames or a backlog touch the remaining pages.
+ * The producer sets `wanted` when it waits for space. spill-area.ts explains where large payloads go. To save RAM,
+ * small frames reuse the start of the ring. Only large frames or a backlog touch the remaining pages.
  *
  * Invariant: the bytes from head to tail belong to the consumer, and all others to the producer. The producer writes a
  * frame before it publishes the tail, and the consumer is done with a frame before it publishes the head. Neither ever

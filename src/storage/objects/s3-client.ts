@@ -1,6 +1,6 @@
 /**
- * Amazon's client for one store. It keeps a key without an expiry date for ever, even if the key's file has changed.
- * A new client therefore looks for credentials after a refusal, and takes over if it finds others.
+ * Amazon's client for one store. It keeps credentials without an expiry date for ever, even if their file changes.
+ * A new client therefore looks for credentials after a refusal, and replaces the old one if they differ.
  */
 import http from 'node:http'
 import https from 'node:https'
@@ -66,7 +66,7 @@ function createClient (place: S3Place, connection: S3.S3ClientConfig): S3.S3 {
     responseChecksumValidation: 'WHEN_REQUIRED',
     // The mode `auto`, which the environment could select, asks the machine's metadata service.
     defaultsMode: 'standard',
-    // The client's own retries do not cover a response whose body breaks off, so `#request` retries instead.
+    // The client's own retries do not cover a response whose body breaks off, so s3-store.ts retries instead.
     maxAttempts: 1,
     logger: { debug () {}, info () {}, warn () {}, error () {} },
     ...connection

@@ -43,7 +43,7 @@ const numberTags = {
   isPaused: 22,
   /** 1 for a schedule whose body encodes whole jobs with their options, rather than just one job's body. */
   isPacked: 23,
-  /** This field and the next track how far a schedule has caught up on missed runs; see base/timing/progression.ts. */
+  /** This field and the next track how far a schedule has caught up on missed runs; see schedules/progression.ts. */
   backlogMs: 24,
   freshMs: 25,
   /** Locates the message's body within a group of bodies that were compressed together; see packs.ts. */

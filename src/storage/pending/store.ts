@@ -4,7 +4,7 @@
  * A log can only be appended to, but a delayed message must appear later, and a job changes its state many times. A
  * database beside the log would need its own replication, and a commit that spans both. So every change is an entry of
  * the partition's own log, and the table is only what the entries add up to. Bodies stay in the log, and a slot takes
- * about 30 bytes.
+ * 30 to 50 bytes.
  *
  * ```
  *   log     put 7 | put 8 | change 7: due later | deliver 8, and the visible message
@@ -12,7 +12,7 @@
  * ```
  * Invariant: replicas that have applied the same batches have the same slots, wherever their logs begin. The leader
  * validates entries before it writes them, so applying them makes no decisions: an entry for an unknown slot is
- * skipped.
+ * skipped. entries.ts describes the entries. A *joined* one counts only together with the next batch.
  *
  * ```
  *  put, relocated          create or overwrite the slot

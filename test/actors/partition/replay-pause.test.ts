@@ -53,7 +53,7 @@ t.test('it stops at the brink, and passes the peak once the backlog has drained'
   await cluster.until(
     () => {
       peak = Math.max(peak, storeOf(small).slots.count)
-      return !small.replica.isReluctant()
+      return !small.replica.avoidsLeadership()
     },
     'it catches up',
     backlog * checkMs

@@ -10,7 +10,7 @@ export function thresholdsOf (root: string): Readonly<Record<'always' | 'earlyFi
   return {
     // Retention is checked every second, and ten records fill the window of a share group.
     always: [change('checkMs: 3e4', 'checkMs: 1000'), change('windowMax: 1e4', 'windowMax: 10')],
-    // Snapshots of all kinds and files of aborted transactions are written at once, and more than four slots in parts.
+    // Snapshots of all kinds and files of aborted transactions are written at once, and more than four rows in parts.
     earlyFiles: [
       change('Math.max(this.#bytesMin, 4 * stateBytes)', '1'),
       change('unsavedBytesMax: 1 << 20', 'unsavedBytesMax: 1'),

@@ -6,7 +6,7 @@ import { Locks } from '../../../src/actors/partition/share/locks.ts'
 import { type RecordState, unbarred } from '../../../src/actors/partition/share/record-state.ts'
 import { ShareState } from '../../../src/actors/partition/share/share-state.ts'
 import { StateStore } from '../../../src/actors/partition/share/state-store.ts'
-import { Line } from '../../../src/actors/partition/share/turns/line.ts'
+import { RoundRobinQueue } from '../../../src/actors/partition/share/turns/round-robin-queue.ts'
 import { Turns } from '../../../src/actors/partition/share/turns/turns.ts'
 import { Window } from '../../../src/actors/partition/share/window.ts'
 import { Drain } from '../../../src/replication/replica/drain.ts'
@@ -113,8 +113,8 @@ const ofFairness: readonly Mutation[] = [
     name: 'retry-by-offset',
     bug: 'a key that has failed once waits behind the retries of broken keys',
     scenario: 'slow-failures',
-    inject: () => override(Line.prototype, 'slots', slots =>
-      function (this: Line) {
+    inject: () => override(RoundRobinQueue.prototype, 'slots', slots =>
+      function (this: RoundRobinQueue) {
         this.clear()
         return slots.call(this)
       })

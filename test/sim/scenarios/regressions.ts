@@ -236,14 +236,14 @@ export const regressions = {
       { fault: 'kill', on: 'third', forMs: 1500 }
     )
   },
-  // Replaying what the others had committed for it hit an assertion (metadata/entries.ts).
+  // Replaying what the others had committed for it hit an assertion.
   'controller-loses-entries': {
     story: 'syncs of the active controller fail while settings change',
     subject: 'metadata',
     shape: { settingsPauseMs: 20 },
     script: times(3, { fault: 'failed-sync', on: 'leader', forMs: 1000 }, pause(1000))
   },
-  // It called a batch out of order whose predecessor its successor had taken (confirmed-refusals.ts).
+  // It called a batch out of order whose predecessor its successor had taken (confirmed-rejections.ts).
   'deposed-leader-is-asked': {
     story: 'producers reach a leader that does not know that it was replaced',
     shape: { config: { raftCheckQuorum: false } },

@@ -20,8 +20,8 @@ t.test('a broker process and a program that imports the sources both count', asy
   const percentOf = (folder: string): number =>
     Number(report.find(row => row.endsWith(`  ${folder}`))!.trim().split(/ +/)[1])
   t.ok(percentOf('src/cli') > 0, 'the main thread has run the command')
-  t.ok(percentOf('src/replication/raft') > 10, "a worker thread has run the controller's group")
-  t.equal(percentOf('src/console/schemas'), 0, 'code that was never loaded has not run')
+  t.ok(percentOf('src/replication') > 10, "a worker thread has run the controller's group")
+  t.equal(percentOf('src/jobs'), 0, 'code that was never loaded has not run')
   const pieces = readFileSync('.tap/coverage/report.txt', 'utf8').match(/src\/client\/warnings\.ts:\d+/g)
   const warnOnceLine =
     readFileSync('src/client/warnings.ts', 'utf8').split('\n').findIndex(line => /function warnOnce/.test(line)) + 1

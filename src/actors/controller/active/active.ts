@@ -14,7 +14,7 @@ import type { Decided, StateMachineHost } from '../../../replication/replica/sta
 import type { Outbox } from '../../../runtime/actor.ts'
 import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply } from '../replies.ts'
 import { ArchiveClearing, archiveRequests } from './archive-clearing.ts'
-import type { Candidate } from './candidates.ts'
+import type { EligibleBroker } from './candidates.ts'
 import { decideBrokerConfigs } from './broker-config-decisions.ts'
 import type { BrokerBeat, HandOver, TakeOverRequest } from '../peer-messages.ts'
 import {
@@ -451,8 +451,8 @@ export class Active {
   }
 
   /** Returns the brokers that may be assigned partitions: the running ones if `live`, else the others. */
-  #candidates (live: boolean): Candidate[] {
-    const candidates: Candidate[] = []
+  #candidates (live: boolean): EligibleBroker[] {
+    const candidates: EligibleBroker[] = []
     for (const { nodeId, member, rack, draining } of this.state.brokers.values()) {
       const trouble = this.#troubleOf(member)
       if (draining || (trouble === 'down') === live) continue

@@ -5,7 +5,7 @@ import type { Members } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
 /** A broker that may be assigned partitions. */
-export interface Candidate {
+export interface EligibleBroker {
   readonly nodeId: NodeId
   readonly member: MemberId
   readonly rack: string | null
@@ -15,12 +15,12 @@ export interface Candidate {
   readonly isTroubled?: boolean
 }
 
-export function planBrokers (candidates: readonly Candidate[], state: PlanBroker['state']): PlanBroker[] {
+export function planBrokers (candidates: readonly EligibleBroker[], state: PlanBroker['state']): PlanBroker[] {
   return candidates.map(({ member, rack, bytes }) => ({ id: member, rack, bytes, state }))
 }
 
 /** Lists the brokers for a plan that moves replicas to the `live` ones. A removed broker counts as draining. */
-export function allPlanBrokers (live: readonly Candidate[], state: MetadataState): PlanBroker[] {
+export function allPlanBrokers (live: readonly EligibleBroker[], state: MetadataState): PlanBroker[] {
   const others = state.members.keys().filter(id => !live.some(({ member }) => member === id)).map((id): PlanBroker => {
     const { rack = null, draining = state.isRetired(id) } = state.brokers.get(state.nodeOf(id)!) ?? {}
     return { id, rack, bytes: 0, state: draining ? 'draining' : 'absent' }
@@ -29,6 +29,6 @@ export function allPlanBrokers (live: readonly Candidate[], state: MetadataState
 }
 
 /** Replaces lost data folders by their brokers' current ones, so that no broker is given a partition twice. */
-export function currentFolders (members: Members, state: MetadataState): Members {
+export function currentMembers (members: Members, state: MetadataState): Members {
   return members.map(member => state.memberOf(state.nodeOf(member)!) ?? member)
 }

@@ -10,7 +10,7 @@ import type { RandomSource } from '../../../base/prng.ts'
 import { firstFeatureLevel } from '../../../protocol/domain/versions.ts'
 import type { Loads } from '../../../protocol/domain/placement/loads.ts'
 import { placeMissing } from '../../../protocol/domain/placement/planner.ts'
-import { type Candidate, currentFolders, planBrokers } from './candidates.ts'
+import { type EligibleBroker, currentMembers, planBrokers } from './candidates.ts'
 import type { Members } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { TieringContext } from './tiering-decisions.ts'
@@ -22,9 +22,9 @@ export const refusalsMax = 100
 export interface TopicContext extends Pick<TieringContext, 'archive'> {
   readonly state: MetadataState
   /** Returns the live brokers that may be assigned partitions. */
-  readonly live: () => Candidate[]
+  readonly live: () => EligibleBroker[]
   /** Returns the brokers that may be assigned partitions but are currently unavailable. */
-  readonly spare: () => Candidate[]
+  readonly spare: () => EligibleBroker[]
   readonly random: RandomSource
   readonly defaultPartitions: number
   /** Undefined if `default_replication_factor` is not set. */
@@ -46,8 +46,8 @@ export const problem = (errorCode: number, errorMessage: string): Problem => ({ 
 export class Draft {
   readonly #context: TopicContext
   readonly #loads: Loads
-  #live: Candidate[] | undefined
-  #spare: Candidate[] | undefined
+  #live: EligibleBroker[] | undefined
+  #spare: EligibleBroker[] | undefined
   #partitions = 0
   readonly #reserved = new Map<MemberId, number>()
   /** The refusals for lack of room since the last success, and the size and reason of the latest. */
@@ -64,7 +64,7 @@ export class Draft {
     return live.length + spare.length
   }
 
-  get #candidates (): readonly [live: Candidate[], spare: Candidate[]] {
+  get #candidates (): readonly [live: EligibleBroker[], spare: EligibleBroker[]] {
     this.#live ??= this.#context.live()
     this.#spare ??= this.#context.spare()
     return [this.#live, this.#spare]
@@ -141,7 +141,7 @@ export class Draft {
       loads: this.#loads,
       topics: [{
         partitions: Array.from({ length: partitions }, () => ({ replicas: [], wanted: replicas })),
-        fixed: existing.map(members => currentFolders(members, state))
+        fixed: existing.map(members => currentMembers(members, state))
       }]
     })[0] as Members[]
   }

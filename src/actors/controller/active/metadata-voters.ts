@@ -17,7 +17,7 @@ import { Racks } from '../../../protocol/domain/placement/racks.ts'
 import { isJoint, type Configuration } from '../../../replication/raft/configuration.ts'
 import type { Target } from '../../../replication/raft/membership.ts'
 import type { BrokerState, MetadataState } from '../metadata/state.ts'
-import { currentFolders } from './candidates.ts'
+import { currentMembers } from './candidates.ts'
 import { hasMajority } from './mover.ts'
 import { replaced } from './reassignment.ts'
 
@@ -47,7 +47,7 @@ export function metadataGroup (wanted: VotersWanted): Target | undefined {
   const able = brokers.filter(one => !one.fenced && !one.draining && isAlive(one)).map(({ member }) => member)
 
   // A broker that returns with a new data folder is a new Raft member. Its old member votes until the new one is alive.
-  let voters: readonly MemberId[] = currentFolders(configuration.voters, state)
+  let voters: readonly MemberId[] = currentMembers(configuration.voters, state)
     .map((current, index) => able.includes(current) ? current : configuration.voters[index]!)
   voters = [...new Set(voters)]
   const isLeaving = (voter: MemberId): boolean => brokerOf(voter)?.draining ?? state.isRetired(voter)

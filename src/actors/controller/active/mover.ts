@@ -6,7 +6,7 @@ import type { MemberId, NodeId, PartitionIndex } from '../../../base/ids.ts'
 import { isClosed, isInternal } from '../../../protocol/domain/internal-topics.ts'
 import { brokersToKeep, shrunk } from '../../../protocol/domain/placement/drain.ts'
 import { placeMissing } from '../../../protocol/domain/placement/planner.ts'
-import { allPlanBrokers, type Candidate, currentFolders } from './candidates.ts'
+import { allPlanBrokers, type EligibleBroker, currentMembers } from './candidates.ts'
 import { type Members, type PartitionReassigned, sameMembers } from '../metadata/record.ts'
 import { targetOf, type BrokerState, type MetadataState, type TopicState } from '../metadata/state.ts'
 import { addedBy, type Move, type MoveKind, originOf, type MoveLimiter, type Wait } from './move-limiter.ts'
@@ -15,7 +15,7 @@ import { moveTo, replaced } from './reassignment.ts'
 export interface MoverContext {
   readonly state: MetadataState
   /** The running brokers that may be assigned partitions. */
-  readonly candidates: readonly Candidate[]
+  readonly candidates: readonly EligibleBroker[]
 }
 
 export interface LimiterContext extends MoverContext {
@@ -116,7 +116,7 @@ function drainOf (move: Move, topic: TopicState, { state, limiter }: LimiterCont
   const hasFailed = (member: MemberId): boolean =>
     state.brokers.get(state.nodeOf(member)!)?.fenced === true ||
     (held?.member === member && held.cause === 'unfit') || ['full', 'disk', 'cut'].includes(limiter.troubleOf(member)!)
-  const isHeldUp = move.target.some(member => !currentFolders(origin, state).includes(member) && hasFailed(member))
+  const isHeldUp = move.target.some(member => !currentMembers(origin, state).includes(member) && hasFailed(member))
   const from = isHeldUp && origin.some(member => isDraining(member, state)) ? origin : move.target
   let target = from
   let wait: Wait | undefined
@@ -165,10 +165,10 @@ export function completions (chosen: readonly Chosen[], context: MoverContext, w
   const { state, candidates } = context
   const byTopic = Map.groupBy(chosen, ({ topic }) => topic)
   const topics = Array.from(byTopic, ([topic, some]) => {
-    const all = topic.partitions.map(assignment => currentFolders(targetOf(assignment), state))
+    const all = topic.partitions.map(assignment => currentMembers(targetOf(assignment), state))
     const indexes = new Set(some.map(({ partition }) => partition))
     return {
-      partitions: some.map(({ from }) => ({ replicas: currentFolders(from, state), wanted })),
+      partitions: some.map(({ from }) => ({ replicas: currentMembers(from, state), wanted })),
       fixed: all.filter((_, partition) => !indexes.has(partition))
     }
   })

@@ -3,13 +3,13 @@
  * restart of the peer. Repeated ones mean that the link flaps, unless the other links have them too: then this broker
  * is at fault, which its peers report, or the whole cluster is overloaded.
  *
- * After more than one false alarm, the controller returns no leaders to the peer. A *pause* is a silence that only the
- * link's extended timeout has kept from becoming a false alarm.
+ * After more than one false alarm, the controller moves no leadership back to the peer. A *pause* is a silence that
+ * only the link's extended timeout has kept from becoming a false alarm.
  */
 import type { MemberId } from '../../../base/ids.ts'
 
 /** A false alarm counts twice, and a pause once: it starts no elections, and a busy peer has one now and then. */
-const alarmsMin = 6
+const flapScoreMin = 6
 const windowMs = 60_000
 /** The other links must have been steady for this long, and since the first of the false alarms. */
 const steadyMs = 20_000
@@ -33,14 +33,14 @@ export class LinkHistory {
       if (isUp) this.#links.set(member, { isUp, alarms: [] })
       return
     }
-    if (isUp && !link.isUp) link.alarms = [now, now, ...link.alarms].slice(0, alarmsMin)
+    if (isUp && !link.isUp) link.alarms = [now, now, ...link.alarms].slice(0, flapScoreMin)
     link.isUp = isUp
   }
 
   /** Records a silence that would have been a false alarm, had earlier ones not extended the link's timeout. */
   paused (member: MemberId, now: number): void {
     const link = this.#links.get(member)
-    if (link !== undefined) link.alarms = [now, ...link.alarms].slice(0, alarmsMin)
+    if (link !== undefined) link.alarms = [now, ...link.alarms].slice(0, flapScoreMin)
   }
 
   restarted (member: MemberId): void {
@@ -65,7 +65,7 @@ export class LinkHistory {
   flapping (peers: readonly MemberId[], now: number): MemberId[] {
     const alarm = (member: MemberId, index: number): number => this.#links.get(member)?.alarms[index] ?? -Infinity
     return peers.filter(member => {
-      const first = alarm(member, alarmsMin - 1)
+      const first = alarm(member, flapScoreMin - 1)
       if (now - alarm(member, 0) > reportMs || now - first > windowMs) return false
       const steady = peers.filter(other => this.isUp(other) && alarm(other, 0) < Math.min(first, now - steadyMs))
       return 2 * steady.length >= peers.length

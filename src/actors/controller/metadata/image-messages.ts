@@ -76,7 +76,7 @@ export interface ClusterImage {
   readonly self: NodeId
   /** Set while this broker's metadata does not follow the cluster's. */
   readonly isBehind?: true
-  /** Set while this broker is unfit only for faults that hide no news from it: past ones, or a lack of space. */
+  /** Set while this broker is unfit only for faults that leave its metadata current: past ones, or a full disk. */
   readonly isInformed?: true
   /** Set while this broker's start waits for a link that has worked in one direction only, as with outdated DNS. */
   readonly awaitsDns?: true
@@ -88,7 +88,7 @@ export interface ClusterImage {
   readonly othersRetention?: BrokerRetention
   /** The silences, each of which mutes alerts for a time. Some may have expired. Omitted if there are none. */
   readonly silences?: readonly Silence[]
-  /** Set while any client quota exists. A broker without security loads their code only then. */
+  /** Set while any client quota exists. A broker without security loads the code for quotas only then. */
   readonly hasQuotas?: true
   readonly lastBackup?: BackupNote
   readonly placement?: PlacementImage

@@ -57,7 +57,7 @@ export class ReplayPause {
   }
 
   /** Whether others should be elected first. A declined offer may end the term, and its leader must then go on. */
-  get isReluctant (): boolean {
+  get avoidsLeadership (): boolean {
     return this.isBehind && this.#offers === 0
   }
 

@@ -14,7 +14,7 @@ import {
   type ShareRequest,
   type ShareUnwatch
 } from './messages.ts'
-import type { Blockage } from './operator/blocked-keys.ts'
+import type { BlockedKeyStats } from './operator/blocked-keys.ts'
 import type { ShareIo } from './io.ts'
 import { isFetch, replyEmpty } from './replies.ts'
 import { type MovedState, ShareState } from './share-state.ts'
@@ -49,7 +49,7 @@ export class ShareGroups {
     return this.#states.values().some(state => state.awaitsAcknowledgements)
   }
 
-  /** Whether a move would fail no request. An open that arrived after it would fence the new thread's state. */
+  /** Whether a move would fail no request. A late request to open would fence the new thread's state. */
   get isIdle (): boolean {
     return this.#states.values().every(({ isBusy, store }) => !isBusy && !store.isOpening)
   }
@@ -68,7 +68,7 @@ export class ShareGroups {
     return count
   }
 
-  *measure (now: number): Generator<Blockage> {
+  *measure (now: number): Generator<BlockedKeyStats> {
     for (const { dispatcher, blockedKeys } of this.#states.values()) {
       if (dispatcher !== undefined) yield blockedKeys.measure(dispatcher, now)
     }

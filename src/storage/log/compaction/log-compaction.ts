@@ -11,8 +11,9 @@
  *   before   a=1   b=1   a=2   c=1   b=2   c=2       map: a -> 2, b -> 4, c -> 5
  *   after    [  gap  ]   a=2   [gap] b=2   c=2
  * ```
- * Invariant: every offset keeps its term, and the newest record of each key keeps its offset. This log is also the Raft
- * log, so removed batches leave a gap, and replicas that have compacted different amounts still match.
+ * Invariant: every offset keeps its term, and the newest record of each key keeps its offset, until it is purged as an
+ * old tombstone. This log is also the Raft log, so removed batches leave a *gap*, an empty batch that spans their
+ * offsets.
  *
  * ```
  *  clean-start            clean-map                        clean-copy   swap           clean-end
@@ -21,7 +22,7 @@
  * Each step is a background job of the log, and its completion starts the next. A log truncation need not wait while
  * keys are mapped or segments are copied, because those steps read only committed, closed segments.
  *
- * Source: Kafka's log cleaner, which has the same two passes, but leaves holes instead of gaps.
+ * Source: Kafka's log cleaner, which has the same two passes, but leaves nothing in the place of removed batches.
  */
 import type { Clock } from '../../../base/clock.ts'
 import type { Offset } from '../../../base/ids.ts'

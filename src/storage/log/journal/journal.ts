@@ -4,7 +4,7 @@
  * A sync costs about ten times a plain write, and covers only one file. With a file for each partition, a hundred small
  * writes would need a hundred syncs. So each log writes its group of batches to its own segment without a sync, and
  * adds a copy to the journal's next record, which is written with a sync. One record is in flight at a time, and the
- * groups that arrive meanwhile share the next. The journal is read only after a crash.
+ * groups that arrive meanwhile share the next. The journal is read only if a log was not closed in order.
  *
  * ```
  *    log A --group--> its segment, unsynced  --copy--.
@@ -21,9 +21,9 @@
  * 10 s.
  *
  * Reusing a file costs a sync of every log in it. A burst, which fills a file with few records, therefore writes on
- * beyond the file's end, up to 64 MiB. Larger groups then take part, and a record grows from 1 MiB to 8 MiB. Less
- * memory lowers these sizes. The threads divide 512 MiB for this growth, and all journals fit into half of the free
- * space. After the burst, each file is cut back when it is reused.
+ * beyond the file's end, up to 64 MiB. A record may then have 8 MiB instead of 1 MiB, and larger groups take part while
+ * many logs sync at once. Less memory lowers these sizes. The threads divide 512 MiB for this growth, and all journals
+ * fit into half of the free space. After the burst, each file is cut back when it is reused.
  *
  * After its first failure, a journal accepts no more writes and overwrites none of its files, because they may hold
  * batches that a log has lost.

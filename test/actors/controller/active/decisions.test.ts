@@ -1,6 +1,6 @@
 /** The active controller's decisions: topics, settings, registrations, metadata voters and necessary reassignments. */
 import t from 'tap'
-import type { Candidate } from '../../../../src/actors/controller/active/candidates.ts'
+import type { EligibleBroker } from '../../../../src/actors/controller/active/candidates.ts'
 import { commonLevel, decideFeature } from '../../../../src/actors/controller/active/cluster-decisions.ts'
 import { alteredConfig, configProblem, newConfig } from '../../../../src/actors/controller/active/config-decisions.ts'
 import { nodesOf } from '../../../../src/actors/controller/image.ts'
@@ -32,7 +32,7 @@ function cluster (count: number, change: (id: number) => Partial<BrokerRegistere
   return state
 }
 
-const candidatesOf = (state: MetadataState, without: number[] = []): Candidate[] =>
+const candidatesOf = (state: MetadataState, without: number[] = []): EligibleBroker[] =>
   [...state.brokers.values()]
     .filter(({ nodeId, draining }) => !draining && !without.includes(nodeId))
     .map(({ nodeId, member, rack }) => ({ nodeId, member, rack, bytes: 0 }))

@@ -6,7 +6,7 @@ import type { BlockedKey, ShareKeysDescribed } from '../messages.ts'
 import { noSlot } from '../slots.ts'
 import type { LastErrors } from './last-errors.ts'
 
-export interface Blockage {
+export interface BlockedKeyStats {
   readonly isWindowFull: boolean
   /** The age of the oldest failure among the heads, or 0. */
   readonly failingMs: number
@@ -52,7 +52,7 @@ export class BlockedKeys {
    * Any backlog with few keys fills the window. It therefore counts as full only if members lack work, or if half of it
    * waits behind heads that have failed or whose locks had to be renewed.
    */
-  measure (dispatcher: Dispatcher, now: number): Blockage {
+  measure (dispatcher: Dispatcher, now: number): BlockedKeyStats {
     const { window, scan } = dispatcher
     let failingMs = 0
     let blockedCount = 0

@@ -17,7 +17,7 @@ import type { ShareAcquire } from '../messages.ts'
 import { barredMemberOf, isRetry, type RecordState, shared } from '../record-state.ts'
 import { noSlot } from '../slots.ts'
 import type { Window } from '../window.ts'
-import { Line } from './line.ts'
+import { RoundRobinQueue } from './round-robin-queue.ts'
 import { grouped, isSuspect } from './suspects.ts'
 
 export interface Choice {
@@ -34,9 +34,9 @@ export class Turns {
   readonly #locks: Locks
   readonly #group: GroupFacts
   readonly #featureLevel: () => number
-  readonly #retries: Line
+  readonly #retries: RoundRobinQueue
   /** The first attempts, while a key with a backlog has the lowest of them. */
-  readonly #keys: Line
+  readonly #keys: RoundRobinQueue
   #isRetriesTurn = true
   #isKeysTurn = false
   #scannedRounds = 0
@@ -46,8 +46,8 @@ export class Turns {
     this.#locks = locks
     this.#group = group
     this.#featureLevel = featureLevel
-    this.#retries = new Line(window, () => window.retries.slots())
-    this.#keys = new Line(window, () => this.#firstSlots())
+    this.#retries = new RoundRobinQueue(window, () => window.retries.slots())
+    this.#keys = new RoundRobinQueue(window, () => this.#firstSlots())
   }
 
   get bytes (): number {

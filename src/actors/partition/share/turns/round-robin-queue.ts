@@ -9,14 +9,12 @@ const placeBytes = 48
 
 const turnsOf = ({ deliveryCount, postponements }: RecordState): number => deliveryCount + postponements
 
-export class Line {
-  /** How often the line has been offered to its end. */
+export class RoundRobinQueue {
+  /** How often all records in the line have been offered. */
   rounds = 0
   readonly #window: Window
   readonly #availableSlots: () => Iterable<number>
-  /**
-   * The number of turns with which each offset has joined. They are at most as many as the window's slots were then.
-   */
+  /** Maps each offset to the attempts that it had when it joined. It has no more entries than the window has slots. */
   readonly #places = new Map<number, number>()
 
   constructor (window: Window, availableSlots: () => Iterable<number>) {
