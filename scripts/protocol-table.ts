@@ -56,12 +56,15 @@ function typeName (type: Type): string {
 function notes (api: AnyApi, field: AnyField): string {
   const [start, last] = [api.advertisedFrom, api.versions[1]]
   const range = (from: number, to: number): string => to < last ? `${from}–${to}` : `${from}+`
+  const firstCode = field.type.kind === 'int8' ? field.type.enumeration?.first ?? 0 : 0
   const parts: string[] = []
   if (field.first > start || field.last < last) parts.push(range(Math.max(field.first, start), field.last))
   if (field.nullableFirst <= field.nullableLast && field.tag === undefined) {
     parts.push(field.nullableFirst > Math.max(field.first, start) ? `null from ${field.nullableFirst}` : 'or null')
   } else if (typeof field.fallback === 'number' && field.fallback !== 0) {
     parts.push(`default ${field.fallback === Number.MAX_SAFE_INTEGER ? 'the largest' : field.fallback}`)
+  } else if (field.tag !== undefined && firstCode !== 0) {
+    parts.push(`default ${firstCode}`)
   } else if (field.fallback === true) {
     parts.push('default true')
   }

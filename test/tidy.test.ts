@@ -102,9 +102,9 @@ const mayAlsoImport: Readonly<Record<string, readonly string[]>> = {
   credentials: ['src/net/tls/', 'src/net/http/console/identity-provider.ts']
 }
 
-/** The declarations of the HTTP API. The page imports only their types, and the encoding of names in paths. */
+/** The declarations of the HTTP API. The page imports only their types, the encoding of paths, and jobs' options. */
 const pageMayImport = (path: string, isType: boolean): boolean =>
-  path === 'src/console/api/schemas/endpoint.ts' ||
+  path === 'src/console/api/schemas/endpoint.ts' || path === 'src/protocol/domain/job-fields.ts' ||
   (isType && (path.startsWith('src/console/api/schemas/') || path === 'src/protocol/domain/series.ts'))
 
 const protocols = ['src/net/kafka/', 'src/net/beanstalk/', 'src/net/http/']
@@ -128,7 +128,7 @@ const coordinatedEntries = 'src/actors/coordinator/coordinated-entries.ts'
 const partitionCore = globSync('src/actors/partition/**/*.ts').map(path => path.replaceAll('\\', '/'))
   .filter(path => !/^src\/actors\/partition\/(jobs|pending|share)\//.test(path))
 
-/** Rooms of their own: only these places may import their files, messages apart. */
+/** Components with a folder of their own: only these places may import their files, messages apart. */
 const visitors: Readonly<Record<string, readonly string[]>> = {
   'src/actors/controller/active/': ['src/actors/controller/controller.ts'],
   // Jobs build on the pending store, which knows nothing of them. The first folder that contains a file counts.
@@ -402,14 +402,14 @@ t.test('every import follows the table', async t => {
   }
 })
 
-t.test('the rooms of a folder do not know each other', async t => {
-  const rooms = Object.entries(visitors)
-  for (const [room] of rooms) t.ok(sources.some(path => path.startsWith(room)), `${room} is there`)
+t.test('the components of a folder do not import each other', async t => {
+  const components = Object.entries(visitors)
+  for (const [component] of components) t.ok(sources.some(path => path.startsWith(component)), `${component} is there`)
   for (const path of sources) {
     for (const { line, target } of importsOf(path)) {
       const found = target.startsWith('.') ? resolved(path, target) : target
-      const [room, allowed] = rooms.find(([room]) => found.startsWith(room)) ?? []
-      if (room === undefined || path.startsWith(room) || messageFile.test(found)) continue
+      const [component, allowed] = components.find(([component]) => found.startsWith(component)) ?? []
+      if (component === undefined || path.startsWith(component) || messageFile.test(found)) continue
       if (isAt(found, mayAlsoImport[layerOf(path) ?? ''] ?? [])) continue
       if (!isAt(path, allowed!)) t.fail(`${path}:${line} imports ${found}; of others only ${allowed!.join(', ')} may`)
     }

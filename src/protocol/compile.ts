@@ -11,7 +11,7 @@
 import { assert } from '../base/assert.ts'
 import { isUint8Array } from '../base/host/realms.ts'
 import type { Reader } from './reader.ts'
-import type { AnyField, Fields } from './schema.ts'
+import type { AnyField, Enumeration, Fields } from './schema.ts'
 import type { Writer } from './writer.ts'
 
 export type Read<T> = (reader: Reader) => T
@@ -143,7 +143,7 @@ class ReaderSource extends Source {
       const read = `${this.struct(type.fields)}(r)`
       return field.isNullable(this.target.version) && field.tag === undefined ? `r.int8() < 0 ? null : ${read}` : read
     }
-    if (type.kind !== 'array') return `r.${type.kind}()`
+    if (type.kind !== 'array') return type.enumeration ? this.#name(type.enumeration) : `r.${type.kind}()`
     const element = this.value(type.element)
     const name = this.define('r', [
       `const count = r.${this.method('array', field)}(${this.#bytesMin(type.element)})`,
@@ -155,6 +155,11 @@ class ReaderSource extends Source {
       'return elements'
     ])
     return `${name}(r)`
+  }
+
+  #name ({ names, first, other }: Enumeration): string {
+    const cases = names.map((name, index) => `code === ${first + index} ? ${literal(name)} : `)
+    return `${this.define('r', ['const code = r.int8()', `return ${cases.join('')}${literal(other)}`])}(r)`
   }
 
   /** Returns the minimum encoded size of a value. */
@@ -218,7 +223,7 @@ class WriterSource extends Source {
           : write
       ]
     }
-    if (type.kind !== 'array') return [`w.${type.kind}(${name})`]
+    if (type.kind !== 'array') return [`w.${type.kind}(${type.enumeration ? codeOf(name, type.enumeration) : name})`]
     const { version, flexible } = this.target
     const element = this.define('w, v', this.value('v', type.element))
     const elements = `{ w.${
@@ -238,6 +243,10 @@ class WriterSource extends Source {
 function literal (fallback: unknown): string {
   return isUint8Array(fallback) ? 'new Uint8Array(0)' : JSON.stringify(fallback)
 }
+
+/** Returns an expression for the code of the name in this variable. A number is taken for a code already. */
+const codeOf = (variable: string, { names, first }: Enumeration): string =>
+  names.map((name, index) => `${variable} === ${literal(name)} ? ${first + index} : `).join('') + variable
 
 function empty ({ type }: AnyField): string {
   if (type.kind === 'array') return '[]'

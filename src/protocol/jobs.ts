@@ -1,6 +1,6 @@
 /** The fields and codes that the job APIs share. */
-import { featureProblem } from './domain/versions.ts'
-import { bool, byteString, int16, int32, int64, int8, string, struct } from './schema.ts'
+import type { Need } from './domain/versions.ts'
+import { bool, byteString, int16, int32, int64, oneOf, string, struct } from './schema.ts'
 
 /** The most jobs or ids in one list of a request. */
 export const requestJobsMax = 10_000
@@ -9,20 +9,21 @@ export const requestJobsMax = 10_000
 export const jobStates = ['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done'] as const
 export const jobOutcomes = [undefined, 'completed', 'failed', 'cancelled'] as const
 export const childFailurePolicies = [undefined, 'fail', 'run'] as const
-export const finishActions = ['deleted', 'ready', 'buried', 'extended'] as const
-export const cancellations = ['unknown', 'cancelled', 'finished'] as const
 export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurrency', 'keyRate', 'keyHold'] as const
 
-/** Explains why a cluster at this feature level rejects a request, or returns undefined if it does not. */
-export const jobLevelProblem = (featureLevel: number): string | undefined =>
-  featureProblem('results, progress, keys, flows and limits of jobs need', 'schedules', featureLevel)
+/** In a request, an unknown code is read as null, for which the broker responds with INVALID_REQUEST. */
+export const orNull = { other: null }
 
-/** Explains why this feature level is too low for cancelling and other job control, or returns undefined. */
-export function controlLevelProblem (featureLevel: number): string | undefined {
-  const subject = 'cancelling, debounce, search, expiry of failed jobs, pauses without end, rate periods above a ' +
-    'minute, scheduled flows and the control of schedules need'
-  return featureProblem(subject, 'jobControl', featureLevel)
-}
+export const jobNeeds = {
+  results: { feature: 'schedules', subject: 'results, progress, keys, flows and limits of jobs need' },
+  control: {
+    feature: 'jobControl',
+    subject: 'cancelling, debounce, search, expiry of failed jobs, pauses without end, rate periods above a ' +
+      'minute, scheduled flows and the control of schedules need'
+  },
+  keyRate: { feature: 'keyLimits', subject: 'keyRate needs' },
+  holdKey: { feature: 'keyLimits', subject: 'holdKey needs' }
+} as const satisfies Record<string, Need>
 
 /** Lets the broker recognize a retried call and apply the call only once. Ignored below feature level 14. */
 export const retryToken = struct({
@@ -65,11 +66,11 @@ export const reservedJob = {
 
 export const jobStatus = {
   id: int64(),
-  /** The state, coded as in `jobFind`, or -1 for a job that does not exist or that the client may not read. */
-  state: int8(),
+  /** A job is `unknown` if it does not exist, or if the client may not read it. */
+  state: oneOf(['unknown', ...jobStates], { first: -1, other: 'unknown' }),
   tube: string(),
-  /** How a done job has ended. 0: it has not, 1: completed, 2: failed, 3: cancelled. */
-  outcome: int8().or(0),
+  /** How a done job has ended. */
+  outcome: oneOf(jobOutcomes).or(undefined),
   result: byteString().nullable(),
   /** Whether the job had a result that could not be stored. */
   resultDropped: bool().tagged(0),
@@ -94,10 +95,10 @@ export const tubeLimits = {
   isStrict: bool().tagged(0)
 }
 
-/** The rate of each fairness key of a tube. It needs feature level 17. */
+/** The rate of each fairness key of a tube. */
 export const keyRateLimits = {
   /** The reservations of one key in `keyPerMs`, or 0 for no limit. -1 changes none of these three, or reports none. */
-  keyRate: int32().or(-1).tagged(3),
+  keyRate: int32().or(-1).tagged(3).needs(jobNeeds.keyRate, rate => rate > 0),
   keyPerMs: int32().tagged(4),
   /** How many jobs of an idle key may be reserved at once. 0 equals 1. */
   keyBurst: int32().tagged(5)

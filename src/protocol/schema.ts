@@ -13,9 +13,18 @@
  * A field that a version lacks is read as its default and skipped when written, so callers never check the version to
  * access a field.
  */
+import type { Need } from './domain/versions.ts'
 
 /** The UUID that means "none". */
 export const zeroUuid = '0'.repeat(32)
+
+export interface Enumeration {
+  readonly names: ReadonlyArray<string | undefined>
+  /** The code of the first name. The others follow in order. */
+  readonly first: number
+  /** What an unknown code is read as. */
+  readonly other: string | null | undefined
+}
 
 export type Type =
   {
@@ -31,6 +40,8 @@ export type Type =
       'uuid' |
       'string' |
       'byteString'
+    /** Set for an int8 that encodes one of several names. */
+    readonly enumeration?: Enumeration
   } |
   { readonly kind: 'array', readonly element: AnyField } |
   { readonly kind: 'struct', readonly fields: Fields }
@@ -46,6 +57,8 @@ interface Properties {
   readonly nullableLast: number
   readonly tag: number | undefined
   readonly fallback: unknown
+  readonly need?: Need | undefined
+  readonly needsWhen?: ((value: any) => boolean) | undefined
 }
 
 /**
@@ -66,6 +79,8 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
   readonly tag: number | undefined
   /** The default, which is used when the field is absent. */
   readonly fallback: unknown
+  readonly need: Need | undefined
+  readonly needsWhen: ((value: any) => boolean) | undefined
 
   constructor (properties: Properties) {
     this.type = properties.type
@@ -75,6 +90,8 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
     this.nullableLast = properties.nullableLast
     this.tag = properties.tag
     this.fallback = properties.fallback
+    this.need = properties.need
+    this.needsWhen = properties.needsWhen
   }
 
   /** Sets the first version that has the field. */
@@ -102,6 +119,11 @@ export class Field<Read, Write = Read, Optional extends boolean = false> impleme
   /** Makes the field optional on the wire, under `tag`. It defaults to the `or` value, or else to empty, 0 or false. */
   tagged (tag: number): Field<Read, Write, true> {
     return new Field({ ...this, tag })
+  }
+
+  /** Declares what a request needs if it sets the field, or sets it to a value that passes `when`; see needs.ts. */
+  needs (need: Need, when?: (value: Write) => boolean): Field<Read, Write, Optional> {
+    return new Field({ ...this, need, needsWhen: when })
   }
 
   has (version: number): boolean {
@@ -152,6 +174,12 @@ export const uuid = (): Field<string> => field({ kind: 'uuid' }, zeroUuid)
 export const string = (): Field<string> => field({ kind: 'string' }, '')
 /** Raw bytes, such as record batches. A reader returns a view, and a writer takes large values by reference. */
 export const byteString = (): Field<Uint8Array> => field({ kind: 'byteString' }, new Uint8Array(0))
+
+/** One of several names, encoded as an int8. The default is the first name. */
+export const oneOf = <const Name extends string | undefined, const Other extends Enumeration['other'] = never>(
+  names: readonly Name[],
+  { first = 0, other }: { readonly first?: number, readonly other?: Other } = {}
+): NoInfer<Field<Name | Other, Name>> => field({ kind: 'int8', enumeration: { names, first, other } }, names[0])
 
 export const struct = <const F extends Fields>(fields: F): Field<ReadOf<F>, WriteOf<F>> =>
   field({ kind: 'struct', fields }, null)

@@ -6,7 +6,6 @@ import { Cluster } from '../../src/client/cluster/cluster.ts'
 import { BrokerStorage } from '../../src/jobs/broker/broker-storage.ts'
 import type { NewFlowJob } from '../../src/jobs/storage/storage-features.ts'
 import { jobFind } from '../../src/protocol/apis/jobs.ts'
-import { jobStates } from '../../src/protocol/jobs.ts'
 import { Brokers } from '../support/brokers.ts'
 import { openBroker } from '../broker/kit.ts'
 import { serveJobs } from '../client/kit.ts'
@@ -96,7 +95,7 @@ t.test('older clients see a blocked job as delayed and no done job, and a late d
   const cluster = new Cluster(clusterAt({ brokers: broker.address }))
   t.teardown(() => cluster.close())
   const foundStates = async (id: number): Promise<unknown[]> =>
-    (await (await cluster.any()).request(jobFind, 0, { id })).jobs.map(({ state }) => jobStates[state])
+    (await (await cluster.any()).request(jobFind, 0, { id })).jobs.map(({ state }) => state)
   const parent = await storage.putFlow([{ ...newJob('child', { ttrMs: 1 }), parent: 1 }, newJob('parent')], 'fail')
   const child = parent - 1
   t.match(await client.ask(`stats-job ${parent}`), /^state: delayed$/m)

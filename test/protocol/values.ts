@@ -99,7 +99,7 @@ function anyValue (field: AnyField, version: number): fc.Arbitrary<unknown> {
       case 'bool':
         return fc.boolean()
       case 'int8':
-        return fc.integer({ min: -0x80, max: 0x7f })
+        return fc.oneof(fc.integer({ min: -0x80, max: 0x7f }), fc.constantFrom(...type.enumeration?.names ?? [0]))
       case 'int16':
         return fc.integer({ min: -0x8000, max: 0x7fff })
       case 'uint16':
@@ -147,7 +147,9 @@ export function readBack (fields: Fields, version: number, message: Message): Me
     }
     if (type.kind === 'struct') return readBack(type.fields, version, written as Message)
     if (type.kind === 'array') return (written as unknown[]).map(element => value(type.element, element))
-    return written
+    if (type.enumeration === undefined || typeof written !== 'number') return written
+    const { names, first, other } = type.enumeration
+    return written - first in names ? names[written - first] : other
   }
   return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, value(field, message[name])]))
 }

@@ -59,7 +59,7 @@ const unknownJob = /^NONE .*"state":-1,"tube":""/
 const withBody = /^NONE .*"body":"secret"/
 const withoutBody = /^NONE .*"tube":"TUBE".*"body":""/
 const finished = { allowed: /"isDone":true/, denied: /^NONE .*"errorCode":0,"isDone":false/ }
-const [deleted, ready, buried, extended] = [0, 1, 2, 3]
+const [deleted, ready, buried, extended] = ['deleted', 'ready', 'buried', 'extended'] as const
 const topicRead = { resourceType: 2, resourceName: 'orders', operation: 3 }
 
 export const apiCases: readonly ApiCase[] = [

@@ -88,7 +88,7 @@ t.test('each case needs exactly its right', async t => {
   /** Sets up a trial while the client has all rights, and returns its attempt. */
   async function prepare (one: ApiCase | CommandCase | RouteCase, trial: Trial): Promise<() => Promise<string>> {
     const { id, tube, token } = trial
-    if (one.job === 'buried') await root.call(apis.jobFinish, 0, { jobs: [{ id, to: 2 }] })
+    if (one.job === 'buried') await root.call(apis.jobFinish, 0, { jobs: [{ id, to: 'buried' }] })
     if ('api' in one) {
       if (one.job === 'reserved') await probe.call(apis.jobReserve, 0, { id, token })
       return async () => responseText(await probe.call(apis[one.api] as AnyApi, 0, one.request(trial)) as never)

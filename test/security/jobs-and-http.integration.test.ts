@@ -227,7 +227,7 @@ t.test('migrate serves everybody, and the status lists what all threads have tol
   for (const [thread, client] of clients.entries()) {
     t.match(await client.call(apis.whoAmI, 0, {}), { mode: 'migrate', principal: 'User:ANONYMOUS', mechanism: 'none' })
     const id = await putSecret(client, `of-thread-${thread}`)
-    t.match(await client.call(apis.jobFinish, 0, { jobs: [{ id, to: 0 }] }), { jobs: [{ isDone: true }] })
+    t.match(await client.call(apis.jobFinish, 0, { jobs: [{ id, to: 'deleted' }] }), { jobs: [{ isDone: true }] })
   }
   const worker = beanstalkd(t, portOf(broker, 'jobs'), 'plaintext')
   await putSecret(root, 'default')

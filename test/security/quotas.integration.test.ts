@@ -222,7 +222,7 @@ t.test('a worker over its consume rate finishes its job, and gets no other while
   let next!: Promise<string>
   await t.test('while the quota is set', async t => {
     await limit(t, { user: null }, { consumer_byte_rate: 1 })
-    const jobs = [{ id: (await reserve(1))[0]!.id, token: 1, to: 0 }]
+    const jobs = [{ id: (await reserve(1))[0]!.id, token: 1, to: 'deleted' as const }]
     t.has(await client.call(apis.jobFinish, 0, { jobs }), { throttleTimeMs: 0, jobs: [{ isDone: true }] })
     t.equal(await lines.ask(`delete ${(await lines.ask('reserve')).split(' ')[1]}`), 'DELETED')
     t.same(await reserve(2), [])

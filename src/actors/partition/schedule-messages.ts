@@ -1,4 +1,5 @@
 /** The requests for the schedules of a partition or of the job queue. Each gets {@link SchedulesFound}. */
+import type { JobFields } from '../../protocol/domain/job-fields.ts'
 import type { Owner } from '../../protocol/domain/owner.ts'
 import type { Timing } from '../../protocol/domain/schedules/timing.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
@@ -8,7 +9,7 @@ import type { FromClient, NewJob } from './jobs/messages.ts'
  * The message or job that a schedule creates each time it runs. A message has no `tube`, and a job has no `key` or
  * `headers`. A receiver that keeps the byte fields must copy them.
  */
-export interface RunTemplate {
+export interface RunTemplate extends Omit<JobFields, 'key'> {
   readonly value: Uint8Array | null
   readonly key: Uint8Array | null
   readonly headers: ReadonlyArray<{ readonly key: string, readonly value: Uint8Array | null }>
@@ -17,9 +18,8 @@ export interface RunTemplate {
   readonly ttrMs: number
   readonly jobKey: string
   readonly keepMs: number
-  readonly keepFailedMs?: number | undefined
-  /** A `StoredPolicy` value that says what happens when a child job fails. Set if the job is the root of a flow. */
-  readonly onChildFailure?: number | undefined
+  /** What happens when a child job fails. It is set if the job is the root of a flow, and null if it is invalid. */
+  readonly onChildFailure?: 'fail' | 'run' | null | undefined
   readonly descendants?: readonly TemplateJob[] | undefined
 }
 

@@ -23,8 +23,7 @@ export function parseFlow (bytes: Uint8Array): NewJob[] {
   if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
     reject('onChildFailure', digitsOf(onChildFailure) ?? String(onChildFailure), 'fail, run')
   }
-  const jobs = flattenFlow(root, { read: readJob, errorOf })
-  return jobs.map(job => ({ ...job, onChildFailure, keepFailedMs: job.keepFailedMs ?? jobs.at(-1)!.keepFailedMs }))
+  return flattenFlow(root, { read: readJob, errorOf }).map(job => ({ ...job, onChildFailure }))
 }
 
 /** Checks that a node is an object and drops its null fields, since many serializers write null for "not set". */

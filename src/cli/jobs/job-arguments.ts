@@ -1,12 +1,14 @@
 /** Parses and validates the arguments of the `jobs` commands before any request is sent. */
 import { isTubeName, jobBounds, jobDefaults } from '../../protocol/domain/job-bounds.ts'
+import { fieldsFrom, type JobField, longestOf, type OptionName, optionNames } from '../../protocol/domain/job-fields.ts'
 import { cutText } from '../../base/text/cut.ts'
 import type { JobToFinish, NewJob } from '../../client/jobs/job-client.ts'
 import type { ClientFlags } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
+import { flagOf } from './option-flags.ts'
 
-export interface JobsFlags extends ClientFlags {
+export interface JobsFlags extends ClientFlags, Readonly<Partial<Record<OptionName, string>>> {
   readonly whole?: boolean
   readonly priority?: string
   readonly delay?: string
@@ -17,9 +19,6 @@ export interface JobsFlags extends ClientFlags {
   readonly state?: string
   readonly id?: boolean
   readonly token?: string
-  readonly key?: string
-  readonly keep?: string
-  readonly keepFailed?: string
   readonly debounceId?: string
   readonly requireResult?: boolean
   readonly stack?: string
@@ -52,15 +51,16 @@ export function checkTubes (names: readonly string[]): void {
 }
 
 /** The flags of `jobs put` that set a job's options. A job in a flow's JSON file has fields of the same names. */
-export const shapeFlags = ['priority', 'delay', 'ttr', 'idempotencyKey', 'key', 'keep', 'keepFailed'] as const
+export const shapeFlags = ['priority', 'delay', 'ttr', 'idempotencyKey', ...optionNames] as const
 type ShapeFlag = typeof shapeFlags[number] | 'debounceId'
 
 /** Parses all options of a new job except its body. `nameOf` returns how error messages spell a flag. */
 export function parseJobShape (
   tube: string,
-  { priority, delay, ttr, idempotencyKey, key, keep, keepFailed, debounceId }: Pick<JobsFlags, ShapeFlag>,
-  nameOf = (flag: ShapeFlag): string => `--${flag.replace(/[A-Z]/, '-$&').toLowerCase()}`
+  flags: Pick<JobsFlags, ShapeFlag>,
+  nameOf: (flag: ShapeFlag) => string = flagOf
 ): Omit<NewJob, 'body'> {
+  const { priority, delay, ttr, idempotencyKey, debounceId } = flags
   checkTubes([tube])
   if (idempotencyKey !== undefined && debounceId !== undefined) {
     throw new CliError(
@@ -76,9 +76,7 @@ export function parseJobShape (
     uniqueId: idempotencyKey === undefined
       ? undefined
       : checkText(nameOf('idempotencyKey'), idempotencyKey, idempotencyKeyBytesMax),
-    key: key === undefined ? undefined : checkText(nameOf('key'), key, jobBounds.keyBytesMax),
-    keepMs: keep === undefined ? undefined : parseKeep(nameOf('keep'), keep),
-    keepFailedMs: keepFailed === undefined ? undefined : parseKeepFailed(nameOf('keepFailed'), keepFailed),
+    ...fieldsFrom(option => parseOption(option, nameOf(option.name), flags[option.name])),
     debounceId: debounceId === undefined
       ? undefined
       : checkText(nameOf('debounceId'), debounceId, jobBounds.debounceIdBytesMax)
@@ -88,15 +86,9 @@ export function parseJobShape (
 export const checkText = (flag: string, text: string, bytesMax: number): string =>
   hasBytes(text, bytesMax) ? text : reject(flag, text, `a text of 1 to ${bytesMax} bytes`)
 
-function parseKeep (flag: string, text: string): number | undefined {
-  const ms = parseSpan(flag, text)
-  return ms <= jobBounds.keepMsMax ? ms || undefined : reject(flag, text, 'a duration from 0 to 7d')
-}
-
-/** Parses how long a failed job is kept. 0 is rejected, because it could mean "delete at once" or "keep forever". */
-function parseKeepFailed (flag: string, text: string): number {
-  const ms = parseSpan(flag, text)
-  return ms > 0 && ms <= jobBounds.keepFailedMsMax ? ms : reject(flag, text, 'a duration from 1ms to 365d')
+function parseOption (option: JobField, flag: string, text: string | undefined): string | number | undefined {
+  if (text === undefined) return undefined
+  return option.kind === 'text' ? checkText(flag, text, option.max) : parseJobSpan(flag, text, option.min, option.max)
 }
 
 /** Parses what a worker reports when it finishes or touches a job. */
@@ -126,12 +118,12 @@ function parsePriority (flag: string, text: string): number {
     : reject(flag, text, `a whole number from 0 to ${jobBounds.priorityMax}`)
 }
 
-/** Parses a duration of up to ten years into milliseconds. */
-export function parseJobSpan (flag: string, text: string, minMs = 0): number {
+/** Parses a duration, by default of up to ten years, into milliseconds. */
+export function parseJobSpan (flag: string, text: string, minMs = 0, maxMs = spanMaxMs): number {
   const ms = parseSpan(flag, text)
-  return ms >= minMs && ms <= spanMaxMs
+  return ms >= minMs && ms <= maxMs
     ? ms
-    : reject(flag, text, `a duration from ${minMs === 0 ? '0' : `${minMs}ms`} to 3650d`)
+    : reject(flag, text, `a duration from ${minMs === 0 ? '0' : `${minMs}ms`} to ${longestOf({ max: maxMs })}`)
 }
 
 export const isJobId = (text: string): boolean => /^[1-9]\d{0,14}$/.test(text)

@@ -1,7 +1,9 @@
 /** Defines the `ringmq jobs` commands, with their flags and help. */
 import type { Command } from 'commander'
+import { optionNames } from '../../protocol/domain/job-fields.ts'
 import { addClientCommand, type ClientRun } from '../client-command.ts'
 import type { JobsFlags } from './job-arguments.ts'
+import { addOptionFlags } from './option-flags.ts'
 
 const commands = async (): Promise<typeof import('./jobs-commands.ts')> => await import('./jobs-commands.ts')
 
@@ -18,7 +20,7 @@ export function addJobsCommands (program: Command): void {
   const byWorker = (command: Command): Command =>
     command.option('--token <token>', 'token of the reservation, as printed by `reserve --then keep`')
 
-  add(
+  const put = add(
     'put <tube> [body]',
     'put a job: a text, the lines of a file, or the lines of stdin; prints its id',
     [
@@ -41,9 +43,7 @@ export function addJobsCommands (program: Command): void {
     .option('--ttr <duration>', 'time to run: how long a worker may hold the job before it is released (default: 60s)')
     .option('--idempotency-key <key>', 'no second job is put while the tube has a job with this key')
     .option('--debounce-id <id>', "replace the tube's delayed or ready job that was put with this id")
-    .option('--key <key>', 'fairness key, such as a tenant: workers are shared fairly among the keys of a tube')
-    .option('--keep <duration>', 'keep the job with its result for this long after it is done, up to 7d')
-    .option('--keep-failed <duration>', 'cancel the job once it has been buried for this long (default: never)')
+  addOptionFlags(put, help => help.put)
     .addHelpText('after', '\nBy default, a Task of the job library expects bodies and results to be JSON.')
   add(
     'put-flow [file]',
@@ -56,7 +56,8 @@ export function addJobsCommands (program: Command): void {
       '\nA flow looks like this:\n' +
         '  {"tube": "zip", "body": {"album": 7}, "keep": "1h",\n' +
         '   "children": [{"tube": "resize", "body": {"file": "cat.png"}}]}\n' +
-        'Each job may have priority, delay, ttr, key, keep and keepFailed, as the flags of put. ' +
+        `Each job may have priority, delay, ttr, ${optionNames.slice(0, -1).join(', ')} and ${optionNames.at(-1)}, ` +
+        'as the flags of put. ' +
         'The keepFailed of the root is the default for all jobs. A body that is a string is ' +
         'stored without its quotes, and any other as typed, without its white space. The root may have ' +
         'idempotencyKey, and "onChildFailure": "run" to let parents ignore buried children.'

@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
 import { endlessPauseMs } from '../../protocol/domain/job-bounds.ts'
+import { fieldsFrom } from '../../protocol/domain/job-fields.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-client.ts'
@@ -186,8 +187,7 @@ export function seenAsJson (job: SeenJob): object {
     remainingMs,
     holdsKey: job.holdsKey || undefined,
     created: new Date(createdMs),
-    keepMs: job.keepMs || undefined,
-    keepFailedMs: job.keepFailedMs || undefined,
+    ...fieldsFrom(({ field }) => job[field]),
     ownId: job.ownId || undefined,
     debounceId: job.debounceId || undefined,
     parent: job.parent || undefined,

@@ -1,6 +1,7 @@
 /** Implements the `schedule` commands, for topics and for tubes. */
 import { systemClock } from '../../base/clock.ts'
 import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
+import { type OptionName, optionNames } from '../../protocol/domain/job-fields.ts'
 import {
   missedPolicies,
   namesakeText,
@@ -24,6 +25,7 @@ import { commandLine } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { checkTubes, parseJobShape } from '../jobs/job-arguments.ts'
 import { readFlow } from '../jobs/jobs-put-command.ts'
+import { flagOf } from '../jobs/option-flags.ts'
 import { groupHeaders, parseHeader } from '../terminal/headers.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
@@ -36,7 +38,7 @@ import {
   schedulesAsText
 } from './schedule-view.ts'
 
-export interface ScheduleFlags extends ClientFlags {
+export interface ScheduleFlags extends ClientFlags, Readonly<Partial<Record<OptionName, string>>> {
   readonly tube?: string
   readonly cron?: string
   readonly timeZone?: string
@@ -48,20 +50,19 @@ export interface ScheduleFlags extends ClientFlags {
   readonly header?: readonly string[]
   readonly priority?: string
   readonly ttr?: string
-  readonly keep?: string
-  readonly keepFailed?: string
   readonly flow?: string
 }
 
 type Place = { readonly tube: string } | { readonly topic: string, readonly partition: number | undefined }
 
 const topicFlags = ['partition', 'header'] as const
-const tubeFlags = ['overlap', 'priority', 'ttr', 'keep', 'keepFailed'] as const
+/** The options of a job, without `key`, which a message has too. */
+const ownOptions = optionNames.filter(name => name !== 'key')
+const tubeFlags = ['overlap', 'priority', 'ttr', ...ownOptions] as const
 /** The flags that cannot be combined with --flow, because the flow's JSON file describes its jobs itself. */
-const jobFlags = ['topic', 'message', 'key', 'priority', 'ttr', 'keep', 'keepFailed'] as const
+const jobFlags = ['topic', 'message', 'key', 'priority', 'ttr', ...ownOptions] as const
 
 const usage = (text: string): CliError => new CliError(text, exitCode.usage)
-const flagOf = (name: string): string => `--${name.replace(/[A-Z]/, '-$&').toLowerCase()}`
 const ofTopics = ({ cluster }: Session): MessageSchedules =>
   new MessageSchedules(new TopicRouter(cluster), new Admission())
 

@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 import { collect } from '../command.ts'
+import { addOptionFlags } from '../jobs/option-flags.ts'
 
 const namedCommands = [
   ['show', 'show a schedule with its message or job, its last run and its next runs'],
@@ -19,7 +20,7 @@ export function addScheduleCommands (program: Command): void {
     () => import('./schedule-commands.ts')
   )
 
-  add('set <name>', 'create or replace a schedule; prints its next runs', [
+  const set = add('set <name>', 'create or replace a schedule; prints its next runs', [
     "set report --topic reports --cron '0 9 * * MON-FRI' --time-zone Europe/Berlin --message go",
     `set sweep --tube cleanup --every 5m --message '{"days":30}'`
   ], commands => commands.setSchedule)
@@ -38,8 +39,7 @@ export function addScheduleCommands (program: Command): void {
     .option('--overlap <policy>', 'for a tube: while the last run is unfinished, skip, wait or allow (default: skip)')
     .option('--priority <n>', 'for a tube: the job with the smallest number goes first (default: 1024)')
     .option('--ttr <duration>', 'for a tube: how long a worker may hold the job (default: 60s)')
-    .option('--keep <duration>', 'for a tube: keep each job with its result for this long, up to 7d')
-    .option('--keep-failed <duration>', 'for a tube: cancel a job once it has been buried for this long')
+  addOptionFlags(set, ({ schedule }) => schedule && `for a tube: ${schedule}`)
     .option('--flow <file>', 'put the flow in this JSON file at each run, as jobs put-flow would; - reads stdin')
     .addHelpText(
       'after',

@@ -1,6 +1,8 @@
 /** Formats schedules as text. Times are shown in each schedule's own time zone. */
 import { printable } from '../../base/text/printable.ts'
+import { words } from '../../base/text/nearest.ts'
 import { exactDuration } from '../../base/text/units.ts'
+import { typedOptions } from '../../protocol/domain/job-fields.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import type { JobSchedule, ScheduledJob } from '../../client/schedules/job-schedules.ts'
 import type { Schedule, ScheduleWithMessage } from '../../client/schedules/schedule.ts'
@@ -83,12 +85,14 @@ function bytesText (bytes: Uint8Array | null): string {
   return text === undefined ? `base64 ${textBase64}` : String(text)
 }
 
-function optionsText ({ priority, key, flow, ...job }: ScheduledJob & { readonly delayMs?: number }): string {
-  const spans = { delay: job.delayMs, ttr: job.ttrMs, keep: job.keepMs, 'keep failed': job.keepFailedMs }
+function optionsText (
+  { priority, delayMs, ttrMs, flow, ...job }: ScheduledJob & { readonly delayMs?: number }
+): string {
+  const { key, ...options } = typedOptions(job, exactDuration)
+  const texts = { delay: delayMs && exactDuration(delayMs), ttr: exactDuration(ttrMs), ...options, key }
   return [
     `priority ${priority}`,
-    ...Object.entries(spans).flatMap(([name, ms]) => ms ? `${name} ${exactDuration(ms)}` : []),
-    ...key === undefined ? [] : [`key ${key}`],
+    ...Object.entries(texts).flatMap(([name, text]) => text ? `${words(name).join(' ')} ${text}` : []),
     ...flow?.onChildFailure === 'run' ? ['runs even if children fail'] : []
   ].join(', ')
 }

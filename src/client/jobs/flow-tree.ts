@@ -1,5 +1,6 @@
 /** Flattens a flow (a tree of dependent jobs) into the list for a put request: children first, and the root last. */
 import { jobBounds } from '../../protocol/domain/job-bounds.ts'
+import { fieldsFrom, jobFields } from '../../protocol/domain/job-fields.ts'
 import { type JobOptions, problemOfJobs } from '../../protocol/domain/job-options.ts'
 
 interface FlowJob extends JobOptions {
@@ -38,5 +39,13 @@ export function flattenFlow<Job extends FlowJob> (
   add(root, '', 1)
   const problem = problemOfJobs(jobs.map(job => ({ ...job, ownId: job.uniqueId ?? '' })))
   if (problem !== undefined) throw reader.errorOf(problem)
-  return jobs
+  return withInherited(jobs)
+}
+
+/** Gives the root's inherited options to the jobs that have none of their own. */
+function withInherited<Job extends FlowJob> (jobs: Job[]): Job[] {
+  const root: FlowJob = jobs.at(-1)!
+  if (!jobFields.some(({ field, isInherited }) => isInherited && root[field] !== undefined)) return jobs
+  const defaults = fieldsFrom(({ field, isInherited }) => isInherited ? root[field] : undefined)
+  return jobs.map(job => ({ ...job, ...fieldsFrom(({ field }) => job[field] ?? defaults[field]) }))
 }

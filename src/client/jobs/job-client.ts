@@ -9,21 +9,12 @@
 import { Operation, ResourceType, tubeResource } from '../../protocol/domain/acl.ts'
 import { ErrorCode, errorName } from '../../protocol/domain/error-code.ts'
 import { endlessPauseMs, jobBounds } from '../../protocol/domain/job-bounds.ts'
-import type { JobOptions } from '../../protocol/domain/job-options.ts'
 import type { KeyRateLimits } from '../../protocol/domain/key-rate.ts'
 import { levelFor } from '../../protocol/domain/versions.ts'
 import type { RequestOf, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
 import { jobCancel, jobChildren, jobFind, jobFinish, jobLimits, jobTubes, jobWait } from '../../protocol/apis/jobs.ts'
-import {
-  cancellations,
-  childFailurePolicies,
-  finishActions,
-  jobOutcomes,
-  jobStates,
-  requestJobsMax,
-  tubeHolds
-} from '../../protocol/jobs.ts'
+import { jobNeeds, requestJobsMax } from '../../protocol/jobs.ts'
 import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { JobSchedules } from '../schedules/job-schedules.ts'
@@ -31,30 +22,21 @@ import { type ClaimedJob, JobClaims, type ReserveJobs } from './job-claims.ts'
 import { JobLeader } from './job-leader.ts'
 import { JobPuts, type NewJob, type PutJob } from './job-puts.ts'
 import { JobRequests } from './job-requests.ts'
-import { type JobOutcome, type JobState, type JobStatus, statusOf } from './job-status.ts'
+import { type JobState, type JobStatus, statusOf } from './job-status.ts'
 import { JobWatcher } from './job-watcher.ts'
 import { type RetryTokens, retryTokens } from './retry-tokens.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 
 export type { ClaimedJob, JobState, NewJob }
 
-export interface SeenJob
-  extends Omit<ResponseToRead<typeof jobFind>['jobs'][number], 'state' | 'outcome' | 'onChildFailure'>
-{
-  readonly state: JobState
-  readonly outcome: JobOutcome | undefined
-  /** The policy for when a child job fails. It is undefined if the job is not part of a flow (a tree of jobs). */
-  readonly onChildFailure: JobOptions['onChildFailure']
-}
+export type SeenJob = ResponseToRead<typeof jobFind>['jobs'][number]
 
 type WireLimits = Omit<RequestOf<typeof jobLimits>, 'tube' | 'retry' | 'only'>
 /** The fields of the key rate are absent if the tube has none. */
 export type TubeLimits = Omit<WireLimits, keyof KeyRateLimits> & Partial<Pick<WireLimits, keyof KeyRateLimits>>
 
-export interface TubeCounts extends Omit<ResponseToRead<typeof jobTubes>['tubes'][number], 'heldBy' | 'limits'> {
+export interface TubeCounts extends Omit<ResponseToRead<typeof jobTubes>['tubes'][number], 'limits'> {
   readonly limits: TubeLimits | null
-  /** Why the tube's ready jobs are not handed out. */
-  readonly heldBy: typeof tubeHolds[number]
 }
 
 export interface JobToFinish {
@@ -170,48 +152,29 @@ export class JobClient {
       (to === 'extended' ? value === undefined : to === 'deleted' && token !== 0) ? undefined : this.#retryTokens()
     )
     const overtakes = this.#outcomes.isBusy && jobs.every(({ to }) => to === 'extended')
-    await this.#outcomes.send(jobFinish, isRetry => {
-      // The broker sets `isRepeated` if a change had been made before. After a retry, that may be this call's own first
-      // attempt, so count the attempts and report the flag only for the first.
-      attempts++
-      return {
-        jobs: open.map(index => {
-          const { id, token, to, delayMs = 0, priority = -1, postpone, error, stack, value, resultDropped, isLate } =
-            jobs[index]!
-          const { from } = jobs[index]!
+    await this.#outcomes.send(
+      jobFinish,
+      { jobs },
+      {
+        bypass: overtakes ? this.#renewals : undefined,
+        vary: isRetry => {
+          // The broker sets `isRepeated` if a change had been made before. After a retry, that may be this call's own
+          // first attempt, so count the attempts and report the flag only for the first.
+          attempts++
           return {
-            id,
-            token,
-            to: finishActions.indexOf(to),
-            delayMs,
-            priority,
-            postpone,
-            isUnstarted: jobs[index]!.isUnstarted,
-            holdKey: jobs[index]!.holdKey,
-            error,
-            stack,
-            value,
-            resultDropped,
-            isLate,
-            postponements: jobs[index]!.postponements,
-            from: from && jobStates.indexOf(from),
-            retry: tokens[index]?.(isRetry)
+            jobs: open.map(i => tokens[i] === undefined ? jobs[i]! : { ...jobs[i]!, retry: tokens[i](isRetry) })
           }
-        })
-      }
-    }, {
-      bypass: overtakes ? this.#renewals : undefined,
-      needsLevel: jobs.some(({ value, resultDropped }) => value !== undefined || resultDropped === true),
-      keyOption: jobs.some(({ holdKey }) => holdKey === true) ? 'holdKey' : undefined,
-      take: ({ jobs }) => {
-        for (const [i, { errorCode, isDone, isRepeated, isCancelled }] of jobs.entries()) {
-          if (errorCode !== ErrorCode.NONE) continue
-          done[open[i]!] = { isDone, isRepeated: isRepeated && attempts === 1, ...isCancelled && { isCancelled } }
+        },
+        take: ({ jobs }) => {
+          for (const [i, { errorCode, isDone, isRepeated, isCancelled }] of jobs.entries()) {
+            if (errorCode !== ErrorCode.NONE) continue
+            done[open[i]!] = { isDone, isRepeated: isRepeated && attempts === 1, ...isCancelled && { isCancelled } }
+          }
+          open = open.filter(index => done[index] === undefined)
+          for (const { errorCode } of jobs) check(errorCode)
         }
-        open = open.filter(index => done[index] === undefined)
-        for (const { errorCode } of jobs) check(errorCode)
       }
-    })
+    )
     return done
   }
 
@@ -247,18 +210,15 @@ export class JobClient {
    * Cancels an unfinished job in any state. If it is in a flow, this affects the same related jobs as deleting it.
    * @throws BrokerError  TOPIC_AUTHORIZATION_FAILED if the client may see the job, but not delete it
    */
-  async cancel (id: number): Promise<typeof cancellations[number]> {
-    const tokens = this.#retryTokens()
-    const options = { right: 'Delete', needsControl: true }
-    const { found } = await this.#requests.send(jobCancel, isRetry => ({ id, retry: tokens(isRetry) }), options)
-    return cancellations[found]!
+  async cancel (id: number): Promise<ResponseToRead<typeof jobCancel>['found']> {
+    return (await this.#requests.send(jobCancel, { id }, { right: 'Delete', vary: this.#withToken() })).found
   }
 
   /** Returns the id of the tube's job with this idempotency key, even if that job is already done. */
   async findId (tube: string, idempotencyKey: string): Promise<number | undefined> {
     if (idempotencyKey === '') return undefined
     const request = { tube, ownId: idempotencyKey, allStates: true }
-    return (await this.#requests.send(jobFind, () => request, { right: 'Describe', needsControl: true })).jobs[0]?.id
+    return (await this.#requests.send(jobFind, request, { right: 'Describe' })).jobs[0]?.id
   }
 
   /**
@@ -270,9 +230,9 @@ export class JobClient {
     { text, state, cursor = '' }: SearchStep
   ): Promise<{ jobs: SeenJob[], cursor: string | undefined }> {
     const search = { text, inAnyState: state === undefined, cursor }
-    const request = { tube, state: jobStates.indexOf(state ?? 'ready'), withBody: true, allStates: true, search }
-    const found = await this.#requests.send(jobFind, () => request, { needsControl: true })
-    return { jobs: found.jobs.map(seen), cursor: found.cursor || undefined }
+    const request = { tube, state, withBody: true, allStates: true, search }
+    const found = await this.#requests.send(jobFind, request)
+    return { jobs: found.jobs, cursor: found.cursor || undefined }
   }
 
   get isSecured (): boolean {
@@ -281,7 +241,7 @@ export class JobClient {
 
   /** Returns a job without reserving it. The body needs the Read permission, and the other fields only Describe. */
   async find (id: number, withBody = true): Promise<SeenJob | undefined> {
-    return (await this.#requests.send(jobFind, () => ({ id, withBody, allStates: true }))).jobs.map(seen)[0]
+    return (await this.#requests.send(jobFind, { id, withBody, allStates: true })).jobs[0]
   }
 
   /**
@@ -289,9 +249,8 @@ export class JobClient {
    * 1,000. If the jobs are large it returns fewer, but at least one if there is any.
    */
   async first (tube: string, state: JobState, limit: number): Promise<SeenJob[]> {
-    const request = { tube, state: jobStates.indexOf(state), limit, withBody: true, allStates: true }
-    const needsLevel = state === 'blocked' || state === 'failed' || state === 'done'
-    return (await this.#requests.send(jobFind, () => request, { needsLevel })).jobs.map(seen)
+    const request = { tube, state, limit, withBody: true, allStates: true }
+    return (await this.#requests.send(jobFind, request)).jobs
   }
 
   /** Returns the statuses of jobs, in the same order as `ids`. */
@@ -299,7 +258,7 @@ export class JobClient {
     const found: JobStatus[] = []
     while (found.length < ids.length) {
       const request = { ids: ids.slice(found.length, found.length + requestJobsMax) }
-      for (const job of (await this.#requests.send(jobWait, () => request, { needsLevel: true })).jobs) {
+      for (const job of (await this.#requests.send(jobWait, request)).jobs) {
         found.push(statusOf(job))
       }
     }
@@ -318,7 +277,7 @@ export class JobClient {
   /** Returns one page of a job's children by ascending id. Only ids greater than the `after` argument are included. */
   async childrenPage (parent: number, after: number, limit: number): Promise<{ jobs: JobStatus[], hasMore: boolean }> {
     const request = { parents: [parent], after, limit }
-    const { jobs, hasMore } = await this.#requests.send(jobChildren, () => request, { needsLevel: true })
+    const { jobs, hasMore } = await this.#requests.send(jobChildren, request)
     return { jobs: jobs.map(statusOf), hasMore }
   }
 
@@ -327,7 +286,7 @@ export class JobClient {
     const found = parents.map((): JobStatus[] => [])
     for (let first = 0; first < parents.length;) {
       const request = { parents: parents.slice(first, first + requestJobsMax), after: found[first]!.at(-1)?.id ?? 0 }
-      const { jobs, counts, hasMore } = await this.#requests.send(jobChildren, () => request, { needsLevel: true })
+      const { jobs, counts, hasMore } = await this.#requests.send(jobChildren, request)
       let at = 0
       for (const [index, count] of counts.entries()) {
         found[first + index]!.push(...jobs.slice(at, at += count).map(statusOf))
@@ -339,25 +298,22 @@ export class JobClient {
 
   /** Returns the job counts of up to 100,000 tubes, or only those of the given tube if it exists. */
   async tubes (tube = ''): Promise<TubeCounts[]> {
-    const { tubes } = await this.#requests.send(jobTubes, () => ({ tube, limit: tubesMax }), { right: 'Describe' })
-    return tubes.map(tube => ({
-      ...tube,
-      limits: tube.limits && limitsOf(tube.limits),
-      heldBy: tubeHolds[tube.heldBy]
-    }))
+    const { tubes } = await this.#requests.send(jobTubes, { tube, limit: tubesMax }, { right: 'Describe' })
+    return tubes.map(tube => ({ ...tube, limits: tube.limits && limitsOf(tube.limits) }))
   }
 
   /** Resolves when the queue has a leader that responds. It needs no permission on any tube. */
   async reach (): Promise<void> {
-    await this.#shared.send(jobTubes, () => ({ limit: 1 }))
+    await this.#shared.send(jobTubes, { limit: 1 })
   }
 
   /** Makes buried jobs ready, and returns how many. If none is buried, an older broker makes delayed jobs ready. */
   async kick (tube: string, limit: number): Promise<{ readonly kicked: number, readonly debounced: number }> {
-    return await this.#requests.send(jobTubes, () => ({ tube, kick: limit, buriedOnly: true }), {
-      right: 'Alter',
-      canRepeat: false
-    })
+    return await this.#requests.send(
+      jobTubes,
+      { tube, kick: limit, buriedOnly: true },
+      { right: 'Alter', canRepeat: false }
+    )
   }
 
   /**
@@ -367,12 +323,8 @@ export class JobClient {
   async pause (tube: string, pauseMs: number): Promise<boolean> {
     const isEndless = pauseMs === Infinity
     const request = { tube, pauseMs: isEndless ? endlessPauseMs : pauseMs, isEndless }
-    const tokens = this.#retryTokens()
     try {
-      await this.#requests.send(jobTubes, isRetry => ({ ...request, retry: tokens(isRetry) }), {
-        right: 'Alter',
-        needsControl: isEndless
-      })
+      await this.#requests.send(jobTubes, request, { right: 'Alter', vary: this.#withToken() })
       return true
     } catch (error) {
       if (error instanceof BrokerError && error.code === errorName(ErrorCode.RESOURCE_NOT_FOUND)) return false
@@ -385,14 +337,10 @@ export class JobClient {
    * defaults to true if there is no `burst`.
    */
   async setLimits (tube: string, limits: Omit<RequestToWrite<typeof jobLimits>, 'tube' | 'retry'>): Promise<void> {
-    const { perMs = 0, burst = 0, isStrict = burst === 0, keyRate = 0, only = [] } = limits
-    const tokens = this.#retryTokens()
-    await this.#requests.send(jobLimits, isRetry => ({ ...limits, isStrict, keyRate, tube, retry: tokens(isRetry) }), {
-      right: 'Alter',
-      needsLevel: true,
-      keyOption: keyRate > 0 || only.includes('keyBurst') ? 'keyRate' : undefined,
-      needsControl: perMs > jobBounds.unrecordedPeriodMsMax
-    })
+    const { perMs = 0, burst = 0, isStrict = burst === 0, keyRate = 0 } = limits
+    const need = perMs > jobBounds.unrecordedPeriodMsMax ? jobNeeds.control : undefined
+    const request = { ...limits, isStrict, keyRate, tube }
+    await this.#requests.send(jobLimits, request, { right: 'Alter', need, vary: this.#withToken() })
   }
 
   /** Fails all calls with CLOSED, and closes the long-poll connections. The shared `Cluster` stays open. */
@@ -405,14 +353,12 @@ export class JobClient {
   #retryTokens (): RetryTokens {
     return retryTokens(this.#cluster.timeoutMs)
   }
+
+  #withToken (): (isRetry: boolean) => { retry: ReturnType<RetryTokens> } {
+    const tokens = this.#retryTokens()
+    return isRetry => ({ retry: tokens(isRetry) })
+  }
 }
 
 const limitsOf = ({ keyRate, keyPerMs, keyBurst, ...limits }: WireLimits): TubeLimits =>
   keyRate > 0 ? { ...limits, keyRate, keyPerMs, keyBurst } : limits
-
-const seen = (job: ResponseToRead<typeof jobFind>['jobs'][number]): SeenJob => ({
-  ...job,
-  state: jobStates[job.state]!,
-  outcome: jobOutcomes[job.outcome],
-  onChildFailure: childFailurePolicies[job.onChildFailure]
-})

@@ -15,17 +15,18 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
+import { levelFor, type Need } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { hasControlOptions, hasOptions, type JobOptions } from '../../protocol/domain/job-options.ts'
-import type { ResponseToRead } from '../../protocol/api.ts'
+import type { FieldName } from '../../protocol/domain/job-fields.ts'
+import type { JobOptions } from '../../protocol/domain/job-options.ts'
+import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { jobPut } from '../../protocol/apis/jobs.ts'
-import { childFailurePolicies } from '../../protocol/jobs.ts'
+import { levelOf, needOf } from '../../protocol/needs.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { fillingShare, hasTimeToRetry, isRetriable } from '../deadlines.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { publishRetry } from '../tracing/diagnostics.ts'
-import { isRejection, type JobRequests, levelOf, unknownOutcome } from './job-requests.ts'
+import { isRejection, type JobRequests, unknownOutcome } from './job-requests.ts'
 import { type RetryTokens, retryTokens } from './retry-tokens.ts'
 import { currentJob } from '../loop-stop.ts'
 
@@ -49,6 +50,7 @@ export interface PutJob {
   readonly isNew: boolean
 }
 
+type WireJob = RequestToWrite<typeof jobPut>['jobs'][number]
 type Response = ResponseToRead<typeof jobPut>
 
 interface Call {
@@ -65,8 +67,7 @@ interface Put {
   readonly tokens: RetryTokens
   readonly deadlineMs: number
   readonly right: 'Write'
-  readonly needsLevel: boolean
-  readonly needsControl: boolean
+  readonly need: Need | undefined
   /** An upper bound of the jobs' size, or Infinity if the put may not be merged with others. */
   bytes: number
   /** Whether the broker that got the latest attempt would recognize another. */
@@ -141,8 +142,7 @@ export class JobPuts {
       tokens: retryTokens(this.#requests.cluster.timeoutMs),
       deadlineMs,
       right: 'Write',
-      needsLevel: call.jobs.some(hasOptions),
-      needsControl: call.jobs.some(hasControlOptions),
+      need: needOf(jobPut, { jobs: call.jobs }),
       bytes,
       canRepeat: true,
       doubts: 0,
@@ -156,7 +156,7 @@ export class JobPuts {
     const route = this.#route
     if (route?.connection.isOpen === true && leader.isAt(route.node)) {
       const { level, requestBytesMax } = probes.of(route.connection)!
-      const end = this.#unsent.findIndex(put => levelOf(put) > level)
+      const end = this.#unsent.findIndex(put => levelOf(put.need) > level)
       const ready = this.#unsent.splice(0, end === -1 ? Infinity : end)
       const bytesMax = Math.min(requestBytesMax - requestOverhead, sharedBytesMax)
       for (const put of merged(ready, bytesMax, cluster.timeoutMs * fillingShare)) this.#pipeline(put, route)
@@ -202,7 +202,7 @@ export class JobPuts {
 
   /** Sends the oldest put alone, with retries until its deadline. It never rejects. */
   async #findLeader (put: Put): Promise<void> {
-    const { deadlineMs, needsLevel, needsControl } = put
+    const { deadlineMs, need } = put
     let route: Route | undefined
     this.#sent.add(put)
     this.#inFlight++
@@ -212,8 +212,7 @@ export class JobPuts {
         if (isRetry || this.#failure !== undefined) { for (const each of [put, ...this.#unsent]) markWaited(each) }
         return this.#attempt(put, connection)
       }, {
-        needsLevel,
-        needsControl,
+        need,
         needsProbe: true,
         get canRepeat () {
           return put.canRepeat
@@ -230,7 +229,7 @@ export class JobPuts {
       // A closed client, a rejected login or a low feature level would fail the others in the same way.
       if (!isRetriable(error) && route === undefined) {
         for (const other of this.#unsent.splice(0)) {
-          if (levelOf(other) < levelOf(put)) this.#unsent.push(other)
+          if (levelOf(other.need) < levelOf(put.need)) this.#unsent.push(other)
           else reject(other, error)
         }
       }
@@ -277,7 +276,7 @@ function merged (puts: readonly Put[], bytesMax: number, spanMs: number): Put[] 
   let last: Put | undefined
   return puts.filter(put => {
     if (
-      last !== undefined && last.bytes + put.bytes <= bytesMax && levelOf(last) === levelOf(put) &&
+      last !== undefined && last.bytes + put.bytes <= bytesMax && levelOf(last.need) === levelOf(put.need) &&
       put.deadlineMs - last.deadlineMs < spanMs && put.calls[0]!.isFollowUp === last.calls[0]!.isFollowUp
     ) {
       last.calls.push(...put.calls)
@@ -307,10 +306,10 @@ function checkSize (jobs: readonly NewJob[], requestBytesMax: number): void {
 
 /** The leader orders the debounced puts of different programs by their ages. Other first attempts need none. */
 function markWaited (put: Put): void {
-  put.isAged ||= put.needsControl
+  put.isAged ||= levelOf(put.need) >= levelFor.jobControl
 }
 
-const wireJob = (job: NewJob) => ({
+const wireJob = (job: NewJob): WireJob & Record<FieldName, unknown> => ({
   tube: job.tube,
   priority: job.priority,
   delayMs: job.delayMs,
@@ -320,7 +319,7 @@ const wireJob = (job: NewJob) => ({
   key: job.key,
   keepMs: job.keepMs,
   parent: job.parent,
-  onChildFailure: childFailurePolicies.indexOf(job.onChildFailure),
+  onChildFailure: job.onChildFailure,
   trace: job.trace,
   debounceId: job.debounceId,
   keepFailedMs: job.keepFailedMs

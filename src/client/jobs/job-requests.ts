@@ -1,8 +1,9 @@
 /** Sends requests to the leader of the job queue, and retries them after a leader change or a lost response. */
 import { tubeResource } from '../../protocol/domain/acl.ts'
 import { ErrorCode, errorName } from '../../protocol/domain/error-code.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
+import type { Need } from '../../protocol/domain/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { higherNeed, levelOf, needOf } from '../../protocol/needs.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
@@ -29,18 +30,9 @@ const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 /** Whether the error shows that this attempt had no effect, and that another may succeed. */
 export const isRejection = (error: unknown): boolean => error instanceof RingMQError && rejectionCodes.has(error.code)
 
-export function levelOf ({ needsLevel, needsControl, keyOption }: StepOptions): number {
-  if (keyOption !== undefined) return levelFor.keyLimits
-  return needsControl === true ? levelFor.jobControl : needsLevel === true ? levelFor.schedules : 0
-}
-
 export interface StepOptions {
-  /** Whether the request uses results, flows or limits, and so needs the newest API version and an upgraded cluster. */
-  readonly needsLevel?: boolean
-  /** Whether the request needs the cluster feature level that added job control, such as cancel and search. */
-  readonly needsControl?: boolean
-  /** The option of fairness keys that the request uses. Older brokers would ignore it silently. */
-  readonly keyOption?: 'keyRate' | 'holdKey' | undefined
+  /** What the step needs of the cluster. A request with a need is sent in its API's newest version. */
+  readonly need?: Need | undefined
   /** Whether the step needs to know what the broker supports, whatever its level. */
   readonly needsProbe?: boolean
   /** Whether to retry even if the request may have taken effect; true by default. It is read for each attempt. */
@@ -60,6 +52,8 @@ export interface StepOptions {
 interface RequestOptions<A extends AnyApi> extends StepOptions {
   /** The permission that the request needs on its tubes, which an access error names; Read by default. */
   readonly right?: string
+  /** Returns the fields that differ between attempts, such as the retry token. */
+  readonly vary?: (isRetry: boolean) => Partial<RequestToWrite<A>>
   /** Processes the response, and throws if part of the request must be retried. */
   readonly take?: (response: ResponseToRead<A>) => void
 }
@@ -86,13 +80,15 @@ export class JobRequests {
     return this.#inFlight > 0
   }
 
-  /** Sends a request to the queue's leader, with retries. It calls `request` to build each attempt. */
+  /** Sends a request to the queue's leader, with retries. */
   send<A extends AnyApi> (
     api: A,
-    request: (isRetry: boolean) => RequestToWrite<A>,
-    options: RequestOptions<A> = {}
+    request: RequestToWrite<A>,
+    given: RequestOptions<A> = {}
   ): Promise<ResponseToRead<A>> {
-    const step = (connection: Connection, isRetry: boolean) => this.attempt(connection, api, request(isRetry), options)
+    const options = { ...given, need: higherNeed(given.need, needOf(api, request)) }
+    const step = (connection: Connection, isRetry: boolean) =>
+      this.attempt(connection, api, { ...request, ...given.vary?.(isRetry) }, options)
     return this.withLeader(step, options, options.take)
   }
 
@@ -104,7 +100,7 @@ export class JobRequests {
     options: RequestOptions<A> = {}
   ): Promise<ResponseToRead<A>> {
     const { right = 'Read', canRepeat = true } = options
-    const response = await (levelOf(options) > 0
+    const response = await (options.need !== undefined
       ? connection.request(api, api.versions[1], request, canRepeat)
       : requestExtension(connection, api, request, jobsFeature, canRepeat))
     const { errorCode, errorMessage } = response as ResponseToRead<A> & ResponseError
@@ -130,8 +126,8 @@ export class JobRequests {
     take?: (result: T) => void
   ): Promise<T> {
     const { cluster, leader, probes } = this
-    const { needsProbe = false, timeoutMs = cluster.timeoutMs, outage, connect, bypass } = options
-    const level = levelOf(options)
+    const { need, needsProbe = false, timeoutMs = cluster.timeoutMs, outage, connect, bypass } = options
+    const level = levelOf(need)
     let isSent = false
     let attempts = 0
     let wasFull = isFullDisk(outage?.failure)
@@ -151,7 +147,7 @@ export class JobRequests {
           // in flight, so that they do not overtake them.
           const probe = level > 0 || needsProbe ? probes.start(connection, level) : probes.inFlight(connection)
           if (probe !== undefined) await inTime(leader.watch(node, probe))
-          if (level > 0) probes.check(connection, level, options.keyOption)
+          probes.check(connection, need)
           isSent = true
           const inFlight = leader.watch(node, step(connection, isRetry, node))
           // Enforce the deadline only if the request is safe to repeat and is not a long poll. A retry after a

@@ -1,5 +1,5 @@
 /** The client's view of a job's state, progress and result. */
-import { jobOutcomes, jobStates, type jobStatus } from '../../protocol/jobs.ts'
+import type { jobOutcomes, jobStates, jobStatus } from '../../protocol/jobs.ts'
 import type { ReadOf } from '../../protocol/schema.ts'
 
 export type JobState = typeof jobStates[number]
@@ -24,12 +24,11 @@ export interface JobStatus {
 }
 
 export function statusOf (job: ReadOf<typeof jobStatus>): JobStatus {
-  const state = jobStates[job.state] ?? 'unknown'
   return {
     id: job.id,
     tube: job.tube,
-    state,
-    verdict: verdictOf(state, jobOutcomes[job.outcome]),
+    state: job.state,
+    verdict: verdictOf(job.state, job.outcome),
     result: job.result?.length ? job.result : undefined,
     resultDropped: job.resultDropped,
     isGone: job.isGone,

@@ -109,7 +109,7 @@ export class JobWatcher {
     while (this.#waiters.size > 0) {
       try {
         await this.#connections.with(async connect => {
-          const options = { connect, needsLevel: true }
+          const options = { connect, need: jobWait.needs }
           while (this.#waiters.size > 0) await this.#requests.withLeader(connection => this.#round(connection), options)
         })
       } catch (error) {

@@ -4,9 +4,9 @@
  * Every put asks once for each connection, because it may be repeated only if the broker heeds its retry token.
  */
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { featureProblem, levelFeature, levelFor } from '../../protocol/domain/versions.ts'
+import { levelFeature, type Need } from '../../protocol/domain/versions.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
-import { controlLevelProblem, jobLevelProblem } from '../../protocol/jobs.ts'
+import { needProblem } from '../../protocol/needs.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 
@@ -38,12 +38,9 @@ export class LevelProbes {
     return probe
   }
 
-  /** Throws UNSUPPORTED_VERSION if the feature level that this connection's broker reported is below `level`. */
-  check (connection: Connection, level: number, keyOption?: 'keyRate' | 'holdKey'): void {
-    const reported = this.of(connection)?.level ?? 0
-    const problem = keyOption === undefined
-      ? (level > levelFor.schedules ? controlLevelProblem : jobLevelProblem)(reported)
-      : featureProblem(`${keyOption} needs`, 'keyLimits', reported)
+  /** Throws UNSUPPORTED_VERSION if the feature level that this connection's broker reported is too low. */
+  check (connection: Connection, need: Need | undefined): void {
+    const problem = needProblem(need, this.of(connection)?.level ?? 0)
     if (problem !== undefined) throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, problem)
   }
 

@@ -1,11 +1,13 @@
 /** Sends the requests that manage the schedules of a cluster's job queue. A schedule's name is unique in its tube. */
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { type FieldName, fieldsFrom, type JobFields, presentFields } from '../../protocol/domain/job-fields.ts'
 import type { Timing } from '../../protocol/domain/schedules/timing.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import { scheduleSet } from '../../protocol/apis/schedule-set.ts'
+import { needOf } from '../../protocol/needs.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { check } from '../errors/broker-error.ts'
@@ -25,14 +27,11 @@ import {
 import type { Schedule, ScheduleTick } from './schedule.ts'
 
 /** The job that a schedule adds to the queue each time it runs. */
-export interface ScheduledJob {
+export interface ScheduledJob extends JobFields {
   readonly tube: string
   readonly body: Uint8Array
   readonly priority: number
   readonly ttrMs: number
-  readonly key?: string | undefined
-  readonly keepMs?: number | undefined
-  readonly keepFailedMs?: number | undefined
   /** Makes the job the root of a flow, which is a tree of jobs in which each parent waits for its children. */
   readonly flow?:
     { readonly descendants: readonly ScheduledChild[], readonly onChildFailure: 'fail' | 'run' } |
@@ -49,8 +48,6 @@ export interface JobSchedule extends Omit<Schedule, 'topic' | 'partition' | 'las
   readonly tube: string
   readonly lastRun: (ScheduleTick & { readonly jobId: number }) | null
 }
-
-const policies = [undefined, 'fail', 'run'] as const
 
 /** Manages job schedules. A call without a tube fails with INVALID_ARGUMENT if several tubes use the schedule name. */
 export class JobSchedules {
@@ -69,10 +66,9 @@ export class JobSchedules {
     timing: Timing,
     onNamesake?: (tube: string) => void
   ): Promise<JobSchedule> {
-    const { tube, body: value, priority, ttrMs, key: jobKey, keepMs, keepFailedMs, flow } = job
-    const ofFlow = flow && { ...flow, onChildFailure: policies.indexOf(flow.onChildFailure) }
-    const request = { name, timing, tube, value, priority, ttrMs, jobKey, keepMs, keepFailedMs, ...ofFlow }
-    const { schedules, otherTube } = await this.#request(scheduleSet, 'Write', request, Boolean(flow ?? keepFailedMs))
+    const { body: value, key: jobKey, flow, ...root } = job
+    const request = { ...root, ...flow, name, timing, value, jobKey }
+    const { schedules, otherTube } = await this.#request(scheduleSet, 'Write', request)
     if (otherTube !== '') onNamesake?.(otherTube)
     return describe(schedules[0]!)
   }
@@ -91,7 +87,7 @@ export class JobSchedules {
   async find (name: string, tube = ''): Promise<JobSchedule & { readonly job: ScheduledJob } | undefined> {
     const { schedules, template } = await this.#request(scheduleControl, 'Read', { name, tube, action: 'show' })
     if (template === null) return undefined
-    const onChildFailure = policies[template.onChildFailure]
+    const { onChildFailure } = template
     const descendants = template.descendants.map(job => ({ ...jobOf(job), delayMs: job.delayMs, parent: job.parent }))
     const root = jobOf({ ...template, body: template.value!, key: template.jobKey })
     return {
@@ -115,14 +111,14 @@ export class JobSchedules {
   async #request<A extends ScheduleApi> (
     api: A,
     right: string,
-    fields: RequestToWrite<A> & { readonly tube: string },
-    needsControl = api === scheduleControl
+    fields: RequestToWrite<A> & { readonly tube: string }
   ): Promise<ResponseToRead<A>> {
     const { timeoutMs, username: user } = this.#cluster
     const tokens = retryTokens(timeoutMs)
+    const need = needOf(api, fields)
     return await this.#requests.withLeader(async (connection, isRetry) => {
       const request = { ...fields, retry: tokens(isRetry) }
-      const response = await (needsControl
+      const response = await (need !== undefined
         ? connection.request(api, api.versions[1], request)
         : requestExtension(connection, api, request, featureOf(api)))
       const { errorCode, errorMessage }: SchedulePage = response
@@ -133,19 +129,14 @@ export class JobSchedules {
       const isOwnTube = fields.tube !== '' && errorMessage?.includes('schedule') !== true
       check(errorCode, errorMessage, isOwnTube ? { tube: [right, fields.tube], user } : {})
       return response
-    }, { needsControl })
+    }, { need })
   }
 }
 
-const jobOf = ({ tube, body, priority, ttrMs, key, keepMs, keepFailedMs }: ScheduledJob): ScheduledJob => ({
-  tube,
-  body: Buffer.from(body),
-  priority,
-  ttrMs,
-  ...key !== '' && { key },
-  ...keepMs !== 0 && { keepMs },
-  ...keepFailedMs !== 0 && { keepFailedMs }
-})
+function jobOf (job: ScheduledJob & Record<FieldName, unknown>): ScheduledJob {
+  const { tube, body, priority, ttrMs } = job
+  return { tube, body: Buffer.from(body), priority, ttrMs, ...presentFields(fieldsFrom(({ field }) => job[field])) }
+}
 
 function describe (
   { name, tube, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, ...state }: ScheduleEntry

@@ -2,6 +2,7 @@
  * The arguments of a queue's methods, and their validation. An invalid one throws a RingMQError, `INVALID_ARGUMENT`.
  */
 import { jobBounds, jobDefaults } from '../../protocol/domain/job-bounds.ts'
+import { fieldsFrom, type JobField, longestOf, optionNames } from '../../protocol/domain/job-fields.ts'
 import { type Duration, durationMs, isBytes, optionsProblem, sizeBytes } from '../../client/arguments.ts'
 import { checkedDelay, checkedDuration, invalidDuration, warnIfSeconds } from '../../client/durations.ts'
 import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
@@ -54,9 +55,7 @@ export const putOptionNames = [
   'ttr',
   'idempotencyKey',
   'uniqueId',
-  'key',
-  'keep',
-  'keepFailed',
+  ...optionNames,
   'debounceId'
 ] as const satisfies ReadonlyArray<keyof PutOptions>
 
@@ -67,7 +66,6 @@ export interface JobToPut extends PutOptions {
   readonly body: string | Uint8Array
 }
 
-/** Ten years. A longer duration is assumed to be a mistake. */
 const topicLengthMax = 200
 const textBytesMax = 255
 const timingAdvice = "it belongs in a schedule's timing, beside every or cron"
@@ -108,7 +106,7 @@ export function idempotencyKeyOf ({ idempotencyKey, uniqueId }: PutOptions): str
 }
 
 export function newJob (given: JobToPut): NewJob {
-  const { topic, body, priority, delay, ttr, key, keep, keepFailed, debounceId } = given
+  const { topic, body, priority, delay, ttr, debounceId } = given
   const bytes = checkedBuffer('body', body)
   if (bytes.length > jobBounds.bodyBytesMax) {
     throw invalidArgument('body', `${bytes.length} bytes`, `at most ${jobBounds.bodyBytesMax} bytes`)
@@ -122,15 +120,13 @@ export function newJob (given: JobToPut): NewJob {
     ttrMs: checkedDuration('ttr', ttr, 1) ?? jobDefaults.ttrMs,
     uniqueId: idempotencyKeyOf(given)
   }
-  if (key === undefined && keep === undefined && keepFailed === undefined && debounceId === undefined) return job
+  if (debounceId === undefined && optionNames.every(name => given[name] === undefined)) return job
   if (debounceId !== undefined && job.uniqueId !== undefined) {
     throw rejection('idempotencyKey keeps the first put and debounceId the last: choose one of them')
   }
   return {
     ...job,
-    key: checkedText('key', key, jobBounds.keyBytesMax),
-    keepMs: checkedKeep(keep),
-    keepFailedMs: keepFailed === undefined ? undefined : checkedKeepFailed(keepFailed),
+    ...fieldsFrom(option => checkedOption(option, given[option.name])),
     debounceId: checkedText('debounceId', debounceId, jobBounds.debounceIdBytesMax)
   }
 }
@@ -141,18 +137,16 @@ export function checkedBuffer (name: string, content: unknown): Buffer {
   throw invalidArgument(name, content, 'text or a Uint8Array; JSON.stringify makes text of an object')
 }
 
-function checkedKeep (keep: Duration = 0): number | undefined {
-  const ms = durationMs(keep)
-  if (ms === undefined || ms > jobBounds.keepMsMax) throw invalidDuration('keep', keep, 'up to 7d')
+function checkedOption (option: JobField, given: string | Duration | undefined): string | number | undefined {
+  const { name, kind, min, max } = option
+  if (kind === 'text') return checkedText(name, given, max)
+  if (given === undefined) return undefined
+  const ms = durationMs(given as Duration)
+  if (ms === undefined || ms < min || ms > max) {
+    throw invalidDuration(name, given, `${min === 0 ? 'up' : `from ${min} ms`} to ${longestOf(option)}`)
+  }
   // Numbers are milliseconds, but 3600 or 86400 was probably meant as seconds. Warn unless it is a multiple of 1000.
-  if (ms % 1000 !== 0) warnIfSeconds('keep', keep, Infinity)
-  return ms === 0 ? undefined : ms
-}
-
-function checkedKeepFailed (keepFailed: Duration): number {
-  const ms = durationMs(keepFailed) ?? 0
-  if (ms < 1 || ms > jobBounds.keepFailedMsMax) throw invalidDuration('keepFailed', keepFailed, 'from 1 ms to 365d')
-  if (ms % 1000 !== 0) warnIfSeconds('keepFailed', keepFailed, Infinity)
+  if (ms % 1000 !== 0) warnIfSeconds(name, given as Duration, Infinity)
   return ms
 }
 

@@ -76,9 +76,7 @@ export function newFlow (flow: Flow): { jobs: NewFlowJob[], onChildFailure: Chil
   if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
     throw invalidArgument('onChildFailure', onChildFailure, "'fail' or 'run'")
   }
-  const { keepFailedMs } = jobs.at(-1)!
-  if (keepFailedMs === undefined) return { jobs, onChildFailure }
-  return { jobs: jobs.map(job => ({ ...job, keepFailedMs: job.keepFailedMs ?? keepFailedMs })), onChildFailure }
+  return { jobs, onChildFailure }
 }
 
 function readFlowJob (node: unknown, path: string): FlowNode<NewFlowJob> {
@@ -98,10 +96,10 @@ export function newSchedule (name: string, job: ScheduledJob, options: JobSchedu
   if (problem !== undefined) throw rejection(problem)
   const { jobs, onChildFailure } = newFlow(job)
   if (hasDate(job)) throw rejection('delay: a scheduled flow repeats, so its jobs take a duration instead of a Date')
-  const { topic, body, priority, ttrMs, key, keepMs, keepFailedMs } = jobs.pop()!
+  const { delayMs, uniqueId, debounceId, ...root } = jobs.pop()!
   return {
     name: checkedScheduleName(name),
-    job: { topic, body, priority, ttrMs, key, keepMs, ...keepFailedMs !== undefined && { keepFailedMs } },
+    job: root,
     ...jobs.length > 0 && { flow: { descendants: jobs, onChildFailure } },
     timing
   }

@@ -1,4 +1,5 @@
 /** Checks that a storage has an optional feature, because it would ignore the feature's options silently. */
+import { jobFields } from '../../protocol/domain/job-fields.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import type { JobStorage, NewJob } from '../storage/storage.ts'
 import type { ControlStorage, ScheduleControlStorage } from '../storage/storage-control.ts'
@@ -41,8 +42,7 @@ const unsupported = (name: string): RingMQError =>
   )
 
 /** @throws RingMQError  NOT_SUPPORTED */
-export function checkSupport (storage: JobStorage, { key, keepMs, keepFailedMs, debounceId }: Partial<NewJob>): void {
-  if ((keepFailedMs ?? debounceId) !== undefined) withFeature(storage, 'control')
-  if (key !== undefined) withFeature(storage, 'limits')
-  if (keepMs !== undefined) withFeature(storage, 'results')
+export function checkSupport (storage: JobStorage, job: Partial<NewJob>): void {
+  if (job.debounceId !== undefined) withFeature(storage, 'control')
+  for (const option of jobFields) if (job[option.field] !== undefined) withFeature(storage, option.storage)
 }

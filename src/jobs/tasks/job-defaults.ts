@@ -1,4 +1,5 @@
 /** The options that a task gives to each of its jobs, unless the call has its own. */
+import { optionNames } from '../../protocol/domain/job-fields.ts'
 import { type Duration, requireObject } from '../../client/arguments.ts'
 import { checkedDuration, checkOptions, newJob, type PutOptions, rejection } from '../queue/arguments.ts'
 
@@ -8,7 +9,7 @@ export interface DefaultJobOptions extends Pick<PutOptions, 'priority' | 'ttr' |
   readonly delay?: Duration | undefined
 }
 
-const names = ['priority', 'delay', 'ttr', 'key', 'keep', 'keepFailed'] as const
+const names = ['priority', 'delay', 'ttr', ...optionNames] as const
 
 /** Returns a copy of the options. @throws RingMQError  INVALID_ARGUMENT */
 export function checkedDefaults (given: DefaultJobOptions | undefined): DefaultJobOptions | undefined {

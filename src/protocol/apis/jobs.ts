@@ -3,8 +3,24 @@
  * file exports is registered in `apis`.
  */
 import { defineApi } from '../api.ts'
-import { jobStatus, jobsError, keyRateLimits, reservedJob, retryToken, tubeLimits } from '../jobs.ts'
-import { array, bool, byteString, int16, int32, int64, int8, string, struct } from '../schema.ts'
+import {
+  childFailurePolicies,
+  jobNeeds,
+  jobOutcomes,
+  jobsError,
+  jobStates,
+  jobStatus,
+  keyRateLimits,
+  orNull,
+  reservedJob,
+  retryToken,
+  tubeHolds,
+  tubeLimits
+} from '../jobs.ts'
+import { array, bool, byteString, int16, int32, int64, oneOf, string, struct } from '../schema.ts'
+
+const { results, control } = jobNeeds
+const flowStates: readonly string[] = ['blocked', 'failed', 'done']
 
 /**
  * Puts jobs into tubes atomically. The broker responds when they are committed.
@@ -31,19 +47,19 @@ export const jobPut = defineApi({
       ownId: string().or(''),
       body: byteString(),
       /** The fairness key, such as the job's tenant, in up to 200 bytes. Workers are shared fairly among keys. */
-      key: string().since(1).or(''),
+      key: string().since(1).or('').needs(results),
       /** How long the job is kept with its result after it has ended, at most seven days. */
-      keepMs: int64().since(1).or(0),
+      keepMs: int64().since(1).or(0).needs(results),
       /** The index of the job's parent, a later job of this request that waits for it; or -1. */
-      parent: int32().since(1).or(-1),
-      /** What happens if a child job is buried. 0 or 1: its parent fails, 2: the parent runs anyway. */
-      onChildFailure: int8().since(1).or(0),
+      parent: int32().since(1).or(-1).needs(results),
+      /** What happens if a child job is buried: by default its parent fails, and with `run` it runs anyway. */
+      onChildFailure: oneOf(childFailurePolicies, orNull).since(1).or(undefined).needs(results),
       /** The producer's trace context, in up to 1 KiB. A broker that cannot keep it ignores it. */
       trace: string().tagged(0),
-      /** Replaces the tube's waiting job that has the same debounce id. Up to 255 bytes; needs feature level 14. */
-      debounceId: string().since(1).tagged(1),
-      /** How long the job may stay buried before it is cancelled, or 0 for ever. It needs feature level 14. */
-      keepFailedMs: int64().since(1).tagged(2)
+      /** Replaces the tube's waiting job that has the same debounce id. Up to 255 bytes. */
+      debounceId: string().since(1).tagged(1).needs(control),
+      /** How long the job may stay buried before it is cancelled, or 0 for ever. */
+      keepFailedMs: int64().since(1).tagged(2).needs(control)
     }),
     retry: retryToken.tagged(0),
     /**
@@ -115,20 +131,20 @@ export const jobFinish = defineApi({
       id: int64(),
       /** The token of the reservation, or 0 for a job that is not reserved. */
       token: int64().or(0),
-      /** The new state. 0: deleted, 1: ready, 2: buried, 3: still reserved, with its full time to run again. */
-      to: int8(),
+      /** The new state. An `extended` job stays reserved, with its full time to run again. */
+      to: oneOf(['deleted', 'ready', 'buried', 'extended'], orNull),
       /** The delay before the job becomes ready. */
       delayMs: int64().or(0),
       /** The new priority, or -1 to keep the current one. */
       priority: int64().or(-1),
       /** The result of a deleted job, up to 64 KiB, or the progress of a touched one, up to 1 KiB. */
-      value: byteString().nullable().since(1),
+      value: byteString().nullable().since(1).needs(results),
       /** Whether a released job's reservation is not counted as an attempt. It is ignored below feature level 8. */
       postpone: bool().tagged(0),
       /** Why the worker releases or buries the job. The leader keeps its first 256 bytes. */
       error: string().or('').tagged(1),
       /** Whether the worker has a result that it cannot send. */
-      resultDropped: bool().since(1).tagged(2),
+      resultDropped: bool().since(1).tagged(2).needs(results),
       /** The stack trace of `error`. From feature level 14 on, the leader keeps its first 4 KiB. */
       stack: string().tagged(3),
       /**
@@ -139,10 +155,10 @@ export const jobFinish = defineApi({
       retry: retryToken.tagged(5),
       /** No handler has got the released or buried job, so it does not use the tube's rate. Older brokers ignore it. */
       isUnstarted: bool().tagged(6),
-      /** The state that the job must have, as in `jobFind`, or -1. 4 includes 5. Older brokers ignore it. */
-      from: int8().or(-1).tagged(7),
-      /** Whether the released job holds its fairness key for as long as it is delayed. It needs feature level 17. */
-      holdKey: bool().tagged(9),
+      /** The state that the job must have, if any. `blocked` includes `failed`. Older brokers ignore it. */
+      from: oneOf([undefined, ...jobStates], { ...orNull, first: -1 }).tagged(7),
+      /** Whether the released job holds its fairness key for as long as it is delayed. */
+      holdKey: bool().tagged(9).needs(jobNeeds.holdKey),
       /** With `postpone`, the job's new count of postponements, or 0. It is ignored below feature level 17. */
       postponements: int32().tagged(10)
     })
@@ -171,18 +187,17 @@ export const jobFind = defineApi({
     /** The id of the job, or 0 to select by tube and state. */
     id: int64().or(0),
     tube: string().or(''),
-    /** 0: ready, 1: delayed, 2: reserved, 3: buried, 4: blocked, 5: failed, 6: done. */
-    state: int8().or(0),
+    state: oneOf(jobStates, orNull).or('ready').needs(results, state => flowStates.includes(state)),
     withBody: bool().or(false),
     /** The maximum number of jobs when selecting by tube and state, at most 1,000. */
     limit: int32().or(1),
     /**
-     * Whether the client understands states 4 to 6. If false, `blocked` and `failed` jobs are reported as `delayed`,
-     * and `done` jobs are left out.
+     * Whether the client understands the states of flows. If false, `blocked` and `failed` jobs are reported as
+     * `delayed`, and `done` jobs are left out.
      */
     allStates: bool().tagged(0),
-    /** Selects the job of `tube` with this idempotency key. Like `search`, it needs feature level 14. */
-    ownId: string().tagged(1),
+    /** Selects the job of `tube` with this idempotency key. */
+    ownId: string().tagged(1).needs(control),
     /** Examines up to 1,000 unfinished jobs of `tube`, and selects those whose body or last error has the text. */
     search: struct({
       text: string(),
@@ -190,7 +205,7 @@ export const jobFind = defineApi({
       inAnyState: bool(),
       /** The cursor of the previous response, or empty. */
       cursor: string()
-    }).nullable().tagged(2)
+    }).nullable().tagged(2).needs(control)
   },
   response: {
     ...jobsError,
@@ -200,7 +215,7 @@ export const jobFind = defineApi({
      */
     jobs: array({
       ...reservedJob,
-      state: int8(),
+      state: oneOf(jobStates),
       createdMs: int64(),
       delayMs: int64(),
       /** The time until the job is due, or until its reservation or its result expires. */
@@ -222,10 +237,10 @@ export const jobFind = defineApi({
       parent: int64().tagged(6),
       children: int32().tagged(7),
       unfinishedChildren: int32().tagged(8),
-      /** 0: the job is in no flow, 1: a buried child fails its parent, 2: the parent runs anyway. */
-      onChildFailure: int8().tagged(9),
-      /** How a done job has ended. 0: it has not, 1: completed, 2: failed, 3: cancelled. */
-      outcome: int8().tagged(10),
+      /** It is set for every job of a flow. */
+      onChildFailure: oneOf(childFailurePolicies).tagged(9),
+      /** How a done job has ended. */
+      outcome: oneOf(jobOutcomes).tagged(10),
       resultDropped: bool().tagged(11),
       /** The stack trace of the last error. It is sent only with the body of a job that is selected by its id. */
       stack: string().tagged(14),
@@ -258,8 +273,8 @@ export const jobTubes = defineApi({
     pauseMs: int64().or(-1),
     /** The maximum number of tubes in the response. */
     limit: int32().or(10_000),
-    /** Whether to pause the tube until it is resumed. The tube need not exist then. It needs feature level 14. */
-    isEndless: bool().tagged(0),
+    /** Whether to pause the tube until it is resumed. The tube need not exist then. */
+    isEndless: bool().tagged(0).needs(control),
     /** Lets the broker recognize a retry of this request. It is used only when pausing. */
     retry: retryToken.tagged(1),
     /** If true, `kick` leaves delayed jobs alone even when no job is buried. Older brokers ignore this field. */
@@ -301,11 +316,8 @@ export const jobTubes = defineApi({
       failed: int64().tagged(1),
       done: int64().tagged(2),
       limits: struct({ ...tubeLimits, ...keyRateLimits }).nullable().tagged(3),
-      /**
-       * What blocks the ready jobs. 0: nothing, 1: a pause, 2: `concurrency`, 3: `rate`, 4: `keyConcurrency`,
-       * 5: `keyRate`, 6: the hold of a key.
-       */
-      heldBy: int8().tagged(4),
+      /** What blocks the ready jobs. */
+      heldBy: oneOf(tubeHolds).tagged(4),
       /** How many fairness keys have jobs in the tube. `keysAtLimit` counts those that wait for a limit or hold. */
       keys: int32().tagged(5),
       keysAtLimit: int32().tagged(6),
@@ -331,6 +343,7 @@ export const jobWait = defineApi({
   name: 'jobWait',
   versions: [0, 0],
   flexibleSince: 0,
+  needs: results,
   request: {
     /** A random number up to 2^53 - 1 that identifies the wait, or 0 to read the statuses of `ids` without waiting. */
     token: int64().or(0),
@@ -357,12 +370,13 @@ export const jobLimits = defineApi({
   name: 'jobLimits',
   versions: [0, 0],
   flexibleSince: 0,
+  needs: results,
   request: {
     tube: string(),
     ...tubeLimits,
     retry: retryToken.tagged(1),
     /** If not empty, only the limits with these names change. It is ignored below feature level 16. */
-    only: array(string()).or([]).tagged(2),
+    only: array(string()).or([]).tagged(2).needs(jobNeeds.keyRate, names => names.includes('keyBurst')),
     ...keyRateLimits
   },
   response: jobsError
@@ -374,6 +388,7 @@ export const jobChildren = defineApi({
   name: 'jobChildren',
   versions: [0, 0],
   flexibleSince: 0,
+  needs: results,
   request: {
     parents: array(int64()),
     /** For paging: of the first parent's children, only those with a higher id are listed. */
@@ -395,18 +410,19 @@ export const jobChildren = defineApi({
 
 /**
  * Cancels an unfinished job in any state. This reaches the same parent and child jobs as a deletion would, and ends the
- * reservations of all cancelled jobs. The broker responds once the change is committed. Needs feature level 14.
+ * reservations of all cancelled jobs. The broker responds once the change is committed.
  */
 export const jobCancel = defineApi({
   key: 10010,
   name: 'jobCancel',
   versions: [0, 0],
   flexibleSince: 0,
+  needs: control,
   request: { id: int64(), retry: retryToken.tagged(0) },
   response: {
     ...jobsError,
-    /** 0: the job is unknown or the client may not see it, 1: it is now cancelled, 2: it had already finished. */
-    found: int8().or(0),
+    /** A job that the client may not see is `unknown`. `finished` means that it had ended before. */
+    found: oneOf(['unknown', 'cancelled', 'finished']).or('unknown'),
     /** The tube of the job, or empty if the job is unknown. */
     tube: string().or('')
   }

@@ -3,7 +3,7 @@
  * schedule, if it exists. All actions but `show` need feature level 14.
  */
 import { defineApi } from '../api.ts'
-import { retryToken } from '../jobs.ts'
+import { jobNeeds, retryToken } from '../jobs.ts'
 import { schedulePlace, schedulesResponse, scheduleTemplate } from '../schedules.ts'
 import { int64, string, struct } from '../schema.ts'
 
@@ -12,6 +12,7 @@ export const scheduleControl = defineApi({
   name: 'scheduleControl',
   versions: [0, 0],
   flexibleSince: 0,
+  needs: jobNeeds.control,
   request: {
     ...schedulePlace,
     name: string(),

@@ -1,14 +1,11 @@
 /** Validates new jobs before anything is stored: their options, and any flow (tree of dependent jobs) among them. */
 import { jobBounds } from './job-bounds.ts'
+import { jobFields, type JobFields } from './job-fields.ts'
 
-export interface JobOptions {
-  readonly key?: string | undefined
-  readonly keepMs?: number | undefined
+export interface JobOptions extends JobFields {
   /** The index of the job's parent in the list of jobs that are added together. */
   readonly parent?: number | undefined
   readonly onChildFailure?: 'fail' | 'run' | undefined
-  /** How long the job may stay buried before it is cancelled. */
-  readonly keepFailedMs?: number | undefined
   /** If a job with the same debounce id is waiting in the tube, the new job replaces it. */
   readonly debounceId?: string | undefined
 }
@@ -26,12 +23,10 @@ interface Subtree {
   depth: number
 }
 
-export const hasControlOptions = ({ keepFailedMs, debounceId }: JobOptions): boolean =>
-  keepFailedMs !== undefined || debounceId !== undefined
-
-export const hasOptions = (job: JobOptions): boolean =>
-  job.key !== undefined || job.keepMs !== undefined || job.parent !== undefined || job.onChildFailure !== undefined ||
-  hasControlOptions(job)
+export function hasOptions (job: JobOptions): boolean {
+  for (const { field } of jobFields) if (job[field] !== undefined) return true
+  return job.parent !== undefined || job.onChildFailure !== undefined || job.debounceId !== undefined
+}
 
 /** Validates jobs that are added in one request. Returns an error message, or undefined if they are valid. */
 export function problemOfJobs (jobs: readonly CheckedJob[]): string | undefined {
@@ -57,13 +52,11 @@ export function problemOfJobs (jobs: readonly CheckedJob[]): string | undefined 
   return undefined
 }
 
-function problemOfOptions ({ key = '', keepMs = 0, keepFailedMs = 0 }: JobOptions): string | undefined {
-  const { keyBytesMax, keepMsMax, keepFailedMsMax } = jobBounds
-  const keyBytes = Buffer.byteLength(key)
-  if (keyBytes > keyBytesMax) return `a job's key has ${keyBytes} bytes; the limit is ${keyBytesMax}`
-  if (keepMs < 0 || keepMs > keepMsMax) return `a job cannot be kept for ${keepMs} ms; the limit is seven days`
-  if (keepFailedMs < 0 || keepFailedMs > keepFailedMsMax) {
-    return `a failed job cannot be kept for ${keepFailedMs} ms; the limit is 365 days`
+function problemOfOptions (job: JobOptions): string | undefined {
+  for (const { field, max, problem } of jobFields) {
+    const value = job[field] ?? 0
+    const size = typeof value === 'string' ? Buffer.byteLength(value) : value
+    if (size < 0 || size > max) return problem(size)
   }
   return undefined
 }

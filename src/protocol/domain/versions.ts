@@ -196,6 +196,13 @@ export const levelFor = {
 
 export type Feature = keyof typeof levelFor
 
+/** What a request needs of a cluster. */
+export interface Need {
+  readonly feature: Feature
+  /** How the refusal of an older cluster begins, such as `holdKey needs`. */
+  readonly subject: string
+}
+
 /**
  * Returns why a cluster at this level rejects a request that uses the feature, or undefined if its level suffices.
  * @param subject  the beginning of the sentence with its verb, such as `schedules need`

@@ -88,7 +88,6 @@ const orderedCases = [
 const prepare = async (scene: Scene): Promise<Target> => await scene.job()
 const findsJob = ({ jobs }: { readonly jobs: readonly unknown[] }): boolean => jobs.length > 0
 const isDone = ({ jobs }: { readonly jobs: ReadonlyArray<{ isDone: boolean }> }): boolean => jobs[0]!.isDone
-const delayed = 1
 
 /** A job that the client may not touch looks absent. */
 const jobCases = [
@@ -100,10 +99,10 @@ const jobCases = [
       request: ({ jobId }) => ({ id: jobId, withBody: true }),
       shows: findsJob
     },
-    'by tube': { needs: ['Tube Describe'], request: ({ name }) => ({ tube: name, state: delayed }) },
+    'by tube': { needs: ['Tube Describe'], request: ({ name }) => ({ tube: name, state: 'delayed' as const }) },
     'by tube, with bodies': {
       needs: ['Tube Read'],
-      request: ({ name }) => ({ tube: name, state: delayed, withBody: true })
+      request: ({ name }) => ({ tube: name, state: 'delayed' as const, withBody: true })
     }
   }),
   ...casesOf('jobPut', {
@@ -125,17 +124,22 @@ const jobCases = [
     delete: {
       needs: ['Tube Delete'],
       prepare,
-      request: ({ jobId }) => ({ jobs: [{ id: jobId!, to: 0 }] }),
+      request: ({ jobId }) => ({ jobs: [{ id: jobId!, to: 'deleted' as const }] }),
       shows: isDone
     },
-    kick: { needs: ['Tube Alter'], prepare, request: ({ jobId }) => ({ jobs: [{ id: jobId!, to: 1 }] }), shows: isDone }
+    kick: {
+      needs: ['Tube Alter'],
+      prepare,
+      request: ({ jobId }) => ({ jobs: [{ id: jobId!, to: 'ready' as const }] }),
+      shows: isDone
+    }
   }),
   ...casesOf('jobCancel', {
     'a job': {
       needs: ['Tube Delete'],
       prepare,
       request: ({ jobId }) => ({ id: jobId! }),
-      shows: ({ found }) => found === 1
+      shows: ({ found }) => found === 'cancelled'
     }
   }),
   ...casesOf('jobTubes', {
@@ -154,7 +158,7 @@ const jobCases = [
       needs: ['Tube Read'],
       prepare,
       request: ({ jobId }) => ({ ids: [jobId!] }),
-      shows: ({ jobs }) => jobs[0]!.state !== -1
+      shows: ({ jobs }) => jobs[0]!.state !== 'unknown'
     },
     // The job is pending, so the wait reports it only if it takes it for unknown.
     wait: {

@@ -58,7 +58,7 @@ export function jobProbe (teams: Teams, one: ApiCase | CommandCase): Probe {
       const tube = `${blue}-${token}`
       const delayMs = one.job === 'delayed' ? 3_600_000 : 0
       const id = one.job === 'blocked' ? await putParent(admin, tube) : await putSecret(admin, tube, delayMs)
-      if (one.job === 'buried') await admin.call(apis.jobFinish, 0, { jobs: [{ id, to: 2 }] })
+      if (one.job === 'buried') await admin.call(apis.jobFinish, 0, { jobs: [{ id, to: 'buried' }] })
       const send = await sender(teams, one, member, { tube, id, token })
       return async (): Promise<Outcome> => {
         const response = await send()

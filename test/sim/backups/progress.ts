@@ -6,7 +6,6 @@
 import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { jobFinish, jobPut, jobReserve, jobTubes } from '../../../src/protocol/apis/jobs.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
-import { to } from '../clients/job-calls.ts'
 import { PlainSlots } from '../pending-view.ts'
 import { type Caller, outputTopic } from '../clients/caller.ts'
 import type { Connect, Pipeline, RestoredCluster } from './pipeline.ts'
@@ -100,7 +99,7 @@ export class Worker implements Pipeline {
       await handle(id, body)
     }
     if (jobs.length === 0) return
-    await queue.attempt(0, jobFinish, 0, { jobs: jobs.map(({ id }) => ({ id, token, to: to.deleted })) })
+    await queue.attempt(0, jobFinish, 0, { jobs: jobs.map(({ id }) => ({ id, token, to: 'deleted' as const })) })
   }
 }
 

@@ -7,7 +7,7 @@ import { jobFinish } from '../../../src/protocol/apis/jobs.ts'
 import type { Invariant } from '../invariant.ts'
 import type { JobHeld } from '../job-observations.ts'
 import { resultOf, type Verdict } from '../workflow-observations.ts'
-import { type JobCalls, to } from './job-calls.ts'
+import { type JobCalls } from './job-calls.ts'
 import type { SimClient } from './sim-client.ts'
 
 export interface FlowWorkerOptions {
@@ -25,7 +25,7 @@ const verdicts: ReadonlyArray<Verdict | undefined> = [
   ...Array<Verdict>(6).fill('complete'),
   ...['release', 'postpone', 'bury', undefined, undefined] as const
 ]
-const targets = { complete: to.deleted, release: to.ready, postpone: to.ready, bury: to.buried }
+const targets = { complete: 'deleted', release: 'ready', postpone: 'ready', bury: 'buried' } as const
 const claimJobsMax = 6
 const waitMs = 500
 export const holdMsMax = 2500

@@ -6,10 +6,9 @@ import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { jobFinish, jobLimits, jobPut, jobTubes, jobWait } from '../../../src/protocol/apis/jobs.ts'
-import { childFailurePolicies, jobOutcomes } from '../../../src/protocol/jobs.ts'
 import type { WorkflowsShape } from '../workflow-shape.ts'
 import { FlowWorker } from './flow-worker.ts'
-import { JobCalls, type JobCallsOptions, to } from './job-calls.ts'
+import { JobCalls, type JobCallsOptions } from './job-calls.ts'
 import { JobControl } from './job-control.ts'
 import type { SimClient } from './sim-client.ts'
 
@@ -141,7 +140,7 @@ export class Flows {
   #drawFlow (): NewJob[] {
     const client = this.#putter
     const count = 2 + client.below(3)
-    const onChildFailure = childFailurePolicies.indexOf(client.pick('fail', 'run'))
+    const onChildFailure = client.pick('fail' as const, 'run' as const)
     return Array.from({ length: count }, (_, index) => ({
       ...this.#drawJob(),
       onChildFailure,
@@ -190,7 +189,7 @@ export class Flows {
   }
 
   #seen (status: ResponseToRead<typeof jobWait>['jobs'][number], sentMs: number): void {
-    const state = status.state === -1 ? 'unknown' : jobOutcomes[status.outcome] ?? 'unfinished'
+    const state = status.state === 'unknown' ? 'unknown' : status.outcome ?? 'unfinished'
     const result = status.resultDropped ? undefined : Buffer.from(status.result ?? []).toString()
     this.#options.tell(invariant => invariant.jobStatusSeen?.({ id: status.id, state, result, sentMs }))
   }
@@ -210,7 +209,7 @@ export class Flows {
         claim,
         held => new FlowWorker({ ...this.#options, client, calls, tubes: [], pauseMs: 0 }).work(held ?? [], next)
       )
-    } else calls.call(client, jobFinish, 1, { jobs: [{ id, to: action === 'kick' ? to.ready : to.deleted }] }, next)
+    } else calls.call(client, jobFinish, 1, { jobs: [{ id, to: action === 'kick' ? 'ready' : 'deleted' }] }, next)
   }
 
   #setLimits (tube: string, done: (isSet: boolean) => void): void {

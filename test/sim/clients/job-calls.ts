@@ -24,8 +24,6 @@ export interface Claim {
   readonly maxWaitMs: number
 }
 
-/** The `to` of `jobFinish`. */
-export const to = { deleted: 0, ready: 1, buried: 2, extended: 3 }
 /** How much longer than its wait a request may take. */
 const timeoutMs = 3000
 /** Clocks may be so much too fast. */

@@ -5,7 +5,6 @@
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import { jobCancel, jobPut } from '../../../src/protocol/apis/jobs.ts'
-import { cancellations } from '../../../src/protocol/jobs.ts'
 import type { JobCalls, JobCallsOptions } from './job-calls.ts'
 import type { SimClient } from './sim-client.ts'
 
@@ -37,7 +36,7 @@ export class JobControl {
     const action = client.pick('cancel', 'cancel', 'flow', 'debounce', 'debounce', 'debounce', 'debounce')
     if (action === 'cancel') {
       return this.#send(jobCancel, { id: recent() ?? 0 }, ({ found }) => {
-        tell(invariant => invariant.cancelAcknowledged?.(sequence, cancellations[found] === 'cancelled'))
+        tell(invariant => invariant.cancelAcknowledged?.(sequence, found === 'cancelled'))
       })
     }
     const debounceId = action === 'flow' ? undefined : client.pick('a', 'a', 'b')

@@ -7,7 +7,7 @@ import { jobsTopic } from '../../../src/protocol/domain/internal-topics.ts'
 import { jobFinish, jobPut, jobTubes } from '../../../src/protocol/apis/jobs.ts'
 import type { JobHeld } from '../job-observations.ts'
 import type { JobsShape } from '../swarm.ts'
-import { JobCalls, type JobCallsOptions, to } from './job-calls.ts'
+import { JobCalls, type JobCallsOptions } from './job-calls.ts'
 import type { SimClient } from './sim-client.ts'
 
 export interface JobsOptions extends JobCallsOptions {
@@ -127,14 +127,14 @@ export class Jobs {
     if (kind < 5) this.#delete(client, held)
     else if (kind < 7) {
       this.#finish(client, held, {
-        to: to.ready,
+        to: 'ready',
         delayMs: client.below(2) * client.below(2000),
         priority: client.below(5) - 1
       })
-    } else if (kind === 7) this.#finish(client, held, { to: to.buried })
+    } else if (kind === 7) this.#finish(client, held, { to: 'buried' })
     else if (kind === 8) {
       const requestedMs = client.world.nowMs
-      this.#finish(client, held, { to: to.extended }, isDone => {
+      this.#finish(client, held, { to: 'extended' }, isDone => {
         if (isDone !== true) return
         held.untilMs = Math.max(held.untilMs, requestedMs + held.ttrMs)
         client.later(500, () => this.#delete(client, held))
@@ -144,7 +144,7 @@ export class Jobs {
 
   #delete (client: SimClient, held: JobHeld, done: () => void = () => {}): void {
     const requestedMs = client.world.nowMs
-    this.#finish(client, held, { to: to.deleted }, isDone => {
+    this.#finish(client, held, { to: 'deleted' }, isDone => {
       this.#options.tell(invariant =>
         invariant.jobDeleted?.({
           place: held.place,
@@ -235,12 +235,16 @@ export class Jobs {
   #finish (
     client: SimClient,
     held: JobHeld,
-    what: { readonly to: number, readonly delayMs?: number, readonly priority?: number },
+    what: {
+      readonly to: 'deleted' | 'ready' | 'buried' | 'extended'
+      readonly delayMs?: number
+      readonly priority?: number
+    },
     done: (isDone: boolean | undefined) => void = () => {}
   ): void {
     const { id, token } = held
     // From now on another one may have it.
-    if (what.to !== to.extended) held.untilMs = Math.min(held.untilMs, client.world.nowMs)
+    if (what.to !== 'extended') held.untilMs = Math.min(held.untilMs, client.world.nowMs)
     this.#calls.call(client, jobFinish, 0, { jobs: [{ id, token, ...what }] }, response => {
       const job = response?.jobs[0]
       const isDone = job?.errorCode === ErrorCode.NONE ? job.isDone : undefined

@@ -16,7 +16,6 @@ import { beginningMs } from '../broker-clock.ts'
 import type { Server } from '../client-network.ts'
 import type { Caller } from '../clients/caller.ts'
 import { readTexts } from '../clients/fetched.ts'
-import { to } from '../clients/job-calls.ts'
 import { transactional } from '../clients/transaction-batches.ts'
 import { transactionTimeoutMsOf } from '../workflow-shape.ts'
 import { type Cluster, connect, createTopic } from './cluster.ts'
@@ -115,7 +114,7 @@ function runJob (caller: Caller): Errand {
     for (;;) {
       const { jobs } = await caller.insist(0, jobReserve, 0, { tubes: [tube], token: ++token, limit: 100, maxWaitMs })
       if (jobs.length === 0) continue
-      await caller.attempt(0, jobFinish, 0, { jobs: jobs.map(({ id }) => ({ id, token, to: to.deleted })) })
+      await caller.attempt(0, jobFinish, 0, { jobs: jobs.map(({ id }) => ({ id, token, to: 'deleted' as const })) })
       if (jobs.some(({ body }) => Buffer.from(body).toString() === `${number}`)) return
     }
   }

@@ -15,7 +15,6 @@ import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
 import type { Caller } from '../clients/caller.ts'
 import { readTexts } from '../clients/fetched.ts'
-import { to } from '../clients/job-calls.ts'
 import { connect, createTopic } from './cluster.ts'
 import type { Siege } from './siege.ts'
 
@@ -171,7 +170,7 @@ export class Keepsakes {
   async #work (tube: string): Promise<string[]> {
     const token = ++this.#token
     const { jobs } = await this.#jobs.insist(0, jobReserve, 0, { tubes: [tube], token, limit: 100 })
-    const ends = jobs.map(({ id }) => ({ id, token, to: to.deleted, value: Uint8Array.of(1) }))
+    const ends = jobs.map(({ id }) => ({ id, token, to: 'deleted' as const, value: Uint8Array.of(1) }))
     if (ends.length > 0) await this.#jobs.attempt(0, jobFinish, 1, { jobs: ends })
     return jobs.map(({ body }) => Buffer.from(body).toString())
   }

@@ -328,7 +328,9 @@ export class Workload {
       const { jobs } = this.#client.call(leader, jobReserve, 0, { tubes: [tube], limit: batchRecords, token })
       if (jobs.length === 0) return bodies
       bodies.push(...jobs.map(({ body }) => Buffer.from(body).toString()))
-      this.#client.call(leader, jobFinish, 1, { jobs: jobs.map(({ id, body }) => ({ id, token, to: 0, value: body })) })
+      this.#client.call(leader, jobFinish, 1, {
+        jobs: jobs.map(({ id, body }) => ({ id, token, to: 'deleted' as const, value: body }))
+      })
     }
   }
 

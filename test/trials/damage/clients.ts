@@ -13,7 +13,6 @@ import { produce } from '../../../src/protocol/apis/produce.ts'
 import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { beginningMs } from '../../sim/broker-clock.ts'
 import type { Caller, Target } from '../../sim/clients/caller.ts'
-import { to } from '../../sim/clients/job-calls.ts'
 import { transactional } from '../../sim/clients/transaction-batches.ts'
 import { batchesIn } from './batches.ts'
 import type { Cluster } from './cluster.ts'
@@ -183,7 +182,7 @@ export class Clients {
     const [queue, token, { entries, batches }] = [this.#cluster.caller('__jobs'), this.#entries, this.#log('__jobs')]
     const { id, body } = this.#ask(queue, 0, jobReserve, 0, { tubes: [tube], token, limit: 1 }).jobs[0]!
     const entry = entries.find(({ name }) => name === Buffer.from(body).toString())!
-    this.#ask(queue, 0, jobFinish, 0, { jobs: [{ id, token, to: to.deleted }] })
+    this.#ask(queue, 0, jobFinish, 0, { jobs: [{ id, token, to: 'deleted' as const }] })
     // The queue may have relocated other jobs since.
     entry.removedAt = batches.findLast(({ names }) => names.length === 0)!.start
   }

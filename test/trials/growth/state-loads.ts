@@ -72,7 +72,7 @@ export const jobs = (unit: string, more: (step: number, index: number) => Partia
 const workedJobs = (
   unit: string,
   tube: string,
-  report: { to: number, value?: Buffer, error?: string, stack?: string }
+  report: { to: 'deleted' | 'buried' | 'extended', value?: Buffer, error?: string, stack?: string }
 ): Load => ({
   unit,
   size: 500,
@@ -202,10 +202,10 @@ export const stateLoads = {
     }
   )),
   tubes: jobs('jobs in tubes of 20', (step, index) => ({ tube: keyOf(step, index % 100, 200) })),
-  results: workedJobs('results of 1 kB', 'results', { to: 0, value: Buffer.alloc(1000) }),
-  progress: workedJobs('reserved jobs with progress', 'progress', { to: 3, value: Buffer.alloc(1000) }),
+  results: workedJobs('results of 1 kB', 'results', { to: 'deleted', value: Buffer.alloc(1000) }),
+  progress: workedJobs('reserved jobs with progress', 'progress', { to: 'extended', value: Buffer.alloc(1000) }),
   'buried-jobs': workedJobs('buried jobs with stack traces', 'buried', {
-    to: 2,
+    to: 'buried',
     error: 'e'.repeat(256),
     stack: 's'.repeat(1000)
   }),

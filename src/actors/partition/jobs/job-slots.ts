@@ -1,5 +1,6 @@
 /** Helpers for the records stored in `__jobs`: they tell jobs from other records, and interpret optional fields. */
-import { hasControlOptions, hasOptions } from '../../../protocol/domain/job-options.ts'
+import { type FieldName, fieldsFrom } from '../../../protocol/domain/job-fields.ts'
+import { hasOptions } from '../../../protocol/domain/job-options.ts'
 import { runTrace } from '../../../protocol/domain/schedules/run-trace.ts'
 import type { OptionalColumns } from '../../../storage/pending/optional-columns.ts'
 import { type PendingSlots, SlotState } from '../../../storage/pending/slots.ts'
@@ -58,9 +59,9 @@ export function runOf (slots: PendingSlots, slot: number): { runKey: string, tra
  * @param parent  the id of the job's parent, or 0
  */
 export function optionalColumnsOf (job: NewJob, parent: number, isInFlow: boolean): OptionalColumns | undefined {
-  const { key, keepMs, keepFailedMs, debounceId, onChildFailure = 'fail' } = job
+  const { debounceId, onChildFailure = 'fail' } = job
   if (!isInFlow && !hasOptions(job)) return undefined
   const hasPolicy = isInFlow || job.onChildFailure !== undefined
-  const columns = { key, keepMs, parent, onChildFailure: hasPolicy ? StoredPolicy[onChildFailure] : 0 }
-  return hasControlOptions(job) ? { ...columns, keepFailedMs, debounceId } : columns
+  const fields: Pick<OptionalColumns, FieldName> = fieldsFrom(({ field }) => job[field])
+  return { ...fields, parent, onChildFailure: hasPolicy ? StoredPolicy[onChildFailure] : 0, debounceId }
 }

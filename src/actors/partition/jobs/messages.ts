@@ -26,6 +26,7 @@ import {
 import type { ActorId } from '../../../base/ids.ts'
 import { Operation } from '../../../protocol/domain/acl.ts'
 import { isTubeName, jobBounds } from '../../../protocol/domain/job-bounds.ts'
+import { type FieldName, keyBytesMax } from '../../../protocol/domain/job-fields.ts'
 import { problemOfJobs } from '../../../protocol/domain/job-options.ts'
 import type { Message, Outbox, Reply, Request } from '../../../runtime/actor.ts'
 
@@ -48,7 +49,10 @@ const textUpTo = (bytesMax: number): Guard<string> => (value): value is string =
 const isTube = (value: unknown): value is string => isText(value) && isTubeName(value)
 const isTubeOrNone = (value: unknown): value is string => value === '' || isTube(value)
 const isKey = (value: unknown): value is string =>
-  isText(value) && value !== '' && Buffer.byteLength(value) <= jobBounds.keyBytesMax
+  isText(value) && value !== '' && Buffer.byteLength(value) <= keyBytesMax
+
+/** Declares a value that must be able to carry every option of a job. */
+const jobShapeOf = <G extends Guards & Record<FieldName, unknown>>(guards: G): Guard<Shape<G>> => shapeOf(guards)
 
 /**
  * A job of a flow is `blocked` while it waits for its children, and `failed` while one of its descendants is buried. A
@@ -79,7 +83,7 @@ export const isRetryToken = ({ sender, sequence, ageMs, timeoutMs }: RetryToken)
   /^[\w-]{1,32}$/.test(sender) && sequence >= 0 && ageMs >= 0 && timeoutMs >= 0
 
 export type NewJob = Guarded<typeof isNewJob>
-const isNewJob = shapeOf({
+const isNewJob = jobShapeOf({
   tube: isTube,
   /** The job's priority, a uint32. Jobs with lower values run first. */
   priority: isUint32,
@@ -135,7 +139,7 @@ const isSearchStep = shapeOf({
 })
 
 export type SeenJob = Guarded<typeof isSeenJob>
-const isSeenJob = shapeOf({
+const isSeenJob = jobShapeOf({
   ...claimedJobFields,
   state: isState,
   createdMs: isAmount,

@@ -2,6 +2,7 @@
 import * as v from 'valibot'
 import { flattenFlow, type FlowNode } from '../../../client/jobs/flow-tree.ts'
 import { timeoutSignal } from '../../../base/host/real-timers.ts'
+import { fieldsFrom } from '../../../protocol/domain/job-fields.ts'
 import type { NewJob } from '../../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../../client/jobs/job-status.ts'
 import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
@@ -53,8 +54,7 @@ type FlowJob = v.InferOutput<typeof childSchema>
 
 export function flowOf (root: FlowJob, onChildFailure: 'fail' | 'run', ownId?: string): NewJob[] {
   const flow = flattenFlow(root, {
-    read: (node, path) =>
-      path === '' ? flowNode(root, ownId) : flowNode({ keepFailed: root.keepFailed, ...checkChild(node, path) }),
+    read: (node, path) => path === '' ? flowNode(root, ownId) : flowNode(checkChild(node, path)),
     errorOf: invalid
   })
   return flow.map(job => ({ ...job, onChildFailure }))
@@ -67,13 +67,15 @@ function checkChild (node: unknown, path: string): FlowJob {
   throw invalid(`${`${path}${v.getDotPath(issue) ?? ''}`.replace(/\.$/, '')}: ${issue.message}`)
 }
 
-function flowNode (
-  { body, delay, ttr, keep, keepFailed, children, ...job }: FlowJob,
-  uniqueId?: string
-): FlowNode<NewJob> {
-  const bytes = Buffer.from(bytesFrom(body)!)
-  const times = { delayMs: delay, ttrMs: ttr, keepMs: keep || undefined, keepFailedMs: keepFailed }
-  return { job: { ...job, ...times, body: bytes, uniqueId }, children }
+const flowNode = (job: FlowJob, uniqueId?: string): FlowNode<NewJob> => ({
+  job: { ...putOptionsOf(job), tube: job.tube, body: Buffer.from(bytesFrom(job.body)!), uniqueId },
+  children: job.children
+})
+
+/** Converts the options of a put from the HTTP API's names to those of the client. */
+export function putOptionsOf (options: Omit<FlowJob, 'tube' | 'body' | 'children'>): Omit<NewJob, 'tube' | 'body'> {
+  const { priority, delay, ttr } = options
+  return { priority, delayMs: delay, ttrMs: ttr, ...fieldsFrom(({ name }) => options[name]) }
 }
 
 async function requireStatus (context: RouteContext, id: number, waitMs = 0): Promise<JobStatus> {

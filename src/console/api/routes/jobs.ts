@@ -21,7 +21,7 @@ import { explainDenial } from '../survey/rights.ts'
 import { currentSamples, type Samples } from '../survey/samples.ts'
 import { Survey } from '../survey/survey.ts'
 import { idempotencyKeyRoutes } from './job-idempotency-keys.ts'
-import { jobResultRoutes } from './job-results.ts'
+import { jobResultRoutes, putOptionsOf } from './job-results.ts'
 
 const sampled = ['tube.put', 'tube.deleted'] as const
 
@@ -77,13 +77,10 @@ export const jobRoutes = [
     return { items: jobs.map(job => showJob(job, query)), cursor, incomplete: [] }
   }),
 
-  route(
-    schemas.putJob,
-    async ({ jobs }, { params: { tube }, query: { delay, ttr, ownId, keep, keepFailed, ...options }, body }) => {
-      const times = { delayMs: delay, ttrMs: ttr, keepMs: keep || undefined, keepFailedMs: keepFailed }
-      return (await jobs.put([{ ...options, ...times, tube, body, uniqueId: ownId }]))[0]!
-    }
-  ),
+  route(schemas.putJob, async ({ jobs }, { params: { tube }, query, body }) => {
+    const { ownId: uniqueId, debounceId } = query
+    return (await jobs.put([{ ...putOptionsOf(query), tube, body, uniqueId, debounceId }]))[0]!
+  }),
 
   route(schemas.reserveJobs, async (context, { params, query }) => {
     const { jobs, signal } = context

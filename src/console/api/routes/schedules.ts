@@ -1,6 +1,7 @@
 /** The routes for the schedules of topics and tubes. */
 import { systemClock } from '../../../base/clock.ts'
 import { jobsTopic } from '../../../protocol/domain/internal-topics.ts'
+import { fieldsFrom, typedOptions } from '../../../protocol/domain/job-fields.ts'
 import { exactDuration } from '../../../base/text/units.ts'
 import { Timetable } from '../../../protocol/domain/schedules/timetable.ts'
 import { timingProblem } from '../../../protocol/domain/schedules/timing.ts'
@@ -95,17 +96,18 @@ export const scheduleRoutes = [
   }),
 
   route(schemas.setTubeSchedule, async ({ jobs }, { params: { tube, name }, body }) => {
-    const { body: bytes, priority, ttr, key, keep, keepFailed, children, onChildFailure, ...timing } = body
-    const root = { tube, body: bytes, priority, delay: 0, ttr, key, keep, keepFailed, children }
-    const job = scheduledFlow(flowOf(root, onChildFailure))
+    const { cron, timeZone, every, offset, window, missed, overlap, onChildFailure, ...root } = body
+    const timing = { cron, timeZone, every, offset, window, missed, overlap }
+    const job = scheduledFlow(flowOf({ ...root, tube, delay: 0 }, onChildFailure))
     return show(await jobs.schedules.set(name, job, timingOf(timing, 'jobs')))
   }),
 
   route(schemas.getTubeSchedule, async (context, { params, query }) => {
     await messageMemory.reserve(context, unpackedBytesMax)
     const { job, ...schedule } = await inTube(context, params, (name, tube) => context.jobs.schedules.find(name, tube))
-    const { body, priority, ttrMs, key = null, keepMs = null, keepFailedMs = null, flow } = job
-    const options = { priority, ttrMs, key, keepMs, keepFailedMs, onChildFailure: flow?.onChildFailure ?? null }
+    const { body, priority, ttrMs, flow } = job
+    const fields = fieldsFrom(({ field }) => job[field], null)
+    const options = { priority, ttrMs, ...fields, onChildFailure: flow?.onChildFailure ?? null }
     return { ...show(schedule), body: showBytes(body, query), ...options, children: childTrees(job, showChild) }
   }),
 
@@ -140,12 +142,10 @@ async function inTube<T> (
   return result
 }
 
-function showChild ({ tube, body, priority, delayMs, ttrMs, key, keepMs, keepFailedMs }: ScheduledChild): object {
+function showChild ({ tube, body, priority, delayMs, ttrMs, ...job }: ScheduledChild): object {
   const { text, base64 } = showBytes(body, { as: 'text' })
-  const [delay, ttr, keep, keepFailed] = [delayMs, ttrMs, keepMs, keepFailedMs].map(ms =>
-    ms ? exactDuration(ms) : undefined
-  )
-  return { tube, body: text ?? { base64 }, priority, delay, ttr, key, keep, keepFailed }
+  const [delay, ttr] = [delayMs, ttrMs].map(ms => ms ? exactDuration(ms) : undefined)
+  return { tube, body: text ?? { base64 }, priority, delay, ttr, ...typedOptions(job, exactDuration) }
 }
 
 /** Lists the topics' schedules. They count towards `pendingBytes`, so partitions where that is 0 are skipped. */

@@ -2,6 +2,13 @@
 import * as v from 'valibot'
 import { jobBounds } from '../../../protocol/domain/job-bounds.ts'
 import {
+  byOption,
+  type FieldName,
+  type FieldValue,
+  type JobField,
+  longestOf
+} from '../../../protocol/domain/job-fields.ts'
+import {
   boundedBytes,
   bytes,
   bytesIn,
@@ -37,18 +44,25 @@ export const onChildFailure = doc(
   'With `fail`, a buried child holds its ancestors back until it is kicked. With `run`, its parent runs anyway.'
 )
 const ownId = v.optional(doc(boundedBytes(255), 'No job is added while the tube has one with this idempotency key.'))
+
+type OptionSchemas = {
+  [F in JobField as F['name']]: v.OptionalSchema<v.GenericSchema<string | FieldValue<F>, FieldValue<F>>, undefined>
+}
+
+function optionSchema (option: JobField): v.GenericSchema {
+  const { kind, min, max, help } = option
+  if (kind === 'text') return v.optional(doc(boundedBytes(max), help.http))
+  const span = duration(longestOf(option), `${longestOf(option)}; ${help.http}`)
+  return min === 0
+    ? v.optional(span, 0)
+    : v.optional(v.pipe(span, v.check(ms => ms > 0, 'expected a duration above 0')))
+}
+
 export const putOptions = {
   priority: v.optional(priority, 1024),
   delay: v.optional(duration(), 0),
   ttr: v.optional(duration('24d'), '60s'),
-  key: v.optional(doc(boundedBytes(200), 'The tenant of the job. Workers are shared fairly among the keys of a tube.')),
-  keep: v.optional(duration('7d', '7d; the job is kept this long with its result'), 0),
-  keepFailed: v.optional(
-    v.pipe(
-      duration('365d', '365d; the job is cancelled once it has been buried for this long'),
-      v.check(ms => ms > 0, 'expected a duration above 0')
-    )
-  )
+  ...byOption(optionSchema) as OptionSchemas
 }
 const debounceId = doc(
   boundedBytes(jobBounds.debounceIdBytesMax),
@@ -136,35 +150,40 @@ const outcomes = {
   lastError: doc(v.nullable(v.string()), 'Why the last attempt has failed.')
 }
 
-export const job = v.object({
-  ...reserved,
-  state,
-  createdMs: v.number(),
-  remainingMs: doc(v.number(), 'The time until the job is due, or until its reservation or its result expires.'),
-  dueMs: doc(v.nullable(v.number()), 'When a delayed job becomes ready; null in other states.'),
-  holdsKey: v.optional(doc(v.boolean(), 'True if the job is delayed and holds its key; otherwise absent.')),
-  reserves: v.number(),
-  timeouts: doc(v.number(), "Like `releases`, `buries` and `kicks`, counted since the election of the queue's leader."),
-  releases: v.number(),
-  buries: v.number(),
-  kicks: v.number(),
-  keepMs: v.number(),
-  keepFailedMs: doc(v.number(), 'How long the job may stay buried before it is cancelled; 0 for ever.'),
-  ownId: doc(v.nullable(v.string()), 'The idempotency key.'),
-  debounceId: v.nullable(v.string()),
-  wasDebounced: doc(v.boolean(), 'Whether the job is buried and had a debounce id, so that it may be outdated.'),
-  stack: doc(v.nullable(v.string()), 'The stack trace of `lastError`. Null in lists of jobs.'),
-  outcome: doc(
-    v.nullable(v.picklist(['completed', 'failed', 'cancelled'])),
-    'How a done job has ended. Its body is gone.'
-  ),
-  ...outcomes,
-  parent: v.nullable(v.number()),
-  children: v.number(),
-  unfinishedChildren: v.number(),
-  onChildFailure: v.nullable(onChildFailure),
-  findings: doc(v.array(finding), 'What went wrong with the job, as far as the broker knows.')
-})
+export const job = v.object(
+  {
+    ...reserved,
+    state,
+    createdMs: v.number(),
+    remainingMs: doc(v.number(), 'The time until the job is due, or until its reservation or its result expires.'),
+    dueMs: doc(v.nullable(v.number()), 'When a delayed job becomes ready; null in other states.'),
+    holdsKey: v.optional(doc(v.boolean(), 'True if the job is delayed and holds its key; otherwise absent.')),
+    reserves: v.number(),
+    timeouts: doc(
+      v.number(),
+      "Like `releases`, `buries` and `kicks`, counted since the election of the queue's leader."
+    ),
+    releases: v.number(),
+    buries: v.number(),
+    kicks: v.number(),
+    keepMs: v.number(),
+    keepFailedMs: doc(v.number(), 'How long the job may stay buried before it is cancelled; 0 for ever.'),
+    ownId: doc(v.nullable(v.string()), 'The idempotency key.'),
+    debounceId: v.nullable(v.string()),
+    wasDebounced: doc(v.boolean(), 'Whether the job is buried and had a debounce id, so that it may be outdated.'),
+    stack: doc(v.nullable(v.string()), 'The stack trace of `lastError`. Null in lists of jobs.'),
+    outcome: doc(
+      v.nullable(v.picklist(['completed', 'failed', 'cancelled'])),
+      'How a done job has ended. Its body is gone.'
+    ),
+    ...outcomes,
+    parent: v.nullable(v.number()),
+    children: v.number(),
+    unfinishedChildren: v.number(),
+    onChildFailure: v.nullable(onChildFailure),
+    findings: doc(v.array(finding), 'What went wrong with the job, as far as the broker knows.')
+  } satisfies v.ObjectEntries & Record<FieldName, unknown>
+)
 export type Job = Shape<typeof job>
 
 export const jobStatus = v.object({

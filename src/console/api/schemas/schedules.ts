@@ -1,5 +1,6 @@
 /** The endpoints for the schedules of topics and tubes. */
 import * as v from 'valibot'
+import type { FieldName } from '../../../protocol/domain/job-fields.ts'
 import {
   boundedBytes,
   bytes,
@@ -195,17 +196,19 @@ export const getTubeSchedule = endpoint({
   right: 'Read on every tube',
   params: { ...ofTube, name },
   query: showing,
-  response: v.object({
-    ...schedule.entries,
-    body: bytes,
-    priority: v.number(),
-    ttrMs: v.number(),
-    key: v.nullable(v.string()),
-    keepMs: known,
-    keepFailedMs: known,
-    onChildFailure: v.nullable(onChildFailure),
-    children: doc(v.array(v.unknown()), 'The other jobs of its flow, in the form in which they are set.')
-  })
+  response: v.object(
+    {
+      ...schedule.entries,
+      body: bytes,
+      priority: v.number(),
+      ttrMs: v.number(),
+      key: v.nullable(v.string()),
+      keepMs: known,
+      keepFailedMs: known,
+      onChildFailure: v.nullable(onChildFailure),
+      children: doc(v.array(v.unknown()), 'The other jobs of its flow, in the form in which they are set.')
+    } satisfies v.ObjectEntries & Record<FieldName, unknown>
+  )
 })
 
 export const pauseTubeSchedule = endpoint({

@@ -5,7 +5,6 @@
 import { type JobRequestKind, jobRequests } from '../../../actors/partition/jobs/messages.ts'
 import { assert } from '../../../base/assert.ts'
 import { Operation, tubeResource } from '../../../protocol/domain/acl.ts'
-import { cancellations } from '../../../protocol/jobs.ts'
 import type { JobApi, JobRoute } from '../requests/jobs/job-leader.ts'
 import { jobRoutes } from '../requests/jobs/jobs.ts'
 import { audited, changeOf } from './changes.ts'
@@ -59,7 +58,7 @@ function changeIn ({ kick, buriedOnly, pauseMs, isEndless }: Request<'jobTubes'>
 const auditedCancel: Rule<'jobCancel'> = next => (exchange, request, context) => {
   exchange.outlivesClient = true
   exchange.amend((response: Response<'jobCancel'>) => {
-    if (cancellations[response.found ?? 0] !== 'cancelled') return response
+    if (response.found !== 'cancelled') return response
     const { resource, detail } = changeOf(tube, tubeResource(response.tube!), `cancel job ${request.id}`)
     context.gateway.audit.change(exchange.session.caller, { api: exchange.api.name, resource, detail, isRoutine: true })
     return response

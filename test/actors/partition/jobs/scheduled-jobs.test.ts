@@ -35,8 +35,7 @@ t.test('a template is checked at both sides of each bound', async t => {
     [/has a body/, { value: Buffer.alloc(0) }, { value: null }],
     [/message key/, {}, { key: Buffer.from('k') }],
     [/no headers/, {}, { headers: [{ key: 'h', value: null }] }],
-    [/onChildFailure/, { onChildFailure: 0 }, { onChildFailure: -1 }],
-    [/onChildFailure/, { onChildFailure: 2 }, { onChildFailure: 3 }],
+    [/onChildFailure/, { onChildFailure: 'run' }, { onChildFailure: null }],
     [/priority/, { priority: 0 }, { priority: -1 }],
     [/priority/, { priority: jobBounds.priorityMax }, { priority: jobBounds.priorityMax + 1 }],
     [/time to run/, { ttrMs: 1 }, { ttrMs: 0 }],
@@ -73,7 +72,7 @@ t.test('a run has the options of its template, and the key of the run', async t 
 t.test('a run of a flow puts its tree, whose jobs share a trace', async t => {
   const jobs = await open(t)
   await jobs.put('before')
-  for (const [onChildFailure, policy] of [[0, 'fail'], [2, 'run']] as const) {
+  for (const [onChildFailure, policy] of [[undefined, 'fail'], ['run', 'run']] as const) {
     await set(jobs, { onChildFailure, descendants: [child('a', 1), child('b', 3), child('c', 3, { delayMs: 900 })] })
     const { run } = await jobs.call(triggerRequest)
     const flow = []

@@ -34,7 +34,7 @@ t.test('a schedule of messages has a valid name, no options of jobs, no delay, a
     { keepMs: 1 },
     { jobKey: 'k' },
     { keepFailedMs: 1 },
-    { onChildFailure: 1 }
+    { onChildFailure: 'fail' }
   ]
   const cases: Array<[object, number]> = [
     [set(''), INVALID_REQUEST],

@@ -177,7 +177,7 @@ t.test('a cluster with older brokers refuses what those could not replay', async
   const request = set('sweep', { every: '3650d' }, 'a') as { template: object }
   await jobs.call(request)
   const end = jobs.leader.log.logEndOffset
-  const changed = [{ tube: 'b' }, { keepFailedMs: 1 }, { onChildFailure: 1 }].map(more => ({
+  const changed = [{ tube: 'b' }, { keepFailedMs: 1 }, { onChildFailure: 'fail' }].map(more => ({
     ...request,
     template: { ...request.template, ...more }
   }))

@@ -13,7 +13,8 @@ import {
 } from '../../../../src/net/kafka/requests/jobs/jobs.ts'
 import { handleScheduleList, handleScheduleSet } from '../../../../src/net/kafka/requests/pending/schedules.ts'
 import type { Message } from '../../../../src/base/effect.ts'
-import { jobPut } from '../../../../src/protocol/apis/jobs.ts'
+import type { AnyApi } from '../../../../src/protocol/api.ts'
+import { jobFind, jobFinish, jobPut } from '../../../../src/protocol/apis/jobs.ts'
 import { NetworkKit } from '../../network-kit.ts'
 
 type Handler = (exchange: never, request: never, context: never) => boolean
@@ -38,12 +39,12 @@ const job = {
   key: '',
   keepMs: 0,
   parent: -1,
-  onChildFailure: 0,
+  onChildFailure: undefined,
   trace: '',
   debounceId: '',
   keepFailedMs: 0
 }
-const finished = { id: 1, token: 1, to: 0, from: -1, delayMs: 0, priority: -1, error: '', value: null, retry: null }
+const finished = { id: 1, token: 1, to: 'deleted', delayMs: 0, priority: -1, error: '', value: null, retry: null }
 const wait = { token: 1, isNew: true, removedIds: [], ids: [1], maxWaitMs: 0 }
 
 t.test('below the feature level, the error names it', async t => {
@@ -67,7 +68,7 @@ t.test('the control of jobs needs the next level', async t => {
     [handleJobPut, { jobs: [{ ...job, debounceId: 'd' }] }],
     [handleJobPut, { jobs: [{ ...job, keepFailedMs: 1 }] }],
     [handleJobCancel, { id: 1 }],
-    [handleJobFind, { id: 0, tube: 'a', state: 0, ownId: 'key' }],
+    [handleJobFind, { id: 0, tube: 'a', state: 'ready', ownId: 'key' }],
     [handleJobTubes, { tube: 'a', kick: 0, pauseMs: 1, isEndless: true }],
     [handleJobLimits, { tube: 'a', only: [], rate: 1, perMs: 60_001 }]
   ] as const
@@ -86,12 +87,30 @@ t.test('a request beyond the bounds gets an error that names the cause', async t
     [handleJobPut, { jobs: [{ ...job, debounceId: 'd', ownId: 'key' }] }, INVALID_REQUEST, /both/],
     [handleJobPut, { jobs: [{ ...job, parent: 1 }, { ...job, debounceId: 'd' }] }, INVALID_REQUEST, /of a flow/],
     [handleJobFinish, { jobs: [{ ...finished, value: new Uint8Array(65_537) }] }, MESSAGE_TOO_LARGE, /result .* 65536/],
-    [handleJobFinish, { jobs: [{ ...finished, to: 3, value: new Uint8Array(1025) }] }, MESSAGE_TOO_LARGE, /progress/],
+    [
+      handleJobFinish,
+      { jobs: [{ ...finished, to: 'extended', value: new Uint8Array(1025) }] },
+      MESSAGE_TOO_LARGE,
+      /progress/
+    ],
     [handleJobWait, { ...wait, ids: Array(10_001).fill(1) }, INVALID_REQUEST, /10000 job ids/],
     [handleJobWait, { ...wait, removedIds: [-1] }, INVALID_REQUEST, /negative/]
   ] as const
   for (const [handler, request, errorCode, errorMessage] of cases) {
     t.match(responseTo(handler, request), { errorCode, errorMessage })
+  }
+})
+
+t.test('an unknown code for a state or a policy is invalid, and leaves the connection open', async t => {
+  const client = await (await NetworkKit.open(t, {})).connect(t)
+  const requests: Array<[AnyApi, number, any]> = [
+    [jobPut, 1, { jobs: [{ ...job, onChildFailure: 3 }] }],
+    [jobFinish, 0, { jobs: [{ id: 1, to: 4 }] }],
+    [jobFinish, 0, { jobs: [{ id: 1, to: 'deleted', from: 7 }] }],
+    [jobFind, 0, { tube: 'a', state: -1 }]
+  ]
+  for (const [api, version, request] of requests) {
+    t.match(await client.call(api, version, request), { errorCode: ErrorCode.INVALID_REQUEST }, api.name)
   }
 })
 

@@ -5,6 +5,7 @@
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../../base/ids.ts'
 import { isTubeName, jobBounds } from '../../../../protocol/domain/job-bounds.ts'
+import { fieldsFrom } from '../../../../protocol/domain/job-fields.ts'
 import { problemOfJobs } from '../../../../protocol/domain/job-options.ts'
 import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../../../protocol/domain/scheduled-jobs.ts'
 import { runKey } from '../../../../protocol/domain/schedules/timing.ts'
@@ -22,7 +23,7 @@ import {
 } from '../../pending/schedules/runs.ts'
 import type { JobAccess } from '../job-access.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
-import { atOnce, optionalColumnsOf, StoredPolicy } from '../job-slots.ts'
+import { atOnce, optionalColumnsOf } from '../job-slots.ts'
 import { type NewJob, ttrMsMax } from '../messages.ts'
 import type { NewJobs } from './new-jobs.ts'
 
@@ -63,9 +64,9 @@ export class JobRuns implements Runs {
 
   templateOf (slot: number, payload: Uint8Array): RunTemplate {
     const { jobs, onChildFailure } = this.#jobsOf(slot, payload)
-    const { tube, priority, ttrMs, body: value, key: jobKey = '', keepMs = 0, keepFailedMs = 0 } = jobs.at(-1)!
-    const flow = onChildFailure && { onChildFailure: StoredPolicy[onChildFailure], descendants: jobs.slice(0, -1) }
-    return { value, key: null, headers: [], tube, priority, ttrMs, jobKey, keepMs, keepFailedMs, ...flow }
+    const { delayMs: _, body: value, key: jobKey = '', keepMs = 0, ...root } = jobs.at(-1)!
+    const flow = onChildFailure && { onChildFailure, descendants: jobs.slice(0, -1) }
+    return { ...root, value, key: null, headers: [], jobKey, keepMs, ...flow }
   }
 
   /**
@@ -123,17 +124,12 @@ export class JobRuns implements Runs {
 }
 
 function jobsOfTemplate (template: RunTemplate): ScheduledJobs<TemplateJob> {
-  const { tube, priority, ttrMs, value, jobKey, keepMs, keepFailedMs, descendants = [], onChildFailure = 0 } = template
-  const root = { tube, priority, delayMs: 0, ttrMs, body: value!, key: jobKey, keepMs, keepFailedMs }
-  const isFlow = onChildFailure !== 0 || descendants.length > 0
+  const { tube, priority, ttrMs, value, jobKey, descendants = [], onChildFailure } = template
+  const fields = fieldsFrom(({ field }) => field === 'key' ? jobKey : template[field])
+  const children = descendants.map(job => ({ ...job, ...fieldsFrom(({ field }) => job[field]) }))
   return {
-    jobs: [...descendants, root].map(job => ({
-      ...job,
-      key: job.key || undefined,
-      keepMs: job.keepMs || undefined,
-      keepFailedMs: job.keepFailedMs || undefined
-    })),
-    onChildFailure: onChildFailure === StoredPolicy.run ? 'run' : isFlow ? 'fail' : undefined
+    jobs: [...children, { tube, priority, delayMs: 0, ttrMs, body: value!, ...fields }],
+    onChildFailure: onChildFailure ?? (descendants.length > 0 ? 'fail' : undefined)
   }
 }
 
@@ -141,13 +137,13 @@ const newJobsOf = ({ jobs, onChildFailure }: ScheduledJobs<TemplateJob>): NewJob
   jobs.map(job => ({ ...job, ownId: '', onChildFailure }))
 
 function problemOf (template: RunTemplate): string | undefined {
-  const { value, key, headers, onChildFailure = 0 } = template
+  const { value, key, headers, onChildFailure } = template
   const jobs = newJobsOf(jobsOfTemplate(template))
   if (!jobs.every(({ tube }) => isTubeName(tube))) {
     return `a schedule needs a topic, or a tube of 1 to ${tubeBytesMax} bytes`
   }
   if (value === null || key !== null || headers.length > 0) return 'a job has a body, and no headers or message key'
-  if (onChildFailure < 0 || onChildFailure > StoredPolicy.run) return 'onChildFailure must be 0, 1 or 2'
+  if (onChildFailure === null) return 'onChildFailure must be 0, 1 or 2'
   for (const { priority, ttrMs, delayMs } of jobs) {
     if (priority < 0 || priority > priorityMax) return `the priority must be from 0 to ${priorityMax}`
     if (ttrMs < 1 || ttrMs > ttrMsMax) return `the time to run must be from 1 to ${ttrMsMax} ms`

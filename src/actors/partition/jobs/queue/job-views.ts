@@ -4,6 +4,7 @@ import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { Operation } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { endlessPauseMs } from '../../../../protocol/domain/job-bounds.ts'
+import { fieldsFrom, presentFields } from '../../../../protocol/domain/job-fields.ts'
 import { jobMatcher } from '../../../../protocol/domain/job-search.ts'
 import { createdMsOf } from '../../../../storage/pending/body.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
@@ -277,11 +278,11 @@ export class JobViews {
   #optionsOf (slot: number): Partial<SeenJob> {
     const slots = this.#options.tables.slots
     const flows = this.#options.tables.flows
-    const { keepMs, keepFailedMs, debounceId, parent, onChildFailure } = slots.optional.of(slot) ?? {}
+    const columns = slots.optional.of(slot) ?? {}
+    const { debounceId, parent, onChildFailure } = columns
     const outcome = outcomeOf(slots, slot)
     return {
-      ...keepMs !== undefined && { keepMs },
-      ...keepFailedMs !== undefined && { keepFailedMs },
+      ...presentFields(fieldsFrom(({ field }) => columns[field])),
       ...debounceId !== undefined && { debounceId },
       ...wasDebounced(slots, slot) && { wasDebounced: true },
       ...parent !== undefined && { parent },

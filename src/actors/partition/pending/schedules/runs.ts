@@ -1,5 +1,6 @@
 /** A schedule creates either messages or jobs. These interfaces hide how the two differ in writes and ACL checks. */
 import type { Operation } from '../../../../protocol/domain/acl.ts'
+import { jobFields } from '../../../../protocol/domain/job-fields.ts'
 import type { Offset } from '../../../../base/ids.ts'
 import { bodyHeadBytes, finishBody } from '../../../../storage/pending/body.ts'
 import type { EntryWriter } from '../../../../storage/pending/entries.ts'
@@ -55,9 +56,10 @@ export interface Runs {
   append(entries: EntryWriter, dateMs: number, out: Outbox): Offset
 }
 
-/** Whether the job uses child jobs or `keepFailedMs`. Schedules have no fields for these, so the payload holds them. */
-export const needsPacking = ({ keepFailedMs = 0, onChildFailure = 0, descendants = [] }: RunTemplate): boolean =>
-  keepFailedMs !== 0 || onChildFailure !== 0 || descendants.length > 0
+/** A schedule has columns only for a job's `key` and `keepMs`, so the payload must hold other options and children. */
+export const needsPacking = (template: RunTemplate): boolean =>
+  template.onChildFailure !== undefined || (template.descendants?.length ?? 0) > 0 ||
+  jobFields.some(({ field }) => field !== 'key' && field !== 'keepMs' && Boolean(template[field]))
 
 /** Returns the tubes that a scheduled job's descendants use, apart from the job's own tube. */
 export const flowTubesOf = ({ tube, descendants = [] }: RunTemplate): string[] =>

@@ -1,5 +1,6 @@
 /** The dialogs that put, kick, delete and cancel jobs, and pause a tube. */
 import type { VNode } from 'preact'
+import { byOption, jobFields } from '../../../../protocol/domain/job-fields.ts'
 import type { Job } from '../../../api/schemas/jobs.ts'
 import { Action, onTube, Opener } from '../../components/action.tsx'
 import { Notice, type Parent } from '../../components/basics.tsx'
@@ -46,24 +47,12 @@ export function JobOptions ({ children, initial = {} }: Parent & { initial?: Val
       hint='The smallest goes first.' />
     {children}
     <Input name='ttr' initial={initial.ttr} label='Time to run' placeholder='60s' hint='For each attempt.' />
-    <Input name='key' initial={initial.key} label='Key' placeholder='None' hint='Such as a tenant.' />
-    <Input
-      name='keep'
-      initial={initial.keep}
-      label='Keep the result for'
-      placeholder='Not at all'
-      hint='Such as 1h; at most 7d.' />
-    <Input
-      name='keepFailed'
-      initial={initial.keepFailed}
-      label='Cancel if failed for'
-      placeholder='Never'
-      hint='Such as 30d.' />
+    {jobFields.map(({ name, form }) => <Input key={name} name={name} initial={initial[name]} {...form} />)}
   </Row>
 }
 
-export function jobOptionsIn ({ priority, ttr, key, keep, keepFailed }: Values): QueryFor<'POST /tubes/:tube/jobs'> {
-  return { priority: numberOf(priority), ttr, key, keep, keepFailed }
+export function jobOptionsIn (values: Values): QueryFor<'POST /tubes/:tube/jobs'> {
+  return { priority: numberOf(values.priority), ttr: values.ttr, ...byOption(({ name }) => values[name]) }
 }
 
 /** The buttons for an unfinished job. With `isShort`, for table rows, only one of Cancel and Delete is shown. */

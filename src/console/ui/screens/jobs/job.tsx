@@ -1,5 +1,6 @@
 /** The panel for one job: its state, why it failed, its result, and its parent and child jobs. */
 import type { VNode } from 'preact'
+import type { FieldName } from '../../../../protocol/domain/job-fields.ts'
 import type { Job, JobStatus } from '../../../api/schemas/jobs.ts'
 import { Badge, Facts, Notice, type Tone } from '../../components/basics.tsx'
 import { BytesView, Excerpt, excerptBytes } from '../../components/bytes.tsx'
@@ -95,8 +96,7 @@ function Details ({ job }: { job: Job }): VNode {
         'Due at': job.dueMs !== null && dateTime(job.dueMs),
         'Due in': state === 'delayed' && duration(job.remainingMs),
         'Reservation ends in': state === 'reserved' && duration(job.remainingMs),
-        'Result is kept for': job.keepMs > 0 && duration(isDone ? job.remainingMs : job.keepMs),
-        'Cancelled if failed for': !isDone && job.keepFailedMs > 0 && duration(job.keepFailedMs),
+        ...Object.fromEntries(Object.values(optionFacts(job, isDone))),
         Attempts: job.attempts,
         ...!isDone && {
           Priority: count(job.priority),
@@ -113,6 +113,12 @@ function Details ({ job }: { job: Job }): VNode {
     {!isDone && <BytesView label='Body' bytes={job.body} download={api('GET /jobs/:id/body', { id })} />}
   </>
 }
+
+/** Returns the label and the text of each option. The key stands with the job's other names. */
+const optionFacts = (job: Job, isDone: boolean): Record<Exclude<FieldName, 'key'>, [string, string | false]> => ({
+  keepMs: ['Result is kept for', job.keepMs > 0 && duration(isDone ? job.remainingMs : job.keepMs)],
+  keepFailedMs: ['Cancelled if failed for', !isDone && job.keepFailedMs > 0 && duration(job.keepFailedMs)]
+})
 
 /** Names the schedule that has put the job. It may be of another tube, if the job is a child in a flow. */
 function runFacts ({ runKey }: Job): Record<string, VNode | string> {

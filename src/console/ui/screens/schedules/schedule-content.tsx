@@ -1,5 +1,6 @@
 /** The message or job of a schedule: how it is shown, and the fields that edit it. */
 import type { VNode } from 'preact'
+import { typedOptions } from '../../../../protocol/domain/job-fields.ts'
 import type { Bytes } from '../../../api/schemas/common.ts'
 import { BytesView } from '../../components/bytes.tsx'
 import { Code } from '../../components/code.tsx'
@@ -77,9 +78,7 @@ export function JobFields ({ schedule }: { schedule: OfJobs | undefined }): VNod
       initial={schedule && {
         priority: String(schedule.priority),
         ttr: typedDuration(schedule.ttrMs),
-        key: schedule.key ?? undefined,
-        keep: typedDuration(schedule.keepMs),
-        keepFailed: typedDuration(schedule.keepFailedMs)
+        ...typedOptions(schedule, typedDuration)
       }} />
   </>
 }

@@ -10,10 +10,10 @@ import {
 import { ErrorCode, isRetriable } from '../../../../protocol/domain/error-code.ts'
 import type { ActorId } from '../../../../base/ids.ts'
 import { isInternal, jobsTopic } from '../../../../protocol/domain/internal-topics.ts'
-import { levelFor } from '../../../../protocol/domain/versions.ts'
+import { levelFor, type Need } from '../../../../protocol/domain/versions.ts'
 import type { RequestOf } from '../../../../protocol/api.ts'
 import type * as jobApis from '../../../../protocol/apis/jobs.ts'
-import { controlLevelProblem, jobLevelProblem } from '../../../../protocol/jobs.ts'
+import { needProblem } from '../../../../protocol/needs.ts'
 import type { Reply } from '../../../../runtime/actor.ts'
 import type { ActorRequest } from '../../../gateway/actor-request.ts'
 import type { RequestContext } from '../../request-context.ts'
@@ -122,15 +122,9 @@ export function reject (exchange: Exchange, errorCode: ErrorCode, errorMessage?:
   return true
 }
 
-/** Rejects the request and returns true if the feature level is too low for job results, flows and tube limits. */
-export function rejectsForLevel (exchange: Exchange, { metadata }: RequestContext): boolean {
-  const problem = jobLevelProblem(metadata.cluster.featureLevel)
-  return problem !== undefined && reject(exchange, ErrorCode.UNSUPPORTED_VERSION, problem)
-}
-
-/** Rejects the request and returns true if the feature level is too low for job control, such as cancel and search. */
-export function rejectsControl (exchange: Exchange, { metadata }: RequestContext): boolean {
-  const problem = controlLevelProblem(metadata.cluster.featureLevel)
+/** Rejects the request and returns true if the cluster's feature level is too low for what it needs. */
+export function rejectsFor (need: Need | undefined, exchange: Exchange, { metadata }: RequestContext): boolean {
+  const problem = needProblem(need, metadata.cluster.featureLevel)
   return problem !== undefined && reject(exchange, ErrorCode.UNSUPPORTED_VERSION, problem)
 }
 

@@ -1,11 +1,11 @@
 /** APIs that read job outcomes, results and progress. Only the queue's leader knows a job's tube, so it checks ACLs. */
 import type { ChildrenListed, EndWait, JobStatus, JobStatuses } from '../../../../actors/partition/jobs/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import { jobOutcomes, jobStates, type jobStatus, requestJobsMax } from '../../../../protocol/jobs.ts'
+import { jobNeeds, type jobStatus, requestJobsMax } from '../../../../protocol/jobs.ts'
 import type { WriteOf } from '../../../../protocol/schema.ts'
 import type { Undeliverable } from '../../../../runtime/actor.ts'
 import type { JobHandler } from './job-leader.ts'
-import { askLeader, callerOf, copyOf, deadlineMs, leaderFor, reject, rejectsForLevel, waitMsMax } from './job-leader.ts'
+import { askLeader, callerOf, copyOf, deadlineMs, leaderFor, reject, rejectsFor, waitMsMax } from './job-leader.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 
 const badIds = `a request takes up to ${requestJobsMax} job ids, none of them negative`
@@ -15,7 +15,7 @@ export const handleJobWait: JobHandler<'jobWait'> = (exchange, request, context)
   const { token, isNew, removedIds, ids, maxWaitMs } = request
   if (token < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the token of a wait is negative')
   if (!areIds(ids) || !areIds(removedIds)) return reject(exchange, ErrorCode.INVALID_REQUEST, badIds)
-  if (rejectsForLevel(exchange, context)) return true
+  if (rejectsFor(jobNeeds.results, exchange, context)) return true
   const caller = callerOf(exchange, context)
   if (token === 0) return askLeader<JobStatuses>(exchange, context, { kind: 'find-statuses', ids, caller }, responseOf)
   const target = leaderFor(exchange, context)
@@ -40,7 +40,7 @@ export const handleJobWait: JobHandler<'jobWait'> = (exchange, request, context)
 
 export const handleJobChildren: JobHandler<'jobChildren'> = (exchange, { parents, after, limit }, context) => {
   if (!areIds(parents) || after < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, badIds)
-  return rejectsForLevel(exchange, context) || askLeader<ChildrenListed>(exchange, context, {
+  return rejectsFor(jobNeeds.results, exchange, context) || askLeader<ChildrenListed>(exchange, context, {
     kind: 'list-children',
     parents,
     after,
@@ -58,9 +58,9 @@ const responseOf = ({ errorCode, jobs, hasMore }: Omit<JobStatuses, 'kind'>): ob
 /** Converts a job's status for the response. Copies the bytes, because their buffer is reused before sending. */
 const statusOf = (job: JobStatus): WriteOf<typeof jobStatus> => ({
   id: job.id,
-  state: job.state === 'unknown' ? -1 : jobStates.indexOf(job.state),
+  state: job.state,
   tube: job.tube,
-  outcome: jobOutcomes.indexOf(job.outcome),
+  outcome: job.outcome,
   result: job.result && copyOf(job.result),
   resultDropped: job.resultDropped,
   isGone: job.isGone,

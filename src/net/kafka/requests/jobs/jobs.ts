@@ -18,20 +18,14 @@ import {
 } from '../../../../actors/partition/jobs/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { isTubeName, jobBounds } from '../../../../protocol/domain/job-bounds.ts'
-import { hasControlOptions, problemOfJobs } from '../../../../protocol/domain/job-options.ts'
+import type { FieldName } from '../../../../protocol/domain/job-fields.ts'
+import { problemOfJobs } from '../../../../protocol/domain/job-options.ts'
 import { searchBounds } from '../../../../protocol/domain/job-search.ts'
 import { cutText } from '../../../../base/text/cut.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
-import type { jobFind, jobFinish, jobLimits, jobPut } from '../../../../protocol/apis/jobs.ts'
-import {
-  cancellations,
-  childFailurePolicies,
-  finishActions,
-  jobOutcomes,
-  jobStates,
-  requestJobsMax,
-  tubeHolds
-} from '../../../../protocol/jobs.ts'
+import { type jobFind, type jobFinish, type jobLimits, jobPut } from '../../../../protocol/apis/jobs.ts'
+import { jobNeeds, requestJobsMax } from '../../../../protocol/jobs.ts'
+import { needOf } from '../../../../protocol/needs.ts'
 import type { Undeliverable } from '../../../../runtime/actor.ts'
 import { askSeveral } from '../ask-several.ts'
 import { JobClaim } from './job-claim.ts'
@@ -48,8 +42,7 @@ import {
   leaderFor,
   leaderOf,
   reject,
-  rejectsControl,
-  rejectsForLevel,
+  rejectsFor,
   retryOf,
   waitMsMax
 } from './job-leader.ts'
@@ -62,23 +55,19 @@ const tubesMax = 100_000
 /** The leader visits each tube of a reserve in one step. */
 const watchedMax = 50_000
 
-export const handleJobPut: JobHandler<'jobPut'> = (
-  exchange,
-  { jobs: requested, retry, follows, isFollowUp },
-  context
-) => {
+export const handleJobPut: JobHandler<'jobPut'> = (exchange, request, context) => {
+  const { jobs: requested, retry, follows, isFollowUp } = request
   const isValid = requested.length <= requestJobsMax && isValidRetry(retry) &&
     requested.every(({ tube, priority, delayMs, ttrMs, ownId, onChildFailure }) =>
       isTubeName(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 &&
       priority <= jobBounds.priorityMax && delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax &&
-      onChildFailure in childFailurePolicies
+      onChildFailure !== null
     )
   if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
   const jobs = requested.map(job => newJob(job, hasControl(context)))
   if (exchange.version > 0) {
-    if (rejectsForLevel(exchange, context) || (jobs.some(hasControlOptions) && rejectsControl(exchange, context))) {
-      return true
-    }
+    if (rejectsFor(jobNeeds.results, exchange, context)) return true
+    if (rejectsFor(needOf(jobPut, request), exchange, context)) return true
     const problem = problemOfJobs(jobs)
     if (problem !== undefined) return reject(exchange, ErrorCode.INVALID_REQUEST, problem)
   }
@@ -94,7 +83,10 @@ export const handleJobPut: JobHandler<'jobPut'> = (
   )
 }
 
-const newJob = (job: RequestOf<typeof jobPut>['jobs'][number], keepsTrace: boolean): NewJob => ({
+const newJob = (
+  job: RequestOf<typeof jobPut>['jobs'][number],
+  keepsTrace: boolean
+): NewJob & Record<FieldName, unknown> => ({
   tube: job.tube,
   priority: job.priority,
   delayMs: job.delayMs,
@@ -104,7 +96,7 @@ const newJob = (job: RequestOf<typeof jobPut>['jobs'][number], keepsTrace: boole
   key: job.key === '' ? undefined : job.key,
   keepMs: job.keepMs === 0 ? undefined : job.keepMs,
   parent: job.parent === -1 ? undefined : job.parent,
-  onChildFailure: childFailurePolicies[job.onChildFailure],
+  onChildFailure: job.onChildFailure ?? undefined,
   keepFailedMs: job.keepFailedMs === 0 ? undefined : job.keepFailedMs,
   debounceId: job.debounceId === '' ? undefined : job.debounceId,
   trace: job.trace !== '' && keepsTrace && Buffer.byteLength(job.trace) <= jobBounds.traceBytesMax
@@ -145,12 +137,12 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
   noteFinish(exchange.session)
   const isValid = jobs.length <= requestJobsMax &&
     jobs.every(({ to, from, delayMs, priority, retry }) =>
-      isValidRetry(retry) && to in finishActions && (from === -1 || from in jobStates) && delayMs >= 0 &&
+      isValidRetry(retry) && to !== null && from !== null && delayMs >= 0 &&
       priority >= -1 && priority <= jobBounds.priorityMax
     )
   if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if (exchange.version > 0) {
-    if (rejectsForLevel(exchange, context)) return true
+    if (rejectsFor(jobNeeds.results, exchange, context)) return true
     const problem = tooLarge(request)
     if (problem !== undefined) return reject(exchange, ErrorCode.MESSAGE_TOO_LARGE, problem)
   }
@@ -164,7 +156,7 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
     jobs.map(
       job => {
         const { id, token, delayMs, priority, postpone, error, stack, value, resultDropped, isLate, retry } = job
-        const to = finishActions[job.to]!
+        const to = job.to!
         return {
           target,
           body: to === 'extended'
@@ -181,7 +173,7 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
               id,
               token,
               to,
-              from: jobStates[job.from],
+              from: job.from ?? undefined,
               delayMs,
               priority,
               postpone,
@@ -216,19 +208,18 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
 
 export const handleJobCancel: JobHandler<'jobCancel'> = (exchange, { id, retry }, context) => {
   if (!isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
-  return rejectsControl(exchange, context) || askLeader<JobCancelled>(exchange, context, {
+  return rejectsFor(jobNeeds.control, exchange, context) || askLeader<JobCancelled>(exchange, context, {
     kind: 'cancel-job',
     id,
     retry: retryOf(retry, exchange, context),
     caller: callerOf(exchange, context)
-  }, reply => ({ ...reply, found: cancellations.indexOf(reply.found) }))
+  }, reply => reply)
 }
 
 export const handleJobFind: JobHandler<'jobFind'> = (exchange, request, context) => {
   const { id, tube, state, withBody, limit, allStates, ownId, search } = request
-  const wanted = jobStates[state]
-  if (wanted === undefined || (id === 0 && !isTubeName(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
-  if ((ownId !== '' || search !== null) && rejectsControl(exchange, context)) return true
+  if (state === null || (id === 0 && !isTubeName(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if ((ownId !== '' || search !== null) && rejectsFor(jobNeeds.control, exchange, context)) return true
   // A search reads job bodies. Require `withBody`, because the right to read them is checked only if it is set.
   if (search !== null && (!withBody || Buffer.byteLength(search.text) > searchBounds.textBytesMax)) {
     const text = `a search needs the bodies, and a text of at most ${searchBounds.textBytesMax} bytes`
@@ -238,7 +229,7 @@ export const handleJobFind: JobHandler<'jobFind'> = (exchange, request, context)
     kind: 'find-job',
     id,
     tube,
-    state: wanted,
+    state,
     limit: Math.max(1, limit),
     withBody,
     withOwnId: withBody,
@@ -265,11 +256,7 @@ export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, contex
       // If the request names a tube, its ACLs were already checked. To list all tubes, the leader needs to know the
       // caller, so that it can leave out forbidden tubes before applying `limit`.
       caller: tube === '' ? callerOf(exchange, context) : undefined
-    }, ({ errorCode, tubes, omitted }) => ({
-      errorCode,
-      tubes: tubes.map(tube => ({ ...tube, heldBy: tubeHolds.indexOf(tube.heldBy) })),
-      omitted
-    }))
+    }, ({ errorCode, tubes, omitted }) => ({ errorCode, tubes, omitted }))
   }
   if (kick > 0) {
     return askLeader<JobsKicked>(
@@ -280,7 +267,7 @@ export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, contex
     )
   }
   if (!isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
-  if (isEndless && rejectsControl(exchange, context)) return true
+  if (isEndless && rejectsFor(jobNeeds.control, exchange, context)) return true
   const pause = { kind: 'pause-tube', tube, pauseMs, isEndless, retry: retryOf(retry, exchange, context) } as const
   return askLeader<JobDone>(exchange, context, pause, ({ errorCode, errorMessage, isDone }) => ({
     errorMessage,
@@ -295,8 +282,8 @@ export const handleJobLimits: JobHandler<'jobLimits'> = (exchange, { tube, retry
     return reject(exchange, ErrorCode.INVALID_REQUEST)
   }
   const isPartial = names.length > 0 && context.metadata.cluster.featureLevel >= levelFor.partialLimits
-  return rejectsForLevel(exchange, context) ||
-    (limits.perMs > jobBounds.unrecordedPeriodMsMax && rejectsControl(exchange, context)) ||
+  return rejectsFor(jobNeeds.results, exchange, context) ||
+    (limits.perMs > jobBounds.unrecordedPeriodMsMax && rejectsFor(jobNeeds.control, exchange, context)) ||
     askLeader<JobDone>(
       exchange,
       context,
@@ -330,9 +317,7 @@ const cut = (text: string, bytesMax: number): string | undefined => text === '' 
 function tooLarge ({ jobs }: RequestOf<typeof jobFinish>): string | undefined {
   const { resultBytesMax, progressBytesMax } = jobBounds
   for (const { id, to, value } of jobs) {
-    const [name, bytesMax] = finishActions[to] === 'extended'
-      ? ['progress', progressBytesMax]
-      : ['result', resultBytesMax]
+    const [name, bytesMax] = to === 'extended' ? ['progress', progressBytesMax] : ['result', resultBytesMax]
     if (value !== null && value.length > bytesMax) {
       return `the ${name} of job ${id} has ${value.length} bytes; the limit is ${bytesMax}`
     }
@@ -347,9 +332,6 @@ const inEarlierStates = (jobs: readonly SeenJob[]): SeenJob[] =>
 /** Converts a job for the response. Copies the bytes, because their buffer is reused before sending. */
 const foundJob = (job: SeenJob): NonNullable<ResponseOf<typeof jobFind>['jobs']>[number] => ({
   ...job,
-  state: jobStates.indexOf(job.state),
-  outcome: jobOutcomes.indexOf(job.outcome),
-  onChildFailure: childFailurePolicies.indexOf(job.onChildFailure),
   body: copyOf(job.body),
   progress: job.progress && copyOf(job.progress)
 })
