@@ -19,6 +19,7 @@ import type { ActorId, MemberId } from '../../base/ids.ts'
 import { groupsTopic, isClosed } from '../../protocol/domain/internal-topics.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { HandOverGroups } from '../coordinator/groups/messages.ts'
+import type { Outcome } from './outcome.ts'
 import type { LeadersTable } from './leaders-table.ts'
 import type { LocalReplicas } from './local-replicas.ts'
 import type { MetadataState, TopicState } from './metadata/state.ts'
@@ -30,10 +31,8 @@ export interface OpenGroups {
   readonly isLost: boolean
 }
 
-export interface GroupsOpened {
+export interface GroupsOpened extends Outcome {
   readonly kind: 'groups-opened'
-  readonly errorCode: number
-  readonly errorMessage: string | null
 }
 
 /**

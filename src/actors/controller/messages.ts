@@ -37,11 +37,9 @@ export interface CreateTopics extends Request {
   readonly timeoutMs: number
 }
 
-export interface TopicResult {
+export interface TopicResult extends Outcome {
   readonly name: string
   readonly id: TopicId
-  readonly errorCode: number
-  readonly errorMessage: string | null
   readonly partitions: number
   readonly replicas: number
   readonly config: Readonly<Record<string, string>>
@@ -68,14 +66,7 @@ export interface DeleteTopics extends Request {
 
 export interface TopicsDeleted extends Reply {
   readonly kind: 'topics-deleted'
-  readonly results: ReadonlyArray<
-    {
-      readonly name: string | null
-      readonly id: TopicId | null
-      readonly errorCode: number
-      readonly errorMessage: string | null
-    }
-  >
+  readonly results: ReadonlyArray<Outcome & { readonly name: string | null, readonly id: TopicId | null }>
 }
 
 /** The reply is {@link ProducerIdAllocated}, with an id that was never allocated before. */
@@ -155,10 +146,8 @@ export interface CreatePartitions extends Request {
 }
 
 /** The result for one topic of a request. */
-export interface NamedResult {
+export interface NamedResult extends Outcome {
   readonly name: string
-  readonly errorCode: number
-  readonly errorMessage: string | null
 }
 
 export interface PartitionsCreated extends Reply {
@@ -221,11 +210,9 @@ export interface SecurityAltered extends Reply, Outcome {
 }
 
 /** The result for one partition of a request. */
-export interface PartitionResult {
+export interface PartitionResult extends Outcome {
   readonly topic: string
   readonly partition: number
-  readonly errorCode: number
-  readonly errorMessage: string | null
 }
 
 /**

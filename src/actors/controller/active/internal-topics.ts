@@ -12,6 +12,7 @@ import {
   isInternal
 } from '../../../protocol/domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
+import { success } from '../outcome.ts'
 import { rejectedTopic } from '../replies.ts'
 import { closedGroups, type OpenGroups } from '../group-handover.ts'
 import { Draft, problem, type Problem, type TopicContext } from './draft.ts'
@@ -34,18 +35,8 @@ export function decideInternalTopic (
   const present = state.topicByName(name)
   if (present !== undefined && isInternal(present)) {
     const { id, partitions, config } = present
-    return {
-      records: [],
-      results: [{
-        name,
-        id,
-        errorCode: ErrorCode.NONE,
-        errorMessage: null,
-        partitions: partitions.length,
-        replicas: targetOf(partitions[0]!).length,
-        config
-      }]
-    }
+    const replicas = targetOf(partitions[0]!).length
+    return { records: [], results: [{ name, id, ...success, partitions: partitions.length, replicas, config }] }
   }
   const created = createTopic(name, context)
   if ('errorCode' in created) {
@@ -54,7 +45,7 @@ export function decideInternalTopic (
   const { id, partitions, replicas, config } = created
   return {
     records: [...renameConflicting(name, state), created],
-    results: [{ name, id, errorCode: ErrorCode.NONE, errorMessage: null, partitions, replicas, config }]
+    results: [{ name, id, ...success, partitions, replicas, config }]
   }
 }
 

@@ -17,6 +17,7 @@ import {
 import type { AlterSecurity, SecurityResult } from '../messages.ts'
 import type { Outcome } from '../outcome.ts'
 import type { MetadataState } from '../metadata/state.ts'
+import { success } from '../outcome.ts'
 import { problem, type Problem } from './draft.ts'
 import type { FullBrokers } from '../degraded/full-brokers.ts'
 
@@ -30,7 +31,6 @@ type Table = 'users' | 'acls' | 'quotas'
 
 /** The limit on delete filters times stored ACLs in one request, so that matching cannot stall the controller. */
 const comparisonsMax = 2_000_000
-const done: Outcome = { errorCode: ErrorCode.NONE, errorMessage: null }
 
 export function decideSecurity (
   { author, edits }: Pick<AlterSecurity, 'author' | 'edits'>,
@@ -63,7 +63,7 @@ export function decideSecurity (
       return rejected(ErrorCode.INVALID_REQUEST, 'the filters match too many ACLs for one request; use narrower ones')
     }
   }
-  return { ...done, records: draft.records, results }
+  return { ...success, records: draft.records, results }
 }
 
 /**
@@ -93,15 +93,15 @@ class SecurityDraft {
   add (edit: SecurityEdit): SecurityResult {
     switch (edit.kind) {
       case 'create-acl':
-        return this.#createAcl(edit.acl) ?? done
+        return this.#createAcl(edit.acl) ?? success
       case 'delete-acls':
-        return { ...done, acls: this.#deleteAcls(edit.filter) }
+        return { ...success, acls: this.#deleteAcls(edit.filter) }
       case 'set-credential':
-        return this.#setCredential(edit) ?? done
+        return this.#setCredential(edit) ?? success
       case 'remove-credential':
-        return this.#removeCredential(edit) ?? done
+        return this.#removeCredential(edit) ?? success
       case 'alter-quota':
-        return this.#alterQuota(edit) ?? done
+        return this.#alterQuota(edit) ?? success
       default:
         return problem(ErrorCode.UNSUPPORTED_VERSION, 'the active controller runs an older version')
     }

@@ -4,9 +4,7 @@ import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { suggestion } from '../../../base/text/nearest.ts'
 import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { MetadataState } from '../metadata/state.ts'
-import type { Verdict } from './cluster-decisions.ts'
-
-const denied = (errorCode: number, errorMessage: string): Verdict => ({ records: [], errorCode, errorMessage })
+import { allowed, denied, type Verdict } from './cluster-decisions.ts'
 
 /**
  * Decides a request to add, replace or end a silence of alerts, and removes expired silences along the way. The
@@ -23,8 +21,7 @@ export function decideSilence (silence: Silence, { featureLevel, silences }: Met
   if (isEnding && !removed.includes(id)) return denied(ErrorCode.RESOURCE_NOT_FOUND, 'no silence has this id')
   const problem = isEnding ? undefined : problemOf(silence, silences.length - removed.length)
   if (problem !== undefined) return denied(ErrorCode.INVALID_REQUEST, problem)
-  const record = { kind: 'silences-changed', removed, added: isEnding ? [] : [silence] } as const
-  return { records: [record], errorCode: ErrorCode.NONE, errorMessage: null }
+  return allowed({ kind: 'silences-changed', removed, added: isEnding ? [] : [silence] })
 }
 
 function problemOf ({ id, rule, subject, comment, startsAtMs, endsAtMs }: Silence, others: number): string | undefined {
