@@ -14,7 +14,7 @@ import {
   type TopicImage
 } from './messages.ts'
 import { othersRetention } from './metadata/others-retention.ts'
-import type { Members } from './metadata/record.ts'
+import { laterFields, type Members } from './metadata/record.ts'
 import type { Assignment, BrokerState, MetadataState, TopicState } from './metadata/state.ts'
 import type { PlacementImage } from './rebalance-messages.ts'
 
@@ -179,20 +179,5 @@ export function brokerImage (
   broker: Omit<BrokerState, 'epoch' | 'draining' | 'features' | 'directoryId'>
 ): BrokerImage {
   const { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced } = broker
-  const { listeners, offsetsRetentionMs, retention, storeTag } = broker
-  return {
-    nodeId,
-    member,
-    name,
-    host,
-    port,
-    raftHost,
-    raftPort,
-    rack,
-    fenced,
-    ...listeners === undefined ? {} : { listeners },
-    ...offsetsRetentionMs !== undefined && { offsetsRetentionMs },
-    ...retention && { retention },
-    ...storeTag !== undefined && { storeTag }
-  }
+  return { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced, ...laterFields(broker) }
 }

@@ -9,7 +9,8 @@ import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { MemberId, NodeId } from '../../base/ids.ts'
 import { levelFor } from '../../protocol/domain/versions.ts'
 import { noNode, type AdvertisedListener, type BrokerRegistration, type FeatureRange } from './messages.ts'
-import type { BrokerRegistered, MetadataRecord } from './metadata/record.ts'
+import { type BrokerRegistered, type MetadataRecord, registrationFields } from './metadata/record.ts'
+import { type Outcome, success } from './outcome.ts'
 import type { BrokerState, MetadataState } from './metadata/state.ts'
 
 const namePattern = /^[\w.-]{1,128}$/
@@ -26,9 +27,7 @@ export interface RegisterBroker {
   readonly body: BrokerRegistration
 }
 
-export interface RegistrationDecided {
-  readonly errorCode: number
-  readonly errorMessage: string | null
+export interface RegistrationDecided extends Outcome {
   /** The broker's node id, or {@link noNode} on error. */
   readonly nodeId: NodeId
   readonly member: MemberId
@@ -234,22 +233,11 @@ function registered (
       kind: 'broker-registered',
       nodeId,
       member,
-      name,
-      directoryId,
-      host,
-      port,
-      raftHost,
-      raftPort,
-      rack,
-      features: { min: features.min, max: features.max },
-      ...listeners === undefined ? {} : { listeners },
-      ...offsetsRetentionMs !== undefined && { offsetsRetentionMs },
-      ...retention && { retention },
-      ...body.storeTag !== undefined && { storeTag: body.storeTag },
+      ...registrationFields({ ...body, features: { min: features.min, max: features.max }, listeners }),
       // A new broker runs nothing yet, so it starts out of service (fenced), until a heartbeat reports it as ready.
       fenced: broker?.fenced ?? true
     }
-  return { errorCode: ErrorCode.NONE, errorMessage: null, nodeId, member, record }
+  return { ...success, nodeId, member, record }
 }
 
 /** Returns the error for a broker whose `node_id` is in use by a running broker with a different data folder. */

@@ -11,9 +11,27 @@ import type { BrokerRegistration } from '../messages.ts'
 /** The replicas of a partition, preferred leader first. */
 export type Members = readonly MemberId[]
 
+type LaterFields = Pick<BrokerRegistration, 'listeners' | 'offsetsRetentionMs' | 'retention' | 'storeTag'>
+
 /** Whether both lists have the same members, in any order. */
 export function sameMembers (a: Members, b: Members): boolean {
   return a.length === b.length && a.every(member => b.includes(member))
+}
+
+/** Returns only the fields of a registration, in their stored order, and without those that are undefined. */
+export function registrationFields (registration: BrokerRegistration): BrokerRegistration {
+  const { name, directoryId, host, port, raftHost, raftPort, rack, features } = registration
+  return { name, directoryId, host, port, raftHost, raftPort, rack, features, ...laterFields(registration) }
+}
+
+/** Returns those of a registration's optional fields that are set. */
+export function laterFields ({ listeners, offsetsRetentionMs, retention, storeTag }: LaterFields): LaterFields {
+  return {
+    ...listeners !== undefined && { listeners },
+    ...offsetsRetentionMs !== undefined && { offsetsRetentionMs },
+    ...retention && { retention },
+    ...storeTag !== undefined && { storeTag }
+  }
 }
 
 export interface TopicCreated {

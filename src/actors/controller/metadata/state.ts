@@ -19,14 +19,15 @@ import type { SecurityRecord } from '../../../security/records.ts'
 import { type PackedSecurity, SecurityTables } from '../../../security/tables.ts'
 import type { BrokerRegistration } from '../messages.ts'
 import { MovePlan, type PackedMovePlan } from './move-plan.ts'
-import type {
-  BrokerRegistered,
-  Members,
-  MetadataRecord,
-  PartitionReassigned,
-  SlotReleaseChanged,
-  SlotsTaken,
-  TopicCreated
+import {
+  registrationFields,
+  type BrokerRegistered,
+  type Members,
+  type MetadataRecord,
+  type PartitionReassigned,
+  type SlotReleaseChanged,
+  type SlotsTaken,
+  type TopicCreated
 } from './record.ts'
 
 /**
@@ -555,24 +556,13 @@ export class MetadataState {
   }
 
   #register (record: BrokerRegistered): Change {
-    const { nodeId, member, name, directoryId, host, port, raftHost, raftPort, rack, features, fenced } = record
+    const { nodeId, member, name, directoryId, features, fenced } = record
     const before = this.brokers.get(nodeId)
     this.#noteVersion(features.max)
     this.brokers.set(nodeId, {
       nodeId,
       member,
-      name,
-      directoryId,
-      host,
-      port,
-      raftHost,
-      raftPort,
-      rack,
-      features,
-      ...record.listeners === undefined ? {} : { listeners: record.listeners },
-      ...record.offsetsRetentionMs !== undefined && { offsetsRetentionMs: record.offsetsRetentionMs },
-      ...record.retention && { retention: record.retention },
-      ...record.storeTag !== undefined && { storeTag: record.storeTag },
+      ...registrationFields(record),
       fenced,
       epoch: (before?.epoch ?? 0) + 1,
       // A draining broker keeps draining when it returns with a new data folder.
