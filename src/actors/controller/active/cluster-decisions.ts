@@ -1,14 +1,14 @@
 /** Decides requests about brokers, feature levels, reassignments and backups. These functions change no state. */
 import { notesOf, storeNotesMax } from '../../../protocol/domain/backup-note.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
-import type { NodeId } from '../../../base/ids.ts'
+import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
 import { levelFor } from '../../../protocol/domain/versions.ts'
 import { isClosed, isInternal } from '../../../protocol/domain/internal-topics.ts'
-import { electionsOf } from './leader-choice.ts'
 import type { AdmitBroker, AlterReassignments, DrainBroker, FinalizeFeature, PartitionResult } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import { targetOf, type BrokerState, type MetadataState } from '../metadata/state.ts'
 import type { NoteBackup } from '../monitor-messages.ts'
+import { type Outcome, success } from '../outcome.ts'
 import type { Capacities } from '../capacities.ts'
 import { brokersNeeded, loadsAfterDrain, type MoverContext, type LimiterContext, replicasLeft } from './mover.ts'
 import { moveBack, moveTo } from './reassignment.ts'
@@ -16,17 +16,11 @@ import { membersOfNodes } from './topic-decisions.ts'
 import { insyncProblem } from './config-decisions.ts'
 
 /** The decision on a request: the metadata records to commit, or the error with which it is rejected. */
-export interface Verdict {
+export interface Verdict extends Outcome {
   readonly records: readonly MetadataRecord[]
-  readonly errorCode: number
-  readonly errorMessage: string | null
 }
 
-export const allowed = (...records: MetadataRecord[]): Verdict => ({
-  records,
-  errorCode: ErrorCode.NONE,
-  errorMessage: null
-})
+export const allowed = (...records: MetadataRecord[]): Verdict => ({ records, ...success })
 export const denied = (errorCode: number, errorMessage: string): Verdict => ({ records: [], errorCode, errorMessage })
 
 export function decideDrain (
@@ -124,88 +118,77 @@ export function commonLevel (state: MetadataState): number {
 
 export function decideReassignments (
   request: Pick<AlterReassignments, 'partitions' | 'allowReplicationFactorChange'>,
-  { state, limiter }: Pick<LimiterContext, 'state' | 'limiter'>
+  context: Pick<LimiterContext, 'state' | 'limiter'>
 ): { records: MetadataRecord[], results: PartitionResult[] } {
   const records: MetadataRecord[] = []
   const seen = new Set<string>()
-  const results: PartitionResult[] = []
-  let position = 0
-  for (const { topic: name, partition, found } of electionsOf(request.partitions, state)) {
-    const { replicas } = request.partitions[position++]!
-    const isPlanned = found !== undefined && state.movePlan.has(found.topic.id, partition)
-    const respond = (errorCode: number, errorMessage: string | null): void => {
-      results.push({ topic: name, partition, errorCode, errorMessage })
-      // An operator's choice for one partition overrides the plan of a rebalance.
-      if (errorCode === ErrorCode.NONE && isPlanned) {
-        records.push({ kind: 'move-plan-changed', ended: [[found.topic.id, partition]] })
-      }
-    }
-    const key = `${name}/${partition}`
-    if (seen.has(key)) {
-      respond(ErrorCode.INVALID_REQUEST, 'the partition is named twice in one request')
-      continue
-    }
+  const results = request.partitions.map(wanted => {
+    const { topic, partition } = wanted
+    const key = `${topic}/${partition}`
+    const { records: own, ...outcome } = seen.has(key)
+      ? denied(ErrorCode.INVALID_REQUEST, 'the partition is named twice in one request')
+      : decideReassignment(wanted, request.allowReplicationFactorChange, context)
     seen.add(key)
-    if (found === undefined) {
-      respond(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'there is no such partition')
-      continue
-    }
-    const { topic: { id }, assignment } = found
-    if (isClosed(found.topic)) {
-      respond(ErrorCode.INVALID_REQUEST, `${name} is still being filled by the broker that holds it`)
-      continue
-    }
-    if (replicas === null) {
-      const record = moveBack({ id, partition }, assignment)
-      if (record !== undefined) records.push(record)
-      if (record !== undefined || isPlanned) respond(ErrorCode.NONE, null)
-      else respond(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'the partition is not being reassigned')
-      continue
-    }
-    const members = membersOfNodes(replicas, state)
-    if ('errorCode' in members) {
-      respond(members.errorCode, members.errorMessage)
-      continue
-    }
-    const before = assignment.origin?.length ?? targetOf(assignment).length
-    if (!request.allowReplicationFactorChange && members.length !== before) {
-      respond(
-        ErrorCode.INVALID_REPLICATION_FACTOR,
-        `the partition has ${before} replicas, and is given ${members.length}`
-      )
-      continue
-    }
-    if (isInternal(found.topic) && members.length < before) {
-      respond(
-        ErrorCode.INVALID_REPLICATION_FACTOR,
-        `${name} is an internal topic: it keeps at least the ${before} replicas that it has`
-      )
-      continue
-    }
-    const tooFew = insyncProblem(found.topic.config, { replicas: members.length, featureLevel: state.featureLevel })
-    if (tooFew !== undefined) {
-      respond(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `topic ${name}: ${tooFew}`)
-      continue
-    }
-    const record = moveTo({ id, partition }, assignment, members)
-    const isCopy = record !== undefined && record.adding.length > 0
-    const move = { id, partition, assignment, target: members }
-    const isHarmful = record !== undefined && limiter.reliesOnFullDisk(move)
-    const limitsMoves = (isCopy || isHarmful) && state.featureLevel >= levelFor.moveLimits
-    // A drain corrects only running moves.
-    const namesDrained = replicas.some(node => state.brokers.get(node)!.draining)
-    const waits = limitsMoves &&
-      (isHarmful || (assignment.origin === null && !namesDrained && !limiter.admits(move, true)))
-    if (record !== undefined && !waits) records.push(record)
-    // A new preferred leader for a waiting move needs no copy, and so no place.
-    if (waits && isPlanned && assignment.origin === null && assignment.replicas.indexOf(members[0]!) > 0) {
-      records.push(moveTo(move, assignment, [...new Set([members[0]!, ...assignment.replicas])])!)
-    }
-    respond(ErrorCode.NONE, null)
-    // The plan keeps a move that has started too, so that it resumes if it has to give way to a repair.
-    if (limitsMoves) records.push({ kind: 'move-plan-changed', requested: [[id, partition, replicas]] })
-  }
+    records.push(...own)
+    return { topic, partition, ...outcome }
+  })
   return { records, results }
+}
+
+function decideReassignment (
+  { topic: name, partition: index, replicas }: AlterReassignments['partitions'][number],
+  allowReplicationFactorChange: boolean,
+  { state, limiter }: Pick<LimiterContext, 'state' | 'limiter'>
+): Verdict {
+  const topic = state.topicByName(name)
+  const assignment = topic?.partitions[index]
+  if (topic === undefined || assignment === undefined) {
+    return denied(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'there is no such partition')
+  }
+  if (isClosed(topic)) {
+    return denied(ErrorCode.INVALID_REQUEST, `${name} is still being filled by the broker that holds it`)
+  }
+  const [id, partition] = [topic.id, index as PartitionIndex]
+  const isPlanned = state.movePlan.has(id, partition)
+  // An operator's choice for one partition overrides the plan of a rebalance.
+  const unplanned: MetadataRecord[] = isPlanned ? [{ kind: 'move-plan-changed', ended: [[id, partition]] }] : []
+  if (replicas === null) {
+    const record = moveBack({ id, partition }, assignment)
+    if (record !== undefined) return allowed(record, ...unplanned)
+    if (isPlanned) return allowed(...unplanned)
+    return denied(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'the partition is not being reassigned')
+  }
+  const members = membersOfNodes(replicas, state)
+  if ('errorCode' in members) return denied(members.errorCode, members.errorMessage)
+  const before = assignment.origin?.length ?? targetOf(assignment).length
+  if (!allowReplicationFactorChange && members.length !== before) {
+    const message = `the partition has ${before} replicas, and is given ${members.length}`
+    return denied(ErrorCode.INVALID_REPLICATION_FACTOR, message)
+  }
+  if (isInternal(topic) && members.length < before) {
+    const message = `${name} is an internal topic: it keeps at least the ${before} replicas that it has`
+    return denied(ErrorCode.INVALID_REPLICATION_FACTOR, message)
+  }
+  const tooFew = insyncProblem(topic.config, { replicas: members.length, featureLevel: state.featureLevel })
+  if (tooFew !== undefined) return denied(ErrorCode.INVALID_REPLICA_ASSIGNMENT, `topic ${name}: ${tooFew}`)
+  const record = moveTo({ id, partition }, assignment, members)
+  const isCopy = record !== undefined && record.adding.length > 0
+  const move = { id, partition, assignment, target: members }
+  const isHarmful = record !== undefined && limiter.reliesOnFullDisk(move)
+  const limitsMoves = (isCopy || isHarmful) && state.featureLevel >= levelFor.moveLimits
+  // A drain corrects only running moves.
+  const namesDrained = replicas.some(node => state.brokers.get(node)!.draining)
+  const waits = limitsMoves &&
+    (isHarmful || (assignment.origin === null && !namesDrained && !limiter.admits(move, true)))
+  const records: MetadataRecord[] = record !== undefined && !waits ? [record] : []
+  // A new preferred leader for a waiting move needs no copy, and so no place.
+  if (waits && isPlanned && assignment.origin === null && assignment.replicas.indexOf(members[0]!) > 0) {
+    records.push(moveTo(move, assignment, [...new Set([members[0]!, ...assignment.replicas])])!)
+  }
+  records.push(...unplanned)
+  // The plan keeps a move that has started too, so that it resumes if it has to give way to a repair.
+  if (limitsMoves) records.push({ kind: 'move-plan-changed', requested: [[id, partition, replicas]] })
+  return allowed(...records)
 }
 
 /**

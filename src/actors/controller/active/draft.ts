@@ -87,7 +87,7 @@ export class Draft {
     return this.shortage(1)
   }
 
-  /** Counts these replicas against their brokers' files and memory, or returns why a broker has no room for them. */
+  /** Adds these partitions to the draft, or returns why a broker has no room for them in its files or memory. */
   reserve (assignments: readonly Members[], drains = false): Problem | undefined {
     const { state, capacities, fullBrokers } = this.#context
     const added = Map.groupBy(assignments.flat(), member => member)
@@ -102,6 +102,8 @@ export class Draft {
     }
     this.#refused = undefined
     for (const [member, { length }] of added) this.#reserved.set(member, (this.#reserved.get(member) ?? 0) + length)
+    this.#partitions += assignments.length
+    for (const members of assignments) this.#loads.count(members, 1)
     return undefined
   }
 
@@ -144,11 +146,6 @@ export class Draft {
         fixed: existing.map(members => currentMembers(members, state))
       }]
     })[0] as Members[]
-  }
-
-  take (assignments: readonly Members[]): void {
-    this.#partitions += assignments.length
-    for (const members of assignments) this.#loads.count(members, 1)
   }
 }
 

@@ -9,6 +9,7 @@ import { internalTopic, isInternal } from '../../../protocol/domain/internal-top
 import { growthWarning, keyPartitionsSetting, pinnedPartitions } from '../../../protocol/domain/key-partitions.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { topicNameProblem } from '../../../config/topic-config.ts'
+import { success } from '../outcome.ts'
 import { rejectedTopic, zeroId } from '../replies.ts'
 import { alteredConfig, configProblem, newConfig } from './config-decisions.ts'
 import { Draft, problem, type Problem, type TopicContext } from './draft.ts'
@@ -34,6 +35,7 @@ export interface Decision<Result> {
   readonly results: readonly Result[]
 }
 
+const namedTwice = problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
 const internalProblem = (name: string): Problem =>
   problem(
     ErrorCode.INVALID_TOPIC_EXCEPTION,
@@ -48,11 +50,8 @@ export function decideCreateTopics (
   const names = new Set<string>()
   const draft = new Draft(context)
   const results = topics.map(topic => {
-    const twice = names.has(topic.name)
+    const decided = names.has(topic.name) ? namedTwice : createTopic(topic, context, draft)
     names.add(topic.name)
-    const decided = twice
-      ? problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
-      : createTopic(topic, context, draft)
     if ('errorCode' in decided) return rejectedTopic(topic, decided.errorCode, decided.errorMessage)
     records.push(decided)
     const { name, id, partitions, replicas, config } = decided
@@ -93,7 +92,6 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   if (wrong !== undefined) return problem(ErrorCode.INVALID_CONFIG, wrong)
   const shortage = draft.reserve(assignments, Boolean(config[retrySourceKey]))
   if (shortage !== undefined) return shortage
-  draft.take(assignments)
   return { kind: 'topic-created', name, id: uuidHex(random) as TopicId, partitions, replicas, config, assignments }
 }
 
@@ -105,11 +103,8 @@ export function decideCreatePartitions (
   const names = new Set<string>()
   const draft = new Draft(context)
   const results = topics.map(topic => {
-    const twice = names.has(topic.name)
+    const decided = names.has(topic.name) ? namedTwice : createPartitions(topic, context, draft)
     names.add(topic.name)
-    const decided = twice
-      ? problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
-      : createPartitions(topic, context, draft)
     if ('errorCode' in decided) return { name: topic.name, ...decided }
     const before = context.state.topicByName(topic.name)!
     let pinned = pinnedPartitions(before)
@@ -160,7 +155,6 @@ function createPartitions (
   }
   const shortage = draft.reserve(assignments)
   if (shortage !== undefined) return shortage
-  draft.take(assignments)
   return { kind: 'partitions-added', id: topic.id, assignments }
 }
 
@@ -182,21 +176,14 @@ export function decideDeleteTopics (
   const results = Array.from(byTopic.values(), ([first, again]) => {
     const { name, id, topic } = first!
     const named = { name: topic?.name ?? name, id: topic?.id ?? id }
-    if (again !== undefined) {
-      return { name, id, ...problem(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request') }
-    }
+    if (again !== undefined) return { name, id, ...namedTwice }
     if (topic === undefined) {
-      return {
-        ...named,
-        ...problem(
-          name === null ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-          'there is no such topic'
-        )
-      }
+      const errorCode = name === null ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      return { ...named, ...problem(errorCode, 'there is no such topic') }
     }
     if (isInternal(topic)) return { ...named, ...internalProblem(topic.name) }
     records.push({ kind: 'topic-deleted', id: topic.id })
-    return { ...named, errorCode: ErrorCode.NONE, errorMessage: null }
+    return { ...named, ...success }
   })
   return { records, results }
 }
@@ -209,34 +196,35 @@ export function decideAlterConfigs (
   const records: MetadataRecord[] = []
   const names = new Set<string>()
   const results = topics.map(request => {
-    const rejection = (errorCode: number, errorMessage: string): NamedResult => ({
-      name: request.topic,
-      errorCode,
-      errorMessage
-    })
-    if (names.size === names.add(request.topic).size) {
-      return rejection(ErrorCode.INVALID_REQUEST, 'the topic is named twice in one request')
-    }
-    const nameProblem = topicNameProblem(request.topic)
-    if (nameProblem !== undefined) return rejection(ErrorCode.INVALID_TOPIC_EXCEPTION, nameProblem)
-    const topic = state.topicByName(request.topic)
-    if (topic === undefined) {
-      return rejection(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${request.topic}`)
-    }
-    // Users may not configure an internal topic. Replication throttles are the exception, because its replicas move
-    // between brokers like those of any other topic.
-    const onlyThrottles = !request.replace && request.changes.length > 0 &&
-      request.changes.every(({ name }) => isThrottledReplicas(name))
-    if (isInternal(topic) && !onlyThrottles) return { name: request.topic, ...internalProblem(topic.name) }
-    const replicas = Math.min(...topic.partitions.map(partition => targetOf(partition).length))
-    const { featureLevel, brokers, brokerConfigs, endedArchives } = state
-    const facts = { replicas, featureLevel, brokers, brokerConfigs, endedArchives, archive }
-    const altered = alteredConfig(topic.config, request, facts)
-    if (altered.problem !== undefined) return rejection(ErrorCode.INVALID_CONFIG, altered.problem)
-    if (altered.changed) records.push({ kind: 'topic-config-changed', id: topic.id, config: altered.config })
-    return { name: request.topic, errorCode: ErrorCode.NONE, errorMessage: null }
+    const decided = names.has(request.topic) ? namedTwice : alterConfig(request, state, archive)
+    names.add(request.topic)
+    if ('errorCode' in decided) return { name: request.topic, ...decided }
+    records.push(...decided)
+    return { name: request.topic, ...success }
   })
   return { records, results }
+}
+
+function alterConfig (
+  request: ConfigRequest,
+  state: MetadataState,
+  archive: TopicContext['archive']
+): MetadataRecord[] | Problem {
+  const nameProblem = topicNameProblem(request.topic)
+  if (nameProblem !== undefined) return problem(ErrorCode.INVALID_TOPIC_EXCEPTION, nameProblem)
+  const topic = state.topicByName(request.topic)
+  if (topic === undefined) return problem(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `there is no topic ${request.topic}`)
+  // Users may not configure an internal topic. Replication throttles are the exception, because its replicas move
+  // between brokers like those of any other topic.
+  const onlyThrottles = !request.replace && request.changes.length > 0 &&
+    request.changes.every(({ name }) => isThrottledReplicas(name))
+  if (isInternal(topic) && !onlyThrottles) return internalProblem(topic.name)
+  const replicas = Math.min(...topic.partitions.map(partition => targetOf(partition).length))
+  const { featureLevel, brokers, brokerConfigs, endedArchives } = state
+  const facts = { replicas, featureLevel, brokers, brokerConfigs, endedArchives, archive }
+  const altered = alteredConfig(topic.config, request, facts)
+  if (altered.problem !== undefined) return problem(ErrorCode.INVALID_CONFIG, altered.problem)
+  return altered.changed ? [{ kind: 'topic-config-changed', id: topic.id, config: altered.config }] : []
 }
 
 /** Validates a manual assignment. Any registered broker is accepted, even one that is currently down. */
