@@ -16,7 +16,7 @@ import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply 
 import { ArchiveClearing, archiveRequests } from './archive-clearing.ts'
 import type { EligibleBroker } from './candidates.ts'
 import { decideBrokerConfigs } from './broker-config-decisions.ts'
-import type { BrokerBeat, HandOver, TakeOverRequest } from '../peer-messages.ts'
+import type { HandOver, TakeOverRequest } from '../peer-messages.ts'
 import {
   commonLevel,
   decideAdmission,
@@ -24,15 +24,14 @@ import {
   decideDrain,
   decideFeature,
   decideReassignments,
-  decideRemoveBroker,
-  type Verdict
+  decideRemoveBroker
 } from './cluster-decisions.ts'
 import { describeQuorum } from './cluster-status.ts'
 import type { TopicContext } from './draft.ts'
 import { Elections } from './elections.ts'
 import { decideInternalTopic, decideOpenGroups, groupsToCome, LostGroups, missingReplicas } from './internal-topics.ts'
 import { LeaderBalance } from './leader-balance.ts'
-import { planHandOver, type LeaderContext } from './leader-choice.ts'
+import { planHandOver, type LeaderChange, type LeaderContext } from './leader-choice.ts'
 import type { LeadersTable } from '../leaders-table.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { noNode } from '../messages.ts'
@@ -43,6 +42,7 @@ import { listReassignments, waitingMoves } from './move-reports.ts'
 import { neededMoves, type LimiterContext, replicasLeft, withoutTroubled } from './mover.ts'
 import { MoveLimiter } from './move-limiter.ts'
 import type { ControllerOptions } from '../options.ts'
+import { success } from '../outcome.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { decideSilence } from './silence-decisions.ts'
 import { decideSlotRelease, decideSlots } from './slot-decisions.ts'
@@ -50,7 +50,7 @@ import { arrive, hasArrived, type Place } from './reassignment.ts'
 import { decideRebalance, describePlan, endedThrottle, plannedMoves, startsBeforeDrain } from './rebalance.ts'
 import { decideJoin, decideRegistration, type RegistrationDecided } from '../registration.ts'
 import { decideSecurity } from './security-decisions.ts'
-import { Sessions } from './sessions.ts'
+import { type Beat, Sessions } from './sessions.ts'
 import { UnreachableLeaders } from './unreachable-leaders.ts'
 import {
   decideAlterConfigs,
@@ -63,6 +63,9 @@ import type { FullBrokers } from '../degraded/full-brokers.ts'
 
 /** The maximum number of partitions that one periodic leader balance check moves to their preferred leaders. */
 const handOversMax = 20
+
+/** The reply to a request, with the records that must be committed before it is sent. */
+type DecidedReply = PlainReply & { readonly records: readonly MetadataRecord[] }
 
 export interface ActiveDependencies {
   readonly options: ControllerOptions
@@ -138,17 +141,11 @@ export class Active {
       commit: (record, done, out) => this.#canDecide ? this.#commit([record], done, out) : done(false, out)
     })
     this.#topicContext = {
+      ...options,
       state: this.state,
       live: () => this.#candidates(true),
       spare: () => this.#candidates(false),
-      random: options.random,
-      defaultPartitions: options.defaultPartitions,
-      defaultReplicas: options.defaultReplicas,
-      partitionsMax: options.partitionsMax,
-      capacities: options.capacities,
-      fullBrokers: dependencies.fullBrokers,
-      archive: options.archive,
-      shortageFor: options.shortageFor
+      fullBrokers: dependencies.fullBrokers
     }
     // A newly elected controller does not know which brokers are alive, so each gets a full timeout to report in.
     for (const nodeId of this.state.brokers.keys()) this.sessions.begin(nodeId, now)
@@ -174,26 +171,15 @@ export class Active {
       return respond(rejection(request, ErrorCode.NOT_CONTROLLER, controllerRefusals.noRequests), out)
     }
     if (request.kind === 'read-metadata') {
-      return this.#confirm(
-        request,
-        { kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null },
-        respond,
-        out
-      )
+      return this.#confirm(request, { kind: 'metadata-read', ...success }, respond, out)
     }
     if (request.kind === 'list-reassignments') {
       const partitions = listReassignments(request, this.#limiterContext())
-      return this.#conclude(
-        [],
-        request,
-        { kind: 'reassignments-listed', errorCode: ErrorCode.NONE, errorMessage: null, partitions },
-        respond,
-        out
-      )
+      return this.#conclude([], request, { kind: 'reassignments-listed', ...success, partitions }, respond, out)
     }
     if (request.kind === 'rebalance' && !this.#canDecide) {
       // The status of a cluster asks for the progress, and must work while full disks prevent changes.
-      const [records, reply] = this.#decide(request)
+      const { records, ...reply } = this.#decide(request)
       if (records.length === 0) return this.#conclude([], request, reply, respond, out)
     }
     if (!this.#canDecide) {
@@ -206,7 +192,7 @@ export class Active {
       case 'transfer-leaders':
         return this.#handOver(request, respond, out)
       default: {
-        const [records, reply] = this.#decide(request)
+        const { records, ...reply } = this.#decide(request)
         this.#conclude('validateOnly' in request && request.validateOnly ? [] : records, request, reply, respond, out)
         if (request.kind === 'rebalance' && records.length > 0) this.#move(out)
       }
@@ -226,111 +212,77 @@ export class Active {
           'read-metadata'
       }
     >
-  ): [readonly MetadataRecord[], PlainReply] {
+  ): DecidedReply {
     const { state } = this
     switch (request.kind) {
-      case 'create-topics': {
-        const { records, results } = decideCreateTopics(request, this.#topicContext)
-        return [records, { kind: 'topics-created', results }]
-      }
-      case 'create-internal-topic': {
-        const { records, results } = decideInternalTopic(request, this.#topicContext)
-        return [records, { kind: 'topics-created', results }]
-      }
-      case 'create-partitions': {
-        const { records, results } = decideCreatePartitions(request, this.#topicContext)
-        return [records, { kind: 'partitions-created', results }]
-      }
-      case 'delete-topics': {
-        const { records, results } = decideDeleteTopics(request, state)
-        return [records, { kind: 'topics-deleted', results }]
-      }
+      case 'create-topics':
+        return { kind: 'topics-created', ...decideCreateTopics(request, this.#topicContext) }
+      case 'create-internal-topic':
+        return { kind: 'topics-created', ...decideInternalTopic(request, this.#topicContext) }
+      case 'create-partitions':
+        return { kind: 'partitions-created', ...decideCreatePartitions(request, this.#topicContext) }
+      case 'delete-topics':
+        return { kind: 'topics-deleted', ...decideDeleteTopics(request, state) }
       case 'alter-configs': {
         const { archive } = this.#options
         const ofTopics = decideAlterConfigs(request.topics, state, archive)
         const decisions = [ofTopics, decideBrokerConfigs(request.brokers ?? [], state, ofTopics.records, archive)]
         const results = decisions.flatMap(({ results }) => results)
-        return [decisions.flatMap(({ records }) => records), { kind: 'configs-altered', results }]
+        return { kind: 'configs-altered', results, records: decisions.flatMap(({ records }) => records) }
       }
-      case 'alter-security': {
-        const { records, ...decided } = decideSecurity(request, state, this.#dependencies.fullBrokers)
-        return [records, { kind: 'security-altered', ...decided }]
-      }
-      case 'alter-silence': {
-        const [records, verdict] = splitVerdict(decideSilence(request.silence, state))
-        return [records, { kind: 'silence-altered', ...verdict }]
-      }
-      case 'note-backup': {
-        const [records, verdict] = splitVerdict(decideBackupNote(request, state))
-        return [records, { kind: 'note-decided', ...verdict }]
-      }
-      case 'alter-reassignments': {
-        const { records, results } = decideReassignments(request, this.#limiterContext())
-        return [records, { kind: 'reassignments-altered', errorCode: ErrorCode.NONE, errorMessage: null, results }]
-      }
+      case 'alter-security':
+        return { kind: 'security-altered', ...decideSecurity(request, state, this.#dependencies.fullBrokers) }
+      case 'alter-silence':
+        return { kind: 'silence-altered', ...decideSilence(request.silence, state) }
+      case 'note-backup':
+        return { kind: 'note-decided', ...decideBackupNote(request, state) }
+      case 'alter-reassignments':
+        return { kind: 'reassignments-altered', ...success, ...decideReassignments(request, this.#limiterContext()) }
       case 'rebalance': {
-        const [records, verdict] = splitVerdict(decideRebalance(request, state, this.#options.capacities))
+        const verdict = decideRebalance(request, state, this.#options.capacities)
         const { replica, controllerVoters } = this.#options
         const surplusVoters = Math.max(0, replica.configuration.voters.length - controllerVoters)
-        return [records, {
-          kind: 'rebalance-described',
-          ...verdict,
-          ...describePlan(state, request.listsMoves),
-          surplusVoters
-        }]
+        return { kind: 'rebalance-described', ...verdict, ...describePlan(state, request.listsMoves), surplusVoters }
       }
-      case 'assign-slots': {
-        const { records, ...decided } = decideSlots(request, state)
-        return [records, { kind: 'slots-assigned', ...decided }]
-      }
-      case 'release-slots': {
-        const { records, ...decided } = decideSlotRelease(request, state)
-        return [records, { kind: 'slots-released', ...decided }]
-      }
+      case 'assign-slots':
+        return { kind: 'slots-assigned', ...decideSlots(request, state) }
+      case 'release-slots':
+        return { kind: 'slots-released', ...decideSlotRelease(request, state) }
       case 'drain-broker': {
         const context = { state, candidates: this.#candidates(true) }
-        const [records, verdict] = splitVerdict(decideDrain(request, context, this.#options.capacities))
-        const starts = request.drain && records.length > 0 ? startsBeforeDrain(request.nodeId, state) : []
+        const verdict = decideDrain(request, context, this.#options.capacities)
+        const starts = request.drain && verdict.records.length > 0 ? startsBeforeDrain(request.nodeId, state) : []
         const partitionsLeft = replicasLeft(request.nodeId, state)
-        return [[...starts, ...records], { kind: 'broker-drained', ...verdict, partitionsLeft }]
+        return { kind: 'broker-drained', ...verdict, partitionsLeft, records: [...starts, ...verdict.records] }
       }
       case 'remove-broker': {
-        const [records, verdict] = splitVerdict(decideRemoveBroker(request.nodeId, state, this.#isReachable))
-        if (records.length > 0) this.sessions.forget(request.nodeId)
-        return [records, { kind: 'broker-removed', ...verdict }]
+        const verdict = decideRemoveBroker(request.nodeId, state, this.#isReachable)
+        if (verdict.records.length > 0) this.sessions.forget(request.nodeId)
+        return { kind: 'broker-removed', ...verdict }
       }
       case 'admit-broker': {
-        const { records, nodeId = noNode, ...verdict } = decideAdmission(request, state)
-        return [records, { kind: 'admission-decided', ...verdict, nodeId }]
+        const { nodeId = noNode, ...verdict } = decideAdmission(request, state)
+        return { kind: 'admission-decided', ...verdict, nodeId }
       }
       case 'finalize-feature': {
-        const [records, verdict] = splitVerdict(decideFeature(request, state))
+        const verdict = decideFeature(request, state)
         const level = verdict.errorCode === ErrorCode.NONE && !request.validateOnly ? request.level : state.featureLevel
-        return [records.length === 0 ? records : [...records, ...groupsToCome(request.level, this.#topicContext)], {
-          kind: 'feature-answered',
-          ...verdict,
-          level
-        }]
+        const groups = verdict.records.length === 0 ? [] : groupsToCome(request.level, this.#topicContext)
+        return { kind: 'feature-answered', ...verdict, level, records: [...verdict.records, ...groups] }
       }
       case 'open-groups':
-        return [decideOpenGroups(request, this.#topicContext), {
-          kind: 'groups-opened',
-          errorCode: ErrorCode.NONE,
-          errorMessage: null
-        }]
+        return { kind: 'groups-opened', ...success, records: decideOpenGroups(request, this.#topicContext) }
       case 'join':
         return this.#register(decideJoin(request.body, { state, isReachable: this.#isReachable }))
       case 'register-broker':
         return this.#register(decideRegistration(request, { state, isReachable: this.#isReachable }))
       // A newer broker forwarded a request of an unknown kind. Throwing would crash each active controller in turn.
       default:
-        return [[], notKnown(request)]
+        return { ...notKnown(request), records: [] }
     }
   }
 
-  #register (
-    { errorCode, errorMessage, nodeId, member, record }: RegistrationDecided
-  ): [readonly MetadataRecord[], PlainReply] {
+  #register ({ errorCode, errorMessage, nodeId, member, record }: RegistrationDecided): DecidedReply {
     const { clusterId, founders, nodeId: self } = this.#options
     if (errorCode === ErrorCode.NONE) {
       // A different member id means that the broker has a new data folder or was unregistered, so drop its session.
@@ -338,7 +290,7 @@ export class Active {
       this.sessions.begin(nodeId, this.#now)
     }
     const fenced = record?.fenced === true && nodeId !== self && !this.sessions.isReady(nodeId)
-    return [record === undefined ? [] : [{ ...record, fenced }], {
+    return {
       kind: 'joined',
       errorCode,
       errorMessage,
@@ -346,8 +298,9 @@ export class Active {
       nodeId,
       member,
       initialVoters: founders.map(founder => founder.member),
-      peers: this.#dependencies.peers()
-    }]
+      peers: this.#dependencies.peers(),
+      records: record === undefined ? [] : [{ ...record, fenced }]
+    }
   }
 
   /** Replies once a majority has confirmed that this controller is still the active one. */
@@ -412,7 +365,7 @@ export class Active {
   // ---- broker liveness
 
   /** Handles a broker's heartbeat. A broker that was marked as down (fenced) is marked as live again if it is ready. */
-  beat (nodeId: NodeId, beat: Pick<BrokerBeat, 'leaving' | 'ready' | 'bytes'>, out: Outbox, now: number): void {
+  beat (nodeId: NodeId, beat: Beat, out: Outbox, now: number): void {
     this.#now = now
     this.sessions.beat(nodeId, beat, now)
     if (!beat.ready || this.state.brokers.get(nodeId)?.fenced !== true || !this.#canDecide) return
@@ -489,17 +442,13 @@ export class Active {
     respond: Respond,
     out: Outbox
   ): void {
-    const { results, moves } = planHandOver(request, this.#leaderContext)
-    const awaited = moves.map(({ topic, ...move }) => ({ ...move, topicId: topic.id }))
+    const { results, awaited } = planHandOver(request, this.#leaderContext)
     this.#tellHandOvers(awaited, out)
     const deadline = this.#now + Math.max(0, request.timeoutMs)
     this.#elections.add({ respond, results, awaited, deadline }, this.#now, out)
   }
 
-  #tellHandOvers (
-    handOvers: ReadonlyArray<{ topicId: TopicId, partition: PartitionIndex, from: MemberId, to: MemberId }>,
-    out: Outbox
-  ): void {
+  #tellHandOvers (handOvers: readonly LeaderChange[], out: Outbox): void {
     for (const [from, partitions] of Map.groupBy(handOvers, ({ from }) => from)) {
       this.#dependencies.tell(from, {
         kind: 'hand-over',
@@ -640,8 +589,4 @@ export class Active {
     const limiter = new MoveLimiter({ state, leaders, troubleOf: this.#troubleOf, isUnfit, lacksMemory })
     return { state, candidates: this.#candidates(true), limiter }
   }
-}
-
-function splitVerdict ({ records, ...verdict }: Verdict): [readonly MetadataRecord[], Omit<Verdict, 'records'>] {
-  return [records, verdict]
 }

@@ -8,20 +8,12 @@ import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Respond } from '../replies.ts'
 import type { PartitionResult } from '../messages.ts'
+import type { Awaited } from './leader-choice.ts'
 
 /** The maximum number of waiting requests. */
 const openMax = 1000
 /** Orders are repeated rarely and only a few times, because a leader accepts no writes during a transfer. */
 const [repeatMs, repeatsMax] = [1500, 3]
-
-export interface Awaited {
-  readonly topicId: TopicId
-  readonly partition: PartitionIndex
-  readonly from: MemberId
-  readonly to: MemberId
-  /** The partition's index in the results of the request. */
-  readonly index: number
-}
 
 interface Election {
   readonly respond: Respond

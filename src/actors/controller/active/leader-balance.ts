@@ -2,20 +2,13 @@
  * Moves leadership back to each partition's preferred leader, because a restarted broker leads nothing. Handovers start
  * after a grace period, in case the broker is about to stop again, and happen a few at a time.
  */
-import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
-import { choosePreferred, type LeaderContext } from './leader-choice.ts'
+import type { MemberId, PartitionIndex } from '../../../base/ids.ts'
+import { choosePreferred, type LeaderChange, type LeaderContext } from './leader-choice.ts'
 
 export interface BalanceLimits {
   /** How long a partition's preferred leader must have been fit to lead before leadership is moved back to it. */
   readonly graceMs: number
   readonly handOversMax: number
-}
-
-export interface Preferred {
-  readonly topicId: TopicId
-  readonly partition: PartitionIndex
-  readonly from: MemberId
-  readonly to: MemberId
 }
 
 /** A partition waits at most this many grace periods for the other partitions of its preferred leader. */
@@ -39,11 +32,11 @@ export class LeaderBalance {
   }
 
   /** Returns the leadership transfers that are due. A failed transfer is retried after another grace period. */
-  check (context: LeaderContext, now: number): Preferred[] {
+  check (context: LeaderContext, now: number): LeaderChange[] {
     const { state, leaders } = context
     const { graceMs, handOversMax } = this.#limits
     const since = new Map<string, number>()
-    const handOvers: Preferred[] = []
+    const handOvers: LeaderChange[] = []
     for (const topic of state.topics.values()) {
       for (const [index, assignment] of topic.partitions.entries()) {
         const leadership = leaders.get(topic.id, index)

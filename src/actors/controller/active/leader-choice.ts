@@ -1,6 +1,6 @@
 /** Pure functions that choose partition leaders and plan the necessary handovers. */
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
-import type { MemberId, PartitionIndex } from '../../../base/ids.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { LeadersTable, Leadership } from '../leaders-table.ts'
 import { noNode, type ElectLeaders, type PartitionResult, type TransferLeaders } from '../messages.ts'
 import { targetOf, type Assignment, type MetadataState, type TopicState } from '../metadata/state.ts'
@@ -39,8 +39,8 @@ export function choosePreferred (
 }
 
 /**
- * Chooses the successor of the current leader: `wanted` if given, otherwise the eligible replica that leads the fewest
- * partitions.
+ * Chooses the successor of the current leader: `wanted` if given, which must be one of the replicas, otherwise the
+ * eligible replica that leads the fewest partitions.
  */
 export function chooseSuccessor (
   assignment: Assignment,
@@ -52,11 +52,7 @@ export function chooseSuccessor (
   if (leadership === undefined) {
     return rejection(ErrorCode.LEADER_NOT_AVAILABLE, 'the partition has no leader that could hand over')
   }
-  const target = targetOf(assignment)
   if (wanted !== undefined) {
-    if (!target.includes(wanted)) {
-      return rejection(ErrorCode.REPLICA_NOT_AVAILABLE, 'the broker holds no replica of the partition')
-    }
     if (wanted === leadership.leader) {
       return rejection(ErrorCode.ELECTION_NOT_NEEDED, 'the broker is already the leader')
     }
@@ -64,7 +60,7 @@ export function chooseSuccessor (
       ? { to: wanted }
       : rejection(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'the replica is out of sync or unavailable')
   }
-  const others = target.filter(member =>
+  const others = targetOf(assignment).filter(member =>
     member !== leadership.leader && leadership.inSync.includes(member) && mayLead(member)
   )
   if (others.length === 0) {
@@ -103,26 +99,25 @@ export function* electionsOf (
   }
 }
 
-export interface HandOverPlan {
-  readonly results: PartitionResult[]
-  readonly moves: ReadonlyArray<
-    {
-      readonly index: number
-      readonly topic: TopicState
-      readonly partition: PartitionIndex
-      readonly to: MemberId
-      readonly from: MemberId
-    }
-  >
+export interface LeaderChange {
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+  readonly from: MemberId
+  readonly to: MemberId
+}
+
+export interface Awaited extends LeaderChange {
+  /** The partition's index in the results of the request. */
+  readonly index: number
 }
 
 export function planHandOver (
   request: Pick<ElectLeaders, 'kind' | 'preferred' | 'partitions'> | Pick<TransferLeaders, 'kind' | 'partitions'>,
   context: LeaderContext
-): HandOverPlan {
+): { readonly results: PartitionResult[], readonly awaited: readonly Awaited[] } {
   const { state, leaders } = context
   const results: PartitionResult[] = []
-  const moves: Array<HandOverPlan['moves'][number]> = []
+  const awaited: Awaited[] = []
   const given = new Map<MemberId, number>()
   const leads = (member: MemberId): number => state.loadOf(member).leaders + (given.get(member) ?? 0)
   let position = 0
@@ -143,14 +138,20 @@ export function planHandOver (
       ? choosePreferred(found.assignment, leadership, context)
       : uncleanChoice(leadership)
     if (choice.to !== undefined) {
-      moves.push({ index: results.length, topic: found.topic, partition, to: choice.to, from: leadership!.leader })
+      awaited.push({
+        index: results.length,
+        topicId: found.topic.id,
+        partition,
+        to: choice.to,
+        from: leadership!.leader
+      })
       given.set(choice.to, (given.get(choice.to) ?? 0) + 1)
       respond(ErrorCode.NONE, null)
     } else if (request.partitions !== null || choice.errorCode !== ErrorCode.ELECTION_NOT_NEEDED) {
       respond(choice.errorCode, choice.errorMessage)
     }
   }
-  return { results, moves }
+  return { results, awaited }
 }
 
 function transferChoice (

@@ -12,6 +12,7 @@
  * voter, and must not simply vanish.
  */
 import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
+import type { Leadership } from '../leaders-table.ts'
 import { sameMembers, type Members, type PartitionReassigned } from '../metadata/record.ts'
 import { targetOf, type Assignment } from '../metadata/state.ts'
 
@@ -70,11 +71,7 @@ export function arrive ({ id, partition }: Place, assignment: Assignment): Parti
 }
 
 /** The part of a leader's report that shows the progress of a reassignment. */
-export interface Arrival {
-  readonly generation: number
-  readonly voters: Members
-  readonly joint: boolean
-}
+export type Arrival = Pick<Leadership, 'generation' | 'voters' | 'joint'>
 
 /**
  * Whether the leader's report shows that a reassignment is complete: the Raft voters are the requested replicas, and no

@@ -3,6 +3,7 @@
  * cannot know which brokers were alive, so it gives each of them a full session.
  */
 import type { NodeId } from '../../../base/ids.ts'
+import type { BrokerBeat } from '../peer-messages.ts'
 
 interface Session {
   seenAt: number
@@ -15,11 +16,7 @@ interface Session {
   bytes: number
 }
 
-export interface Beat {
-  readonly leaving: boolean
-  readonly ready: boolean
-  readonly bytes: number
-}
+export type Beat = Pick<BrokerBeat, 'leaving' | 'ready' | 'bytes'>
 
 export class Sessions {
   readonly #sessions = new Map<NodeId, Session>()
