@@ -80,16 +80,8 @@ export class Forwards {
   lost (member: MemberId, out: Outbox): void {
     for (const [number, open] of this.#inFlight) {
       if (open.to !== member || open.reply !== undefined) continue
-      this.#finish(
-        number,
-        open,
-        rejection(
-          open.request,
-          ErrorCode.NOT_CONTROLLER,
-          'lost the connection to the controller before it responded; the request may have taken effect'
-        ),
-        out
-      )
+      const text = 'lost the connection to the controller before it responded; the request may have taken effect'
+      this.#finish(number, open, rejection(open.request, ErrorCode.NOT_CONTROLLER, text), out)
     }
   }
 
@@ -100,17 +92,8 @@ export class Forwards {
       // A reply may have arrived in time, and only be waiting for this broker's metadata to catch up. Send it instead
       // of a timeout error, except for `read-metadata`, whose reply promises that this broker has caught up.
       const reply = open.request.kind === 'read-metadata' ? undefined : open.reply?.reply
-      this.#finish(
-        number,
-        open,
-        reply ??
-          rejection(
-            open.request,
-            ErrorCode.REQUEST_TIMED_OUT,
-            'the request to the controller timed out; it may have taken effect'
-          ),
-        out
-      )
+      const text = 'the request to the controller timed out; it may have taken effect'
+      this.#finish(number, open, reply ?? rejection(open.request, ErrorCode.REQUEST_TIMED_OUT, text), out)
     }
   }
 
