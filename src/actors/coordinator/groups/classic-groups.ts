@@ -13,7 +13,7 @@ import type { GroupEntry } from './group-entry.ts'
 import type { GroupTable } from './group-table.ts'
 import { Group, type GroupContext } from './group.ts'
 import { joinBytes, newMemberId, objectBytes, textBytes } from './member.ts'
-import type { GroupRequest, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from './messages.ts'
+import type { GroupRequest, Heartbeat, JoinGroup, LeaveGroup, Left, SyncGroup } from './messages.ts'
 import type { ReplacedMembers } from './replaced-members.ts'
 import { HeldReplies, rejectSync, type ReplySink, respond } from './replies.ts'
 import { routineBytes } from '../memory-gate.ts'
@@ -230,28 +230,16 @@ export class ClassicGroups {
   leave (request: LeaveGroup, out: Outbox, now: number): void {
     const { correlation, groupId, members } = request
     const live = this.#live.get(groupId)
+    const answer = (errorCode: number, members: Left['members'], out: ReplySink): void =>
+      respond(request, { kind: 'left', correlation, errorCode, members }, out)
     if (live !== undefined) {
-      return this.#step(
-        live,
-        replies => {
-          respond(request, {
-            kind: 'left',
-            correlation,
-            errorCode: ErrorCode.NONE,
-            members: live.group.leave(request, replies, now)
-          }, replies)
-        },
-        out,
-        now
-      )
+      const leave = (replies: ReplySink): void =>
+        answer(ErrorCode.NONE, live.group.leave(request, replies, now), replies)
+      return this.#step(live, leave, out, now)
     }
-    const errorCode = groupId === '' ? ErrorCode.INVALID_GROUP_ID : ErrorCode.NONE
-    const left = members.map(({ memberId, instanceId }) => ({
-      memberId,
-      instanceId,
-      errorCode: ErrorCode.UNKNOWN_MEMBER_ID
-    }))
-    respond(request, { kind: 'left', correlation, errorCode, members: groupId === '' ? [] : left }, out)
+    if (groupId === '') return answer(ErrorCode.INVALID_GROUP_ID, [], out)
+    const errorCode = ErrorCode.UNKNOWN_MEMBER_ID
+    answer(ErrorCode.NONE, members.map(({ memberId, instanceId }) => ({ memberId, instanceId, errorCode })), out)
   }
 
   /** A static member does not leave when it stops, so its successor would otherwise wait for its session to end. */
@@ -275,16 +263,7 @@ export class ClassicGroups {
       replies.release(out)
       return this.dropUnused(live.group.groupId)
     }
-    this.#busy.decide(
-      live.group.groupId,
-      entries,
-      (committed, out) => {
-        if (committed) replies.release(out)
-        else replies.reject(out)
-      },
-      out,
-      now
-    )
+    this.#busy.decide(live.group.groupId, entries, (committed, out) => replies.settle(committed, out), out, now)
   }
 
   #open (groupId: string, now: number): LiveGroup {

@@ -71,7 +71,7 @@ export class Member {
     let index = 0
     for (const [name, metadata] of this.protocols) {
       const other = join.protocols[index++]!
-      if (other.name !== name || !equalBytes(other.metadata, metadata)) return false
+      if (other.name !== name || Buffer.compare(other.metadata, metadata) !== 0) return false
     }
     return true
   }
@@ -137,8 +137,4 @@ export function memberBytes (member: Joining & Pick<SavedMember, 'assignment'>):
 /** Returns the total size of the strings in UTF-8, which is how the log stores them. */
 export function textBytes (...texts: ReadonlyArray<string | null | undefined>): number {
   return texts.reduce((bytes, text) => bytes + Buffer.byteLength(text ?? ''), 0)
-}
-
-function equalBytes (left: Uint8Array, right: Uint8Array): boolean {
-  return left.length === right.length && left.every((byte, index) => byte === right[index])
 }

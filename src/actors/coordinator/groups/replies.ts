@@ -20,8 +20,9 @@ export class HeldReplies implements ReplySink {
     for (const { to, reply } of this.#held) out.tell(to, reply)
   }
 
-  /** Sends errors in place of the withheld replies, because their log entries may not have been committed. */
-  reject (out: ReplySink): void {
+  /** Sends the withheld replies, or errors in their place if their log entries may not have been committed. */
+  settle (committed: boolean, out: ReplySink): void {
+    if (committed) return this.release(out)
     for (const { to, reply } of this.#held) reject({ replyTo: to, correlation: reply.correlation }, out)
   }
 }

@@ -120,7 +120,7 @@ export class TransactionCoordinator {
   #followedMs = -1
 
   constructor (options: TransactionCoordinatorOptions) {
-    const { controller, decisions, limits, network, table, term, wallMs, dueMs, expiryMs } = options
+    const { controller, decisions, limits, network, table, term } = options
     this.#options = options
     this.#table = table
     this.#config = { ...transactionConfigDefaults, ...options.config }
@@ -130,7 +130,7 @@ export class TransactionCoordinator {
       table,
       deadlines: this.#deadlines,
       isBusy: id => this.#busy.isBusy(id),
-      timedOut: (metadata, out, now) => this.#abortOverdue(metadata, out, now)
+      timedOut: (metadata, out, now) => this.#abort(metadata, 'raised', 'timeout', out, now)
     })
     this.#fence = new ConnectionFence(options.inheritedAtMs ?? 0)
     this.#gate = new MemoryGate('transactions', options.stateMemory)
@@ -143,14 +143,10 @@ export class TransactionCoordinator {
       ended: (id, now) => this.#ended(id, now)
     })
     this.#maintenance = new Maintenance({
-      table,
-      decisions,
+      ...options,
       busy: this.#busy,
       deadlines: this.#deadlines,
-      config: this.#config,
-      wallMs,
-      dueMs,
-      expiryMs
+      config: this.#config
     })
   }
 
@@ -388,13 +384,7 @@ export class TransactionCoordinator {
     }
     if (metadata?.phase === 'open') {
       if (this.#busy.isFull) return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
-      const succession = end(
-        requester === 'new' ? 'never' : 'raised',
-        metadata.identity!,
-        metadata.previous,
-        this.#config.epochMax
-      )
-      this.#decideEnd(metadata, { ...succession, isCommit: false, cause: 'replaced' }, () => {}, out, now)
+      this.#abort(metadata, requester === 'new' ? 'never' : 'raised', 'replaced', out, now)
       return this.#waiting.wait(held, ErrorCode.CONCURRENT_TRANSACTIONS, out, true)
     }
     const { next, previous } = initialize(requester, metadata ?? noOwners, this.#config.epochMax)
@@ -582,9 +572,15 @@ export class TransactionCoordinator {
     this.#waiting.release(id)
   }
 
-  #abortOverdue (metadata: TransactionMetadata, out: Outbox, now: number): void {
-    const succession = end('raised', metadata.identity!, metadata.previous, this.#config.epochMax)
-    this.#decideEnd(metadata, { ...succession, isCommit: false, cause: 'timeout' }, () => {}, out, now)
+  #abort (
+    metadata: TransactionMetadata,
+    nextEpoch: 'raised' | 'never',
+    cause: EndCause,
+    out: Outbox,
+    now: number
+  ): void {
+    const succession = end(nextEpoch, metadata.identity!, metadata.previous, this.#config.epochMax)
+    this.#decideEnd(metadata, { ...succession, isCommit: false, cause }, () => {}, out, now)
   }
 
   #passDeadlines (out: Outbox, now: number): void {

@@ -236,7 +236,7 @@ export class AssignedGroups {
 
   /** Withholds the replies until the change is committed, because the next coordinator might not know it otherwise. */
   commit (group: AssignedGroup, change: Change, replies: HeldReplies, out: Outbox, now: number): void {
-    this.#decide(group, [change], out, now, (committed, out) => committed ? replies.release(out) : replies.reject(out))
+    this.#decide(group, [change], out, now, (committed, out) => replies.settle(committed, out))
   }
 
   /** Starts to compute the group's target, if that is due. */
