@@ -21,8 +21,6 @@ import { ExistenceChecks } from './existence-checks.ts'
 import type { ArchiveDependencies } from './dependencies.ts'
 import { Removals } from './removals.ts'
 
-export type ArchiverMessage = ArchiveDone
-
 export class Archiver {
   readonly space: FreeSpace
   readonly checks: Checks
@@ -148,7 +146,7 @@ export class Archiver {
     return expired
   }
 
-  receive ({ resume }: ArchiverMessage, out: Outbox, now: number): void {
+  receive ({ resume }: ArchiveDone, out: Outbox, now: number): void {
     resume(out, now)
     // Retention and deletions do not wait for an upload, so its files or the last extent may be gone without any fault.
     const [{ replica, state }, problem] = [this.#dependencies, this.#uploads.failure?.problem]

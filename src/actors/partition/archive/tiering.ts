@@ -4,7 +4,8 @@ import type { LocalRetention } from '../../../storage/log/segments/retention.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ArchiveDownloaded } from '../reading/fetches.ts'
 import type { ArchiveSearched } from '../reading/reads.ts'
-import type { Archiver, ArchiverMessage } from './archiver.ts'
+import type { Archiver } from './archiver.ts'
+import type { ArchiveDone } from './job-slot.ts'
 import type { ColdReads } from './cold-reads.ts'
 import type { ArchiveDependencies } from './dependencies.ts'
 
@@ -20,7 +21,7 @@ interface ArchiveLoaded extends Message {
   readonly kind: 'archive-loaded'
   readonly loaded: LoadedArchive | undefined
 }
-export type TieringMessage = ArchiveLoaded | ArchiverMessage | ArchiveDownloaded | ArchiveSearched
+export type TieringMessage = ArchiveLoaded | ArchiveDone | ArchiveDownloaded | ArchiveSearched
 
 const keepAll: LocalRetention = { retentionMs: -1, retentionBytes: -1, end: 0 }
 
@@ -67,7 +68,7 @@ export class Tiering {
     return archive?.committed !== before
   }
 
-  receive (message: ArchiveLoaded | ArchiverMessage, out: Outbox, now: number): void {
+  receive (message: ArchiveLoaded | ArchiveDone, out: Outbox, now: number): void {
     if (message.kind !== 'archive-loaded') return this.archiver?.receive(message, out, now)
     this.#isLoading = false
     this.archiver = message.loaded?.archiver

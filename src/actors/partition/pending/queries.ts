@@ -218,21 +218,9 @@ export class Queries {
     const { slots } = store
     const time = this.#time
     if (action === 'reschedule' && dueMs > time.wallMs + this.#limits().delayMsMax) {
-      return this.#respondOne(
-        open,
-        index,
-        { ...this.#describe(slot, store), errorCode: ErrorCode.POLICY_VIOLATION },
-        out
-      )
+      return this.#respondWith(open, index, slot, store, ErrorCode.POLICY_VIOLATION, out)
     }
-    if (!this.#replica.canAppend) {
-      return this.#respondOne(
-        open,
-        index,
-        { ...this.#describe(slot, store), errorCode: ErrorCode.KAFKA_STORAGE_ERROR },
-        out
-      )
-    }
+    if (!this.#replica.canAppend) return this.#respondWith(open, index, slot, store, ErrorCode.KAFKA_STORAGE_ERROR, out)
     const id = slots.id(slot)
     this.#busy.add(slot)
     if (action === 'cancel') this.#ends.finish(id, PendingStatus.cancelled, 0)
@@ -251,8 +239,12 @@ export class Queries {
       if (outcome !== undefined) return this.#respondOne(open, index, describeGone(id, ownId, store), out)
       // The message is still pending. After a `commit`, that means its body could not be read or appended.
       const errorCode = action === 'commit' ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NONE
-      this.#respondOne(open, index, { ...this.#describe(slot, store), errorCode }, out)
+      this.#respondWith(open, index, slot, store, errorCode, out)
     })
+  }
+
+  #respondWith (open: Open, index: number, slot: number, store: PendingStore, errorCode: number, out: Outbox): void {
+    this.#respondOne(open, index, { ...this.#describe(slot, store), errorCode }, out)
   }
 
   #respondOne (open: Open, index: number, message: PendingMessage, out: Outbox): void {

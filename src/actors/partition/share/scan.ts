@@ -18,9 +18,9 @@ export class Scan {
   recordBytes = 1
   /** Whether the scanned records come from opaque batches. */
   isOpaque = false
+  readonly isOrdered: boolean
   readonly #window: Window
   readonly #reader: ChunkReader
-  readonly #isOrdered: boolean
   readonly #featureLevel: () => number
   readonly #parking: Parking
   readonly #refill: Refill
@@ -34,15 +34,11 @@ export class Scan {
   constructor (window: Window, reader: ChunkReader, isOrdered: boolean, { memory, featureLevel }: ShareIo) {
     this.#window = window
     this.#reader = reader
-    this.#isOrdered = isOrdered
+    this.isOrdered = isOrdered
     this.#featureLevel = featureLevel
     this.#parking = new Parking(window)
     this.#refill = new Refill(window, reader, new ScanThrottle(memory.refillQueue), isOrdered)
     this.#throttle = new ScanThrottle(memory.scanQueue)
-  }
-
-  get isOrdered (): boolean {
-    return this.#isOrdered
   }
 
   /** Whether the window can take no new record. */
@@ -58,12 +54,12 @@ export class Scan {
     const { scanOffset, end, parked } = this.#window
     if ((this.isFull && !this.#canPark) || this.awaitsMissingLock || (this.#mustDrain && this.#hasScanned)) return false
     // A group that has given up its order first reads the records that it had parked.
-    if (parked.size > 0 && scanOffset === end && (!this.#isOrdered || this.#now < this.#throttle.resumeAt)) return false
+    if (parked.size > 0 && scanOffset === end && (!this.isOrdered || this.#now < this.#throttle.resumeAt)) return false
     return scanOffset < this.#reader.readableEnd()
   }
 
   get #canPark (): boolean {
-    return this.#isOrdered && !this.isOpaque && this.#now >= this.#parking.retryAt &&
+    return this.isOrdered && !this.isOpaque && this.#now >= this.#parking.retryAt &&
       this.#featureLevel() >= levelFor.parkedKeys
   }
 
@@ -83,7 +79,7 @@ export class Scan {
   advance (out: Outbox, now: number): void {
     const hasParked = this.#window.parked.size > 0
     this.#now = now
-    this.#reader.hashesKeys = this.#isOrdered || hasParked
+    this.#reader.hashesKeys = this.isOrdered || hasParked
     if (hasParked) this.#refill.advance(this.windowMax, out, now)
   }
 
@@ -107,7 +103,7 @@ export class Scan {
     if (chunk === undefined) return false
     if (chunk.count > 0) {
       // An opaque batch may contain any key, so its records are never in the window together with others.
-      this.#mustDrain = this.#isOrdered && chunk.isOpaque !== this.isOpaque && this.#hasScanned
+      this.#mustDrain = this.isOrdered && chunk.isOpaque !== this.isOpaque && this.#hasScanned
       if (this.#mustDrain) return true
       this.isOpaque = chunk.isOpaque
       this.recordBytes = chunk.bytes / chunk.count
@@ -151,7 +147,7 @@ export class Scan {
 
   /** Any later record could have the key of a locked record that this log lacks. */
   stopsAtMissingLock (): boolean {
-    return this.#isOrdered
+    return this.isOrdered
   }
 
   #passed (chunk: Chunk, parkedCount: number, now: number): void {
@@ -167,14 +163,14 @@ export class Scan {
   #add (chunk: Chunk): void {
     const window = this.#window
     // Without order, a new slot could belong to a parked key, and would lie behind its range.
-    const end = this.#isOrdered || window.parked.size === 0 ? chunk.end : Math.min(chunk.end, window.end)
+    const end = this.isOrdered || window.parked.size === 0 ? chunk.end : Math.min(chunk.end, window.end)
     for (let index = chunk.indexFrom(window.scanOffset), indexEnd = chunk.indexFrom(end); index < indexEnd;) {
       const offset = chunk.offsetAt(index)
       if (offset === window.scanOffset) {
         if (this.isFull) return
-        window.add(this.#isOrdered ? chunk.keyAt(index) : noKey)
+        window.add(this.isOrdered ? chunk.keyAt(index) : noKey)
         index++
-        index = window.addRun(chunk, index, Math.min(indexEnd, index + this.windowMax - window.count), this.#isOrdered)
+        index = window.addRun(chunk, index, Math.min(indexEnd, index + this.windowMax - window.count), this.isOrdered)
       } else if (this.skipTo(offset)) index = chunk.indexFrom(window.scanOffset)
       else return
     }

@@ -114,15 +114,7 @@ export class Transactions {
   /** Applies a transactional batch that is in the log. */
   wrote (producerId: number, epoch: number, offset: number): void {
     if (this.#open.get(producerId) !== undefined) return
-    const transaction = {
-      producerId,
-      epoch,
-      first: offset,
-      number: undefined,
-      seenMs: undefined,
-      marker: Infinity,
-      isCommit: false
-    }
+    const transaction = newTransaction(producerId, epoch, offset, Infinity, false)
     this.#transactions.push(transaction)
     this.#open.set(producerId, transaction)
   }
@@ -266,25 +258,17 @@ export class Transactions {
     const restored = new Transactions()
     restored.#settledEnd = settledEnd
     for (let i = 0; i < transactions.length; i += 5) {
-      const [producerId, epoch, first, marker, isCommit] = transactions.slice(i, i + 5) as [
-        number,
-        number,
-        number,
-        number,
-        number
-      ]
-      const transaction = {
-        producerId,
-        epoch,
-        first,
-        number: undefined,
-        seenMs: undefined,
-        marker: marker === -1 ? Infinity : marker,
-        isCommit: isCommit === 1
-      }
+      const [producerId, epoch, first, marker, isCommit] = transactions.slice(i, i + 5)
+      const transaction = newTransaction(
+        producerId!,
+        epoch!,
+        first!,
+        marker === -1 ? Infinity : marker!,
+        isCommit === 1
+      )
       restored.#transactions.push(transaction)
-      if (marker === -1) restored.#open.set(producerId, transaction)
-      else if (marker >= settledEnd) restored.#ended.push(transaction)
+      if (marker === -1) restored.#open.set(transaction.producerId, transaction)
+      else if (transaction.marker >= settledEnd) restored.#ended.push(transaction)
     }
     restored.#ended.sort((a, b) => a.marker - b.marker)
     restored.#aborted = AbortedRanges.from(aborted)
@@ -326,4 +310,8 @@ export class Transactions {
       )
     }
   }
+}
+
+function newTransaction (id: number, epoch: number, first: number, marker: number, isCommit: boolean): Transaction {
+  return { producerId: id, epoch, first, number: undefined, seenMs: undefined, marker, isCommit }
 }
