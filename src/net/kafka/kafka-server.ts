@@ -38,11 +38,11 @@ import { LargeRequests, putWeightMax, type WeightLimits } from './large-requests
 import { MetadataPrompts, promptable, promptsAtRequest } from './metadata-prompts.ts'
 import { isWork } from './moves/affinity.ts'
 import { allocationBytesMin, RequestAllocations } from './request-allocations.ts'
-import type { RequestContext, RequestOptions } from './request-context.ts'
+import type { Handler, RequestContext, RequestOptions } from './request-context.ts'
 import { describeFeatures } from './requests/admin/features.ts'
 import type { ShareRequest } from './requests/share/share-request.ts'
 import { admissionRuleOf } from './response-sizes.ts'
-import { routedApis, routes, type Guard, type Handler, type Routes } from './routes.ts'
+import { routedApis, routes, type Guard, type Routes } from './routes.ts'
 import { Exchange, type Session, type SessionHost } from './session.ts'
 import { handleWithQuotas } from './throttling.ts'
 

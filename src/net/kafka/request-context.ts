@@ -5,7 +5,8 @@ import type { SharedLevel } from '../../base/logging/shared-level.ts'
 import type { Metric, ThreadCounters } from '../../runtime/metrics/metrics.ts'
 import type { DescribedSetting } from '../../config/setting-value.ts'
 import type { TopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
-import type { ResponseOf } from '../../protocol/api.ts'
+import type { RequestOf, ResponseOf } from '../../protocol/api.ts'
+import type { ApiName, Apis } from '../../protocol/apis.ts'
 import type { describeBroker } from '../../protocol/apis/describe-broker.ts'
 import type { Outage } from '../../replication/replica/link-messages.ts'
 import type { LoginPolicy } from '../../security/login-checks.ts'
@@ -88,3 +89,10 @@ export interface RequestContext {
   /** Logs that a client tried to read an internal topic. The fetch response has no field to say why it is empty. */
   noteInternalFetch(session: Session, topic: string): void
 }
+
+/** Handles a request of one API. Returns false to be offered the request again later. */
+export type Handler<Name extends ApiName> = (
+  exchange: Exchange,
+  request: RequestOf<Apis[Name]>,
+  context: RequestContext
+) => boolean

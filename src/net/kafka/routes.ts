@@ -1,12 +1,8 @@
-/**
- * The handler of each API. ApiVersions derives its list from this table. A handler returns false to be offered the
- * request again later.
- */
-import type { RequestOf } from '../../protocol/api.ts'
-import type { ApiName, Apis } from '../../protocol/apis.ts'
-import type { Exchange, Session } from './session.ts'
+/** The handler of each API. ApiVersions derives its list from this table. */
+import type { ApiName } from '../../protocol/apis.ts'
+import type { Session } from './session.ts'
 import type { lazyRoutes } from './lazy-routes.ts'
-import type { RequestContext } from './request-context.ts'
+import type { Handler, RequestContext } from './request-context.ts'
 import { handleAlterConfigs, handleIncrementalAlterConfigs } from './requests/admin/alter-configs.ts'
 import {
   handleClusterStatus,
@@ -76,12 +72,6 @@ import {
 } from './requests/transactions/transactions.ts'
 import { handleTxnOffsetCommit } from './requests/transactions/txn-offset-commit.ts'
 import { handleWriteTxnMarkers } from './requests/transactions/write-txn-markers.ts'
-
-export type Handler<Name extends ApiName> = (
-  exchange: Exchange,
-  request: RequestOf<Apis[Name]>,
-  context: RequestContext
-) => boolean
 
 export type Routes = { readonly [Name in ApiName]?: Handler<Name> }
 

@@ -4,8 +4,7 @@
  */
 import { isUint8Array } from '../../../base/host/realms.ts'
 import { ProtocolError } from '../../../protocol/protocol-error.ts'
-import type { RequestContext } from '../request-context.ts'
-import type { Handler } from '../routes.ts'
+import type { Handler, RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 import type { Denial } from './needs.ts'
 

@@ -5,7 +5,8 @@
  * Source: KafkaApis, ControllerApis and AuthHelper of Apache Kafka 4.3.
  */
 import type { ApiName } from '../../../protocol/apis.ts'
-import { type Guard, type Handler, routes } from '../routes.ts'
+import type { Handler } from '../request-context.ts'
+import { type Guard, routes } from '../routes.ts'
 import { lazyRoutes } from '../lazy-routes.ts'
 import { clusterRules } from './cluster-rules.ts'
 import { configRules } from './config-rules.ts'

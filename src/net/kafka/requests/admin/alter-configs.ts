@@ -7,11 +7,10 @@ import type { ConfigChange, ConfigsAltered } from '../../../../actors/controller
 import { allBrokers, isRate } from '../../../../config/replication-rates.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { levelFor } from '../../../../protocol/domain/versions.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { alterConfigs } from '../../../../protocol/apis/alter-configs.ts'
-import type { incrementalAlterConfigs } from '../../../../protocol/apis/incremental-alter-configs.ts'
 import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askController } from '../ask-controller.ts'
 import { alterLoggers } from './broker-loggers.ts'
 import { configOperations, configResource, done, isThisBroker, type Outcome, rejection } from './config-resources.ts'
@@ -32,11 +31,7 @@ interface Resource {
 }
 
 /** Replaces all settings of a resource: those that the request does not name go back to their defaults. */
-export function handleAlterConfigs (
-  exchange: Exchange,
-  { resources, validateOnly }: RequestOf<typeof alterConfigs>,
-  context: RequestContext
-): boolean {
+export const handleAlterConfigs: Handler<'alterConfigs'> = (exchange, { resources, validateOnly }, context) => {
   alter(
     exchange,
     context,
@@ -52,11 +47,11 @@ export function handleAlterConfigs (
 }
 
 /** Changes individual settings of a resource. */
-export function handleIncrementalAlterConfigs (
-  exchange: Exchange,
-  { resources, validateOnly }: RequestOf<typeof incrementalAlterConfigs>,
-  context: RequestContext
-): boolean {
+export const handleIncrementalAlterConfigs: Handler<'incrementalAlterConfigs'> = (
+  exchange,
+  { resources, validateOnly },
+  context
+) => {
   alter(
     exchange,
     context,

@@ -5,13 +5,13 @@ import type { ActorId, TopicId } from '../../../../base/ids.ts'
 import { featureProblem } from '../../../../protocol/domain/versions.ts'
 import { cutSteps, noCut } from '../../../../protocol/domain/cut-steps.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { backupRead } from '../../../../protocol/apis/backup-read.ts'
 import type { backupStep } from '../../../../protocol/apis/backup-step.ts'
 import { zeroUuid } from '../../../../protocol/schema.ts'
 import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
 import type { ReadLease } from '../../fetch-reader.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askOne } from '../ask-one.ts'
 import { askSeveral } from '../ask-several.ts'
@@ -24,11 +24,7 @@ const deadlineMs = 10_000
 /** Limits the read memory that one response holds. A larger batch is still returned whole. */
 const responseBytesMax = 4 << 20
 
-export function handleBackupStep (
-  exchange: Exchange,
-  request: RequestOf<typeof backupStep>,
-  context: RequestContext
-): boolean {
+export const handleBackupStep: Handler<'backupStep'> = (exchange, request, context) => {
   if (rejectsLevel(exchange, context)) return true
   const { cutId } = request
   if (request.step === 'describe') return describe(exchange, cutId, context)
@@ -66,11 +62,7 @@ function describe (exchange: Exchange, cutId: number, context: RequestContext): 
   return true
 }
 
-export function handleBackupRead (
-  exchange: Exchange,
-  request: RequestOf<typeof backupRead>,
-  context: RequestContext
-): boolean {
+export const handleBackupRead: Handler<'backupRead'> = (exchange, request, context) => {
   if (rejectsLevel(exchange, context)) return true
   const { cutId, topicId, partition, isSnapshot, fromFollower, isHistory, knowsArchive, offset, end, maxBytes } =
     request

@@ -13,7 +13,7 @@ import {
 import type { ListenerConfig } from '../../../../config/listeners.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { NodeId } from '../../../../base/ids.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { clusterStatus } from '../../../../protocol/apis/cluster-status.ts'
 import type { describeCluster } from '../../../../protocol/apis/describe-cluster.ts'
 import type { describeQuorum } from '../../../../protocol/apis/describe-quorum.ts'
@@ -24,8 +24,7 @@ import type { unregisterBroker } from '../../../../protocol/apis/unregister-brok
 import { zeroUuid } from '../../../../protocol/schema.ts'
 import { clusterStatus as describeImage } from '../../../gateway/cluster-status.ts'
 import { allOnListener, onListener } from '../../listener-addresses.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askController } from '../ask-controller.ts'
 import { clusterOperations, operationsNotRequested } from '../authorized-operations.ts'
 
@@ -57,11 +56,7 @@ export function controllerOf ({ metadata, options }: RequestContext, listener: L
   return controller === noNode || isHidden ? options.broker.nodeId : controller
 }
 
-export function handleDescribeCluster (
-  exchange: Exchange,
-  request: RequestOf<typeof describeCluster>,
-  context: RequestContext
-): boolean {
+export const handleDescribeCluster: Handler<'describeCluster'> = (exchange, request, context) => {
   const { endpointType, includeFencedBrokers, includeClusterAuthorizedOperations } = request
   const isKnown = endpointType === endpointBrokers
   const { listener } = exchange.session
@@ -97,11 +92,7 @@ export function handleDescribeCluster (
   return true
 }
 
-export function handleDescribeQuorum (
-  exchange: Exchange,
-  request: RequestOf<typeof describeQuorum>,
-  context: RequestContext
-): boolean {
+export const handleDescribeQuorum: Handler<'describeQuorum'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof describeQuorum>
   type Partition = Response['topics'][number]['partitions'][number]
   const isRequested = (name: string, index: number): boolean => metadataTopics.has(name) && index === 0
@@ -189,11 +180,7 @@ const uuidOf = (directoryId: string): string => {
   return /^[0-9a-f]{32}$/.test(digits) ? digits : zeroUuid
 }
 
-export function handleClusterStatus (
-  exchange: Exchange,
-  _request: RequestOf<typeof clusterStatus>,
-  context: RequestContext
-): boolean {
+export const handleClusterStatus: Handler<'clusterStatus'> = (exchange, _request, context) => {
   type Response = ResponseOf<typeof clusterStatus>
   const { clusterId } = context.options.broker
   const member = (
@@ -258,11 +245,7 @@ function unlisted ({ errorCode, brokers }: QuorumDescribed, { metadata }: Reques
     })
 }
 
-export function handleDrainBroker (
-  exchange: Exchange,
-  { brokerId, drain }: RequestOf<typeof drainBroker>,
-  context: RequestContext
-): boolean {
+export const handleDrainBroker: Handler<'drainBroker'> = (exchange, { brokerId, drain }, context) => {
   type Response = ResponseOf<typeof drainBroker>
   askController(
     exchange,
@@ -279,11 +262,7 @@ export function handleDrainBroker (
   return true
 }
 
-export function handleUnregisterBroker (
-  exchange: Exchange,
-  { brokerId }: RequestOf<typeof unregisterBroker>,
-  context: RequestContext
-): boolean {
+export const handleUnregisterBroker: Handler<'unregisterBroker'> = (exchange, { brokerId }, context) => {
   type Response = ResponseOf<typeof unregisterBroker>
   askController(
     exchange,
@@ -296,11 +275,7 @@ export function handleUnregisterBroker (
   return true
 }
 
-export function handleAdmitBroker (
-  exchange: Exchange,
-  { brokerId, name, validateOnly }: RequestOf<typeof admitBroker>,
-  context: RequestContext
-): boolean {
+export const handleAdmitBroker: Handler<'admitBroker'> = (exchange, { brokerId, name, validateOnly }, context) => {
   type Response = ResponseOf<typeof admitBroker>
   askController(
     exchange,
@@ -313,11 +288,7 @@ export function handleAdmitBroker (
   return true
 }
 
-export function handleRebalance (
-  exchange: Exchange,
-  request: RequestOf<typeof rebalance>,
-  context: RequestContext
-): boolean {
+export const handleRebalance: Handler<'rebalance'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof rebalance>
   askController(
     exchange,

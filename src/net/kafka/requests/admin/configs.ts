@@ -17,8 +17,7 @@ import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { describeConfigs } from '../../../../protocol/apis/describe-configs.ts'
 import type { listConfigResources } from '../../../../protocol/apis/list-config-resources.ts'
 import { settingsInForce } from '../../../gateway/retry-owners.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { loggers } from './broker-loggers.ts'
 import { liveBrokers } from './cluster.ts'
 import { configResource, configSource, isThisBroker, type Outcome, rejection } from './config-resources.ts'
@@ -51,11 +50,7 @@ const largeResponse = 100
 const groupsMax = 2000
 const tooManyGroups = rejection(`one request can describe at most ${groupsMax} groups`)
 
-export function handleDescribeConfigs (
-  exchange: Exchange,
-  request: RequestOf<typeof describeConfigs>,
-  context: RequestContext
-): boolean {
+export const handleDescribeConfigs: Handler<'describeConfigs'> = (exchange, request, context) => {
   const { includeSynonyms, includeDocumentation } = request
   // A resource that is listed several times gets one result with all requested keys. No keys means every setting.
   const resources = mergedBy(
@@ -240,11 +235,7 @@ function synonymsOf (setting: DescribedSetting | undefined, shared: string | und
   return [...given, { name, value: fallback, ...last, source: configSource.fallback }]
 }
 
-export function handleListConfigResources (
-  exchange: Exchange,
-  { resourceTypes }: RequestOf<typeof listConfigResources>,
-  context: RequestContext
-): boolean {
+export const handleListConfigResources: Handler<'listConfigResources'> = (exchange, { resourceTypes }, context) => {
   type Response = ResponseOf<typeof listConfigResources>
   const known: readonly number[] = Object.values(configResource)
   const isRequested = (type: number): boolean => resourceTypes.length === 0 || resourceTypes.includes(type)

@@ -1,17 +1,12 @@
 /** DescribeBroker: the version, threads, disk and settings of this broker. */
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { describeBroker } from '../../../../protocol/apis/describe-broker.ts'
-import type { RequestContext } from '../../request-context.ts'
-import type { Exchange } from '../../session.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { withChosenReplicas } from './topic-defaults.ts'
 import { allBrokers } from '../../../../config/replication-rates.ts'
 
-export function handleDescribeBroker (
-  exchange: Exchange,
-  { withSettings }: RequestOf<typeof describeBroker>,
-  context: RequestContext
-): boolean {
+export const handleDescribeBroker: Handler<'describeBroker'> = (exchange, { withSettings }, context) => {
   exchange.session.holdForLargeResponse()
   Promise.resolve<ResponseOf<typeof describeBroker>>(
     context.options.describeBroker?.() ?? { errorCode: ErrorCode.NONE }

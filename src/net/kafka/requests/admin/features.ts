@@ -9,8 +9,7 @@ import { featureRange, levelFeature } from '../../../../protocol/domain/versions
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { apiVersions } from '../../../../protocol/apis/api-versions.ts'
 import type { updateFeatures } from '../../../../protocol/apis/update-features.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askController, controllerDeadlineMs } from '../ask-controller.ts'
 
 type Features = Pick<
@@ -47,11 +46,7 @@ export function describeFeatures ({ options, metadata }: RequestContext): Featur
 }
 
 /** Raises the feature level, which cannot be undone. The request succeeds or fails as a whole. */
-export function handleUpdateFeatures (
-  exchange: Exchange,
-  request: RequestOf<typeof updateFeatures>,
-  context: RequestContext
-): boolean {
+export const handleUpdateFeatures: Handler<'updateFeatures'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof updateFeatures>
   const { features, validateOnly } = request
   const respond = (errorCode: number, errorMessage: string | null): Response => ({

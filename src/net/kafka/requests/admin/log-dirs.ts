@@ -7,11 +7,10 @@ import { noActor } from '../../../../actors/controller/messages.ts'
 import type { LogDescribed } from '../../../../actors/partition/messages.ts'
 import { checkSteps } from '../../../../protocol/domain/archive.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { alterReplicaLogDirs } from '../../../../protocol/apis/alter-replica-log-dirs.ts'
 import type { describeLogDirs } from '../../../../protocol/apis/describe-log-dirs.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askPartitions } from '../ask-partitions.ts'
 
 const folderOf = ({ options }: RequestContext): string => options.brokerSettings.get('log.dirs')?.value ?? ''
@@ -19,11 +18,7 @@ const folderOf = ({ options }: RequestContext): string => options.brokerSettings
 const isHere = ({ metadata }: RequestContext, name: string, index: number): boolean =>
   (metadata.byName(name)?.partitions[index]?.actor ?? noActor) !== noActor
 
-export function handleDescribeLogDirs (
-  exchange: Exchange,
-  request: RequestOf<typeof describeLogDirs>,
-  context: RequestContext
-): boolean {
+export const handleDescribeLogDirs: Handler<'describeLogDirs'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof describeLogDirs>
   // If threads have their own ports, admin tools see each port as a separate broker and add up the sizes. Report the
   // logs only on the main port, so that each is counted once.
@@ -68,11 +63,7 @@ export function handleDescribeLogDirs (
   return true
 }
 
-export function handleAlterReplicaLogDirs (
-  exchange: Exchange,
-  { dirs }: RequestOf<typeof alterReplicaLogDirs>,
-  context: RequestContext
-): boolean {
+export const handleAlterReplicaLogDirs: Handler<'alterReplicaLogDirs'> = (exchange, { dirs }, context) => {
   const topics = dirs.flatMap(({ path, topics }) => {
     const isOwn = resolve(path) === resolve(folderOf(context))
     const errorOf = (name: string, index: number): number => {

@@ -15,7 +15,7 @@ import type { metadata } from '../../../../protocol/apis/metadata.ts'
 import { zeroUuid } from '../../../../protocol/schema.ts'
 import { onListener } from '../../listener-addresses.ts'
 import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import type { ThreadAddresses } from '../../thread-addresses.ts'
 import { callForClient } from '../ask-one.ts'
 import { clusterOperations, operationsNotRequested, topicOperations } from '../authorized-operations.ts'
@@ -29,7 +29,6 @@ type MetadataRequest = RequestOf<typeof metadata>
 type MetadataResponse = ResponseOf<typeof metadata>
 type NamedTopic = NonNullable<MetadataRequest['topics']>[number]
 type MetadataTopic = MetadataResponse['topics'][number]
-type PagedRequest = RequestOf<typeof describeTopicPartitions>
 type PagedResponse = ResponseOf<typeof describeTopicPartitions>
 
 /** If a response has more partitions than this, the client's next request waits until the response is sent. */
@@ -49,7 +48,7 @@ const mayYetAppear: ReadonlySet<number> = new Set([
   ErrorCode.NOT_CONTROLLER
 ])
 
-export function handleMetadata (exchange: Exchange, requested: MetadataRequest, context: RequestContext): boolean {
+export const handleMetadata: Handler<'metadata'> = (exchange, requested, context) => {
   // Version 0 has no null, so an empty list means all topics.
   const request = exchange.version === 0 && requested.topics?.length === 0 ? { ...requested, topics: null } : requested
   exchange.session.comparesBrokers ||= request.comparesBrokers
@@ -205,11 +204,7 @@ function describePartition (
   }
 }
 
-export function handleDescribeTopicPartitions (
-  exchange: Exchange,
-  request: PagedRequest,
-  context: RequestContext
-): boolean {
+export const handleDescribeTopicPartitions: Handler<'describeTopicPartitions'> = (exchange, request, context) => {
   const { topics, cursor, responsePartitionLimit } = request
   const names = (topics.length > 0
     ? [...new Set(topics.map(topic => topic.name))]

@@ -3,24 +3,19 @@ import type { NoteDecided, SilenceAltered } from '../../../../actors/controller/
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { historyRanges, isSeriesName } from '../../../../protocol/domain/series.ts'
 import { levelFor } from '../../../../protocol/domain/versions.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { alterSilence } from '../../../../protocol/apis/alter-silence.ts'
 import type { describeHistory } from '../../../../protocol/apis/describe-history.ts'
 import type { noteBackup } from '../../../../protocol/apis/note-backup.ts'
-import type { testWebhooks } from '../../../../protocol/apis/test-webhooks.ts'
 import { monitorHost, type MonitorQuery, type MonitorResponded } from '../../../gateway/monitor-queries.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askController } from '../ask-controller.ts'
 import { askOne } from '../ask-one.ts'
 
 const deadlineMs = 15_000
 
-export function handleDescribeHistory (
-  exchange: Exchange,
-  request: RequestOf<typeof describeHistory>,
-  context: RequestContext
-): boolean {
+export const handleDescribeHistory: Handler<'describeHistory'> = (exchange, request, context) => {
   const range = historyRanges.find(name => name === request.range)
   if (range === undefined) {
     const errorMessage = `the range must be one of ${historyRanges.join(', ')}`
@@ -36,23 +31,19 @@ export function handleDescribeHistory (
   }))
 }
 
-export function handleDescribeAlerts (exchange: Exchange, _request: unknown, context: RequestContext): boolean {
+export const handleDescribeAlerts: Handler<'describeAlerts'> = (exchange, _request, context) => {
   return ask(exchange, context, { what: 'alerts' })
 }
 
-export function handleTestWebhooks (
-  exchange: Exchange,
-  { name }: RequestOf<typeof testWebhooks>,
-  context: RequestContext
-): boolean {
+export const handleTestWebhooks: Handler<'testWebhooks'> = (exchange, { name }, context) => {
   return ask(exchange, context, { what: 'test', name })
 }
 
-export function handleAlterSilence (
-  exchange: Exchange,
-  { id, rule, subject, comment, durationMs }: RequestOf<typeof alterSilence>,
-  context: RequestContext
-): boolean {
+export const handleAlterSilence: Handler<'alterSilence'> = (
+  exchange,
+  { id, rule, subject, comment, durationMs },
+  context
+) => {
   const startsAtMs = context.options.wallMs?.() ?? 0
   const author = exchange.session.caller.principal
   const silence = { id, rule, subject, comment, author, startsAtMs, endsAtMs: startsAtMs + durationMs }
@@ -71,11 +62,7 @@ export function handleAlterSilence (
   return true
 }
 
-export function handleNoteBackup (
-  exchange: Exchange,
-  { id, createdMs, bytes, place }: RequestOf<typeof noteBackup>,
-  context: RequestContext
-): boolean {
+export const handleNoteBackup: Handler<'noteBackup'> = (exchange, { id, createdMs, bytes, place }, context) => {
   const { featureLevel } = context.metadata.cluster
   if (featureLevel < levelFor.backup) {
     const cause = `backups need feature level ${levelFor.backup}, and the cluster is at ${featureLevel}`

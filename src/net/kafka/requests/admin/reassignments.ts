@@ -6,23 +6,22 @@ import type {
 } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { NodeId } from '../../../../base/ids.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { alterPartitionReassignments } from '../../../../protocol/apis/alter-partition-reassignments.ts'
 import type { electLeaders } from '../../../../protocol/apis/elect-leaders.ts'
 import type { listPartitionReassignments } from '../../../../protocol/apis/list-partition-reassignments.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler } from '../../request-context.ts'
 import { askController, clientTimeoutMs, controllerDeadlineMs } from '../ask-controller.ts'
 import { byTopic, errorEntry } from '../by-topic.ts'
 
 const electPreferred = 0
 const electUnclean = 1
 
-export function handleAlterPartitionReassignments (
-  exchange: Exchange,
-  request: RequestOf<typeof alterPartitionReassignments>,
-  context: RequestContext
-): boolean {
+export const handleAlterPartitionReassignments: Handler<'alterPartitionReassignments'> = (
+  exchange,
+  request,
+  context
+) => {
   type Response = ResponseOf<typeof alterPartitionReassignments>
   const { allowReplicationFactorChange } = request
   const partitions = request.topics.flatMap(topic => topic.partitions.map(({ index, replicas }) => ({
@@ -46,11 +45,7 @@ export function handleAlterPartitionReassignments (
   return true
 }
 
-export function handleListPartitionReassignments (
-  exchange: Exchange,
-  request: RequestOf<typeof listPartitionReassignments>,
-  context: RequestContext
-): boolean {
+export const handleListPartitionReassignments: Handler<'listPartitionReassignments'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof listPartitionReassignments>
   const partitions =
     request.topics?.flatMap(({ name, partitionIndexes }) =>
@@ -77,11 +72,7 @@ export function handleListPartitionReassignments (
   return true
 }
 
-export function handleElectLeaders (
-  exchange: Exchange,
-  request: RequestOf<typeof electLeaders>,
-  context: RequestContext
-): boolean {
+export const handleElectLeaders: Handler<'electLeaders'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof electLeaders>
   const { electionType, topics } = request
   const partitions = topics?.flatMap(topic => topic.partitions.map(partition => ({ topic: topic.name, partition }))) ??

@@ -15,8 +15,7 @@ import type { createPartitions } from '../../../../protocol/apis/create-partitio
 import type { createTopics } from '../../../../protocol/apis/create-topics.ts'
 import type { deleteTopics } from '../../../../protocol/apis/delete-topics.ts'
 import { zeroUuid } from '../../../../protocol/schema.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askController, clientTimeoutMs, controllerDeadlineMs } from '../ask-controller.ts'
 import { topicDescriber } from './configs.ts'
 import { repeated } from '../distinct.ts'
@@ -27,11 +26,7 @@ import { newTopicSettings } from './topic-defaults.ts'
 
 type WantedTopic = RequestOf<typeof createTopics>['topics'][number]
 
-export function handleCreateTopics (
-  exchange: Exchange,
-  request: RequestOf<typeof createTopics>,
-  context: RequestContext
-): boolean {
+export const handleCreateTopics: Handler<'createTopics'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof createTopics>
   const twice = repeated(request.topics.map(({ name }) => name))
   const problems = request.topics.map(topic => twice.has(topic.name) ? undefined : problemOf(topic))
@@ -152,11 +147,7 @@ function assignmentProblem (
   return undefined
 }
 
-export function handleCreatePartitions (
-  exchange: Exchange,
-  request: RequestOf<typeof createPartitions>,
-  context: RequestContext
-): boolean {
+export const handleCreatePartitions: Handler<'createPartitions'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof createPartitions>
   const twice = repeated(request.topics.map(({ name }) => name))
   const rejected = [...twice].map(name => ({
@@ -201,11 +192,7 @@ export function handleCreatePartitions (
   return true
 }
 
-export function handleDeleteTopics (
-  exchange: Exchange,
-  request: RequestOf<typeof deleteTopics>,
-  context: RequestContext
-): boolean {
+export const handleDeleteTopics: Handler<'deleteTopics'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof deleteTopics>
   const isNamedOnce = ({ name, topicId }: { readonly name: string | null, readonly topicId: string }): boolean =>
     (name === null) !== (topicId === zeroUuid)

@@ -2,17 +2,16 @@
 import type { TopicsCreated } from '../../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../../protocol/domain/internal-topics.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { findCoordinator } from '../../../../protocol/apis/find-coordinator.ts'
 import type { Gateway } from '../../../gateway/gateway.ts'
 import { onListener } from '../../listener-addresses.ts'
 import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler } from '../../request-context.ts'
 import { controllerDeadlineMs } from '../ask-controller.ts'
 import { callForClient } from '../ask-one.ts'
 import { sendElsewhere } from '../doubtful-lookups.ts'
 
-type Request = RequestOf<typeof findCoordinator>
 type Response = ResponseOf<typeof findCoordinator>
 interface Found {
   readonly errorCode: number
@@ -35,7 +34,7 @@ const notFound = (errorCode: number, errorMessage: string): Found => ({
   port: -1
 })
 
-export function handleFindCoordinator (exchange: Exchange, request: Request, context: RequestContext): boolean {
+export const handleFindCoordinator: Handler<'findCoordinator'> = (exchange, request, context) => {
   const missing = missingTopic(request.keyType, context.gateway)
   const respond = (problem: string): void => {
     const find = (key: string): Found => findOne(request.keyType, key, exchange, context.gateway, problem)

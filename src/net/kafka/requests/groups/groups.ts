@@ -30,8 +30,8 @@ import type { offsetFetch } from '../../../../protocol/apis/offset-fetch.ts'
 import type { syncGroup } from '../../../../protocol/apis/sync-group.ts'
 import { zeroUuid } from '../../../../protocol/schema.ts'
 import type { AuditedClient } from '../../../../security/audit.ts'
-import type { Exchange, Session } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Session } from '../../session.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askGroup, askGroups, groupDeadlineMs } from './ask-groups.ts'
 import { askSeveral } from '../ask-several.ts'
 import { groupOperations, operationsNotRequested } from '../authorized-operations.ts'
@@ -58,11 +58,7 @@ export function callerOf ({ caller }: Session, { gateway }: RequestContext): Aud
   return gateway.security === undefined ? null : { principal, host, listener }
 }
 
-export function handleJoinGroup (
-  exchange: Exchange,
-  request: RequestOf<typeof joinGroup>,
-  context: RequestContext
-): boolean {
+export const handleJoinGroup: Handler<'joinGroup'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof joinGroup>
   const { groupId, memberId, groupInstanceId, sessionTimeoutMs, protocolType, protocols } = request
   const rebalanceTimeoutMs = request.rebalanceTimeoutMs === -1 ? sessionTimeoutMs : request.rebalanceTimeoutMs
@@ -104,11 +100,7 @@ export function handleJoinGroup (
   return true
 }
 
-export function handleSyncGroup (
-  exchange: Exchange,
-  request: RequestOf<typeof syncGroup>,
-  context: RequestContext
-): boolean {
+export const handleSyncGroup: Handler<'syncGroup'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof syncGroup>
   const { groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments } = request
   askGroup(
@@ -136,11 +128,7 @@ export function handleSyncGroup (
   return true
 }
 
-export function handleHeartbeat (
-  exchange: Exchange,
-  request: RequestOf<typeof heartbeat>,
-  context: RequestContext
-): boolean {
+export const handleHeartbeat: Handler<'heartbeat'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof heartbeat>
   const { groupId, generationId, memberId, groupInstanceId } = request
   askGroup(
@@ -154,11 +142,7 @@ export function handleHeartbeat (
   return true
 }
 
-export function handleLeaveGroup (
-  exchange: Exchange,
-  request: RequestOf<typeof leaveGroup>,
-  context: RequestContext
-): boolean {
+export const handleLeaveGroup: Handler<'leaveGroup'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof leaveGroup>
   const single = exchange.version <= 2
   const members = single
@@ -182,11 +166,7 @@ export function handleLeaveGroup (
   return true
 }
 
-export function handleOffsetCommit (
-  exchange: Exchange,
-  request: RequestOf<typeof offsetCommit>,
-  context: RequestContext
-): boolean {
+export const handleOffsetCommit: Handler<'offsetCommit'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof offsetCommit>
   const { groupId, generationIdOrMemberEpoch, memberId, groupInstanceId } = request
   const unknown = exchange.version >= 10 ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -235,11 +215,7 @@ export function distinctGroups (groups: readonly RequestedGroup[]): readonly Req
   }))
 }
 
-export function handleOffsetFetch (
-  exchange: Exchange,
-  request: RequestOf<typeof offsetFetch>,
-  context: RequestContext
-): boolean {
+export const handleOffsetFetch: Handler<'offsetFetch'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof offsetFetch>
   const single = exchange.version <= 7
   const byId = exchange.version >= 10
@@ -356,11 +332,7 @@ function nothingFetched (
   }
 }
 
-export function handleOffsetDelete (
-  exchange: Exchange,
-  request: RequestOf<typeof offsetDelete>,
-  context: RequestContext
-): boolean {
+export const handleOffsetDelete: Handler<'offsetDelete'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof offsetDelete>
   if (request.groupId === '') {
     exchange.respond({ errorCode: ErrorCode.INVALID_GROUP_ID, topics: [] } satisfies Response)
@@ -407,11 +379,7 @@ export function handleOffsetDelete (
   return true
 }
 
-export function handleDescribeGroups (
-  exchange: Exchange,
-  request: RequestOf<typeof describeGroups>,
-  context: RequestContext
-): boolean {
+export const handleDescribeGroups: Handler<'describeGroups'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof describeGroups>
   askGroups(exchange, context, {
     groups: [...new Set(request.groups)].map(groupId => ({ groupId })),
@@ -460,11 +428,7 @@ const shortFilter = (filter: readonly string[]): string[] => [
 ]
 
 /** Lists only the groups of this broker. Clients send the request to every broker. */
-export function handleListGroups (
-  exchange: Exchange,
-  request: RequestOf<typeof listGroups>,
-  context: RequestContext
-): boolean {
+export const handleListGroups: Handler<'listGroups'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof listGroups>
   const [states, types] = [shortFilter(request.statesFilter), shortFilter(request.typesFilter)]
   // If each thread has its own port, admin tools see the threads as brokers and query them all. Return an empty list on
@@ -492,11 +456,7 @@ export function handleListGroups (
   return true
 }
 
-export function handleDeleteGroups (
-  exchange: Exchange,
-  request: RequestOf<typeof deleteGroups>,
-  context: RequestContext
-): boolean {
+export const handleDeleteGroups: Handler<'deleteGroups'> = (exchange, request, context) => {
   askGroups(exchange, context, {
     groups: [...new Set(request.groupNames)].map(groupId => ({ groupId })),
     request: groups => ({ kind: 'delete-groups', groupIds: groups.map(({ groupId }) => groupId) }),

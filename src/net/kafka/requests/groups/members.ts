@@ -13,7 +13,7 @@ import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { consumerGroupDescribe } from '../../../../protocol/apis/consumer-group-describe.ts'
 import type { consumerGroupHeartbeat } from '../../../../protocol/apis/consumer-group-heartbeat.ts'
 import type { shareGroupHeartbeat } from '../../../../protocol/apis/share-group-heartbeat.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { groupOperations, operationsNotRequested } from '../authorized-operations.ts'
 import { askGroup, askGroups, groupDeadlineMs } from './ask-groups.ts'
@@ -92,11 +92,7 @@ function heartbeatOf (
   }
 }
 
-export function handleDescribeMembers (
-  exchange: Exchange,
-  request: RequestOf<typeof consumerGroupDescribe>,
-  context: RequestContext
-): boolean {
+export const handleDescribeMembers: Handler<'consumerGroupDescribe'> = (exchange, request, context) => {
   const type = exchange.api.name === 'shareGroupDescribe' ? 'share' : 'consumer'
   const groups = [...new Set(request.groupIds)].map(groupId => ({ groupId }))
   const authorizedOperations = request.includeAuthorizedOperations ? groupOperations : operationsNotRequested

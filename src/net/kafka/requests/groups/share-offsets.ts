@@ -14,8 +14,7 @@ import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
 import type { ActorRequest } from '../../../gateway/actor-request.ts'
 import { lagIn, partitionRanges } from '../../../gateway/partition-ranges.ts'
 import { survivingFinished } from '../../../gateway/share-progress.ts'
-import type { RequestContext } from '../../request-context.ts'
-import type { Exchange } from '../../session.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { done, type Outcome, rejection } from '../admin/config-resources.ts'
 import { distinctBy } from '../distinct.ts'
 import { respondLater } from '../respond-later.ts'
@@ -36,7 +35,7 @@ const unknown = rejection('This topic or partition does not exist.', ErrorCode.U
 /** Builds a handler that first refreshes this thread's metadata, because a name may have passed to another topic. */
 function withCurrentTopics<Name extends ApiName> (
   handle: (request: RequestOf<Apis[Name]>, context: RequestContext) => Promise<ResponseOf<Apis[Name]>>
-): (exchange: Exchange, request: RequestOf<Apis[Name]>, context: RequestContext) => boolean {
+): Handler<Name> {
   return (exchange, request, context) => {
     const { gateway } = context
     const read = gateway.callAsync(gateway.controller, { kind: 'read-metadata', timeoutMs: 0 }, groupDeadlineMs)

@@ -4,11 +4,11 @@
  */
 import type { PendingReply, PendingCommand, PendingListed } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { delayedList } from '../../../../protocol/apis/delayed-list.ts'
 import type { delayedQuery } from '../../../../protocol/apis/delayed-query.ts'
 import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askPartitions } from '../ask-partitions.ts'
 
 /** The most messages per partition in one request. The partition handles them all in one step, blocking its thread. */
@@ -55,11 +55,7 @@ export function pendingHandler (action: PendingCommand['action']) {
   }
 }
 
-export function handleDelayedList (
-  exchange: Exchange,
-  { topics, fromMs, untilMs, limit }: RequestOf<typeof delayedList>,
-  context: RequestContext
-): boolean {
+export const handleDelayedList: Handler<'delayedList'> = (exchange, { topics, fromMs, untilMs, limit }, context) => {
   askPartitions(exchange, context, {
     topics,
     request: ({ afterOffset }) => ({

@@ -19,7 +19,7 @@ import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
 import type { Exchange, Polled, Work } from '../../session.ts'
 import { type TimeWaiter, unsubscribedMsMax } from '../../../gateway/gateway.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Writable } from './delayed.ts'
 import { hasMoved, undeliverableCode } from '../undeliverable.ts'
 
@@ -41,7 +41,7 @@ interface Part {
   isOpen: boolean
 }
 
-export function handleHalfCheck (exchange: Exchange, request: Request, context: RequestContext): boolean {
+export const handleHalfCheck: Handler<'halfCheck'> = (exchange, request, context) => {
   new HalfCheckRequest(exchange, request, context).start()
   return true
 }

@@ -1,20 +1,15 @@
 /** HalfState: lists the half messages, which a producer has prepared but has not yet committed or rolled back. */
 import type { HalfListed } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { halfState } from '../../../../protocol/apis/half-state.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler } from '../../request-context.ts'
 import { askPartitions } from '../ask-partitions.ts'
 import { pageMessagesMax, type Writable } from './delayed.ts'
 
 type StateResult = ResponseOf<typeof halfState>['topics'][number]['partitions'][number]
 
-export function handleHalfState (
-  exchange: Exchange,
-  { topics, inDoubtOnly, limit }: RequestOf<typeof halfState>,
-  context: RequestContext
-): boolean {
+export const handleHalfState: Handler<'halfState'> = (exchange, { topics, inDoubtOnly, limit }, context) => {
   askPartitions(exchange, context, {
     topics,
     request: ({ afterOffset }) => ({

@@ -38,7 +38,7 @@ import {
   sessionPartitionsMax
 } from '../../fetch-session.ts'
 import { onListener } from '../../listener-addresses.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { type TimeWaiter, unsubscribedMsMax } from '../../../gateway/gateway.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import { ownBytes } from '../../../responses/response-account.ts'
@@ -81,7 +81,7 @@ const hasResult = (part: FetchPart): boolean => part.plan !== null || part.isUrg
 const offeredBytes = ({ plan, askedBytesMax }: FetchPart): number =>
   plan === null || plan.isCold === true ? 0 : Math.min(plan.memory?.length ?? plan.bytes, askedBytesMax)
 
-export function handleFetch (exchange: Exchange, request: Request, context: RequestContext): boolean {
+export const handleFetch: Handler<'fetch'> = (exchange, request, context) => {
   const { session } = exchange
   const { sessionId, sessionEpoch } = request
   const incremental = sessionEpoch !== -1 && sessionEpoch !== 0

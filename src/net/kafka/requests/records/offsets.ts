@@ -7,13 +7,9 @@ import {
   type RecordsDeleted
 } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
-import type { deleteRecords } from '../../../../protocol/apis/delete-records.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { describeProducers } from '../../../../protocol/apis/describe-producers.ts'
-import type { listOffsets } from '../../../../protocol/apis/list-offsets.ts'
-import type { offsetForLeaderEpoch } from '../../../../protocol/apis/offset-for-leader-epoch.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler } from '../../request-context.ts'
 import { askPartitions } from '../ask-partitions.ts'
 
 /** The first ListOffsets version that supports each special timestamp. */
@@ -30,11 +26,11 @@ const firstVersion: Readonly<Record<number, number>> = {
 const boundaries: readonly number[] = [offsetQuery.latest, offsetQuery.earliest, offsetQuery.earliestLocal]
 
 /** Returns the offset of a timestamp, of the start or of the end in each partition. */
-export function handleListOffsets (
-  exchange: Exchange,
-  { topics, isolationLevel, confirmsLeader, acceptsStale }: RequestOf<typeof listOffsets>,
-  context: RequestContext
-): boolean {
+export const handleListOffsets: Handler<'listOffsets'> = (
+  exchange,
+  { topics, isolationLevel, confirmsLeader, acceptsStale },
+  context
+) => {
   askPartitions(exchange, context, {
     topics,
     problem: ({ timestamp }) =>
@@ -85,11 +81,7 @@ export function handleListOffsets (
 }
 
 /** Returns the offset at which a leader's term (epoch) ended. Consumers use it to detect a truncated log. */
-export function handleOffsetForLeaderEpoch (
-  exchange: Exchange,
-  { topics }: RequestOf<typeof offsetForLeaderEpoch>,
-  context: RequestContext
-): boolean {
+export const handleOffsetForLeaderEpoch: Handler<'offsetForLeaderEpoch'> = (exchange, { topics }, context) => {
   askPartitions(exchange, context, {
     topics,
     request: ({ leaderEpoch, currentLeaderEpoch }) => ({ kind: 'epoch-end', leaderEpoch, currentLeaderEpoch }),
@@ -104,11 +96,7 @@ export function handleOffsetForLeaderEpoch (
 }
 
 /** Returns the idempotent producers that each partition remembers, and their open transactions. */
-export function handleDescribeProducers (
-  exchange: Exchange,
-  request: RequestOf<typeof describeProducers>,
-  context: RequestContext
-): boolean {
+export const handleDescribeProducers: Handler<'describeProducers'> = (exchange, request, context) => {
   type PartitionResult = ResponseOf<typeof describeProducers>['topics'][number]['partitions'][number]
   askPartitions(exchange, context, {
     topics: request.topics.map(({ name, partitionIndexes }) => ({
@@ -138,11 +126,7 @@ export function handleDescribeProducers (
 }
 
 /** Deletes the records below an offset. */
-export function handleDeleteRecords (
-  exchange: Exchange,
-  { topics, onlyFreesSpace }: RequestOf<typeof deleteRecords>,
-  context: RequestContext
-): boolean {
+export const handleDeleteRecords: Handler<'deleteRecords'> = (exchange, { topics, onlyFreesSpace }, context) => {
   askPartitions(exchange, context, {
     topics,
     request: ({ offset }) => ({ kind: 'delete-records', offset, onlyFreesSpace }),

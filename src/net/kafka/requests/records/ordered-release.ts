@@ -10,7 +10,7 @@ import { groupsTopic, isInternal } from '../../../../protocol/domain/internal-to
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import { type orderedRelease, ReleaseStep } from '../../../../protocol/apis/ordered-release.ts'
 import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askController } from '../ask-controller.ts'
 import { askOne } from '../ask-one.ts'
@@ -21,7 +21,7 @@ type Response = ResponseOf<typeof orderedRelease>
 
 const deadlineMs = 15_000
 
-export function handleOrderedRelease (exchange: Exchange, request: Request, context: RequestContext): boolean {
+export const handleOrderedRelease: Handler<'orderedRelease'> = (exchange, request, context) => {
   const { name, topicId, step, generation, oldProducersStopped } = request
   const topic = context.metadata.find(name, topicId)
   if (topic === undefined || isInternal(topic)) exchange.respond({ errorCode: noPartition(topic, name === '') })

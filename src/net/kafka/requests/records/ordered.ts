@@ -14,13 +14,11 @@ import {
   slotPartition
 } from '../../../../protocol/domain/message-slots.ts'
 import { metrics } from '../../../../runtime/metrics/metrics.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
-import type { orderedProduce } from '../../../../protocol/apis/ordered-produce.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { orderedSlots } from '../../../../protocol/apis/ordered-slots.ts'
 import { noPartition } from '../../../gateway/metadata-cache.ts'
 import type { ActorRequest } from '../../../gateway/actor-request.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askController } from '../ask-controller.ts'
 import { askSeveral } from '../ask-several.ts'
 import { handleProduce } from './produce.ts'
@@ -45,11 +43,11 @@ function partitionsOf (topic: TopicImage, slots: readonly number[], generationMi
   return slots.map(slot => slotPartition(table, slot))
 }
 
-export function handleOrderedSlots (
-  exchange: Exchange,
-  { name, topicId, slots, generationMin }: RequestOf<typeof orderedSlots>,
-  context: RequestContext
-): boolean {
+export const handleOrderedSlots: Handler<'orderedSlots'> = (
+  exchange,
+  { name, topicId, slots, generationMin },
+  context
+) => {
   const topic = context.metadata.find(name, topicId)
   if (topic === undefined || isInternal(topic)) exchange.respond({ errorCode: noPartition(topic, name === '') })
   else if (slots.length > slotCount || slots.some(slot => slot < 0 || slot >= slotCount)) {
@@ -80,11 +78,7 @@ function counted (result: ResponseOf<typeof orderedSlots>, context: RequestConte
   return result
 }
 
-export function handleOrderedProduce (
-  exchange: Exchange,
-  { timeoutMs, topics }: RequestOf<typeof orderedProduce>,
-  context: RequestContext
-): boolean {
+export const handleOrderedProduce: Handler<'orderedProduce'> = (exchange, { timeoutMs, topics }, context) => {
   const routed = topics.map(({ name, topicId, groups }) => {
     const topic = context.metadata.find(name, topicId)
     const slots = groups.map(({ messageGroup }) => slotOf(messageGroup))

@@ -13,7 +13,7 @@ import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
 import type { CreditWanted } from '../../../../runtime/credit.ts'
 import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
 import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Requester } from '../../../gateway/requests-in-flight.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { undeliverableCode } from '../undeliverable.ts'
@@ -57,7 +57,7 @@ const timeoutMsMax = 120_000
 const shortTimeoutMsMin = 10_000
 
 /** @returns false if too much is in flight to the partitions; the request is then offered again later */
-export function handleProduce (exchange: Exchange, request: Request, context: RequestContext): boolean {
+export const handleProduce: Handler<'produce'> = (exchange, request, context) => {
   return start(new ProduceRequest(exchange, request, context, ordinary))
 }
 

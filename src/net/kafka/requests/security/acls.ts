@@ -1,21 +1,16 @@
 /** The ACL APIs. With security off, the broker responds as Kafka does without an authorizer. */
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { createAcls } from '../../../../protocol/apis/create-acls.ts'
 import type { deleteAcls } from '../../../../protocol/apis/delete-acls.ts'
 import type { describeAcls } from '../../../../protocol/apis/describe-acls.ts'
 import { aclProblem, aclsMatching, filterProblem } from '../../../../security/acl-filter.ts'
 import type { SecurityEdit } from '../../../../security/edit.ts'
 import { spellingProblem } from '../../../../security/subject-spelling.ts'
-import type { RequestContext } from '../../request-context.ts'
-import type { Exchange } from '../../session.ts'
+import type { Handler } from '../../request-context.ts'
 import { alterSecurity, invalid, type Rejected, respondWhenCurrent, securityOff } from './ask-security.ts'
 
-export function handleDescribeAcls (
-  exchange: Exchange,
-  filter: RequestOf<typeof describeAcls>,
-  context: RequestContext
-): boolean {
+export const handleDescribeAcls: Handler<'describeAcls'> = (exchange, filter, context) => {
   const { security } = context.gateway
   const problem = filterProblem(filter)
   if (security === undefined) exchange.respond(securityOff)
@@ -32,11 +27,7 @@ export function handleDescribeAcls (
   return true
 }
 
-export function handleCreateAcls (
-  exchange: Exchange,
-  { creations }: RequestOf<typeof createAcls>,
-  context: RequestContext
-): boolean {
+export const handleCreateAcls: Handler<'createAcls'> = (exchange, { creations }, context) => {
   const listeners = context.options.security?.listeners
   alterSecurity(exchange, context, {
     items: creations,
@@ -46,11 +37,7 @@ export function handleCreateAcls (
   return true
 }
 
-export function handleDeleteAcls (
-  exchange: Exchange,
-  { filters }: RequestOf<typeof deleteAcls>,
-  context: RequestContext
-): boolean {
+export const handleDeleteAcls: Handler<'deleteAcls'> = (exchange, { filters }, context) => {
   alterSecurity(exchange, context, {
     items: filters,
     editOf: filter => unless(filterProblem(filter), { kind: 'delete-acls', filter }),

@@ -18,8 +18,7 @@ import {
 } from '../../../../security/quota.ts'
 import { spellingProblem } from '../../../../security/subject-spelling.ts'
 import { nameLengthMax } from '../../../../security/tables.ts'
-import type { RequestContext } from '../../request-context.ts'
-import type { Exchange } from '../../session.ts'
+import type { Handler } from '../../request-context.ts'
 import { alterSecurity, invalid, rejected, type Rejected, respondWithQuotas } from './ask-security.ts'
 import { repeated } from '../distinct.ts'
 
@@ -36,11 +35,11 @@ const needsUpgrade = rejected(
 )
 
 /** Lists the quotas that match the request's filter. */
-export function handleDescribeClientQuotas (
-  exchange: Exchange,
-  { components, strict }: Describe,
-  context: RequestContext
-): boolean {
+export const handleDescribeClientQuotas: Handler<'describeClientQuotas'> = (
+  exchange,
+  { components, strict },
+  context
+) => {
   const problem = filterProblem(components)
   if (problem !== undefined) {
     exchange.respond(problem)
@@ -82,11 +81,7 @@ function matches ({ entityType, matchType, match }: Component, entity: QuotaEnti
   return name === (entityType === 'ip' && match !== null ? canonicalAddress(match) ?? match : match)
 }
 
-export function handleAlterClientQuotas (
-  exchange: Exchange,
-  { entries, validateOnly }: RequestOf<typeof alterClientQuotas>,
-  context: RequestContext
-): boolean {
+export const handleAlterClientQuotas: Handler<'alterClientQuotas'> = (exchange, { entries, validateOnly }, context) => {
   const seen = new Set<string>()
   // An older broker would ignore a new quota. One that is already stored, as by an import, can always be removed.
   const maySet = context.gateway.security !== undefined ||

@@ -2,10 +2,6 @@
 import { clusterResource, resourceText, ResourceType } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { mergeTraffic } from '../../../../protocol/domain/traffic.ts'
-import type { RequestOf } from '../../../../protocol/api.ts'
-import type { closeConnection } from '../../../../protocol/apis/close-connection.ts'
-import type { listAudit } from '../../../../protocol/apis/list-audit.ts'
-import type { listConnections } from '../../../../protocol/apis/list-connections.ts'
 import type { RequestBody } from '../../../../runtime/actor.ts'
 import {
   type AuditListed,
@@ -15,7 +11,7 @@ import {
   type ConnectionsListed,
   type TrafficListed
 } from '../../../gateway/client-reports.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askSeveral } from '../ask-several.ts'
 
@@ -53,11 +49,7 @@ function askThreads<Reply> (
   return true
 }
 
-export function handleListConnections (
-  exchange: Exchange,
-  request: RequestOf<typeof listConnections>,
-  context: RequestContext
-): boolean {
+export const handleListConnections: Handler<'listConnections'> = (exchange, request, context) => {
   if (request.trafficOnly) {
     return askThreads<TrafficListed>(exchange, context, { kind: 'list-traffic', search: request.search }, replies => ({
       traffic: mergeTraffic(replies.map(({ traffic }) => traffic))
@@ -72,11 +64,7 @@ export function handleListConnections (
   }))
 }
 
-export function handleCloseConnection (
-  exchange: Exchange,
-  { thread, id }: RequestOf<typeof closeConnection>,
-  context: RequestContext
-): boolean {
+export const handleCloseConnection: Handler<'closeConnection'> = (exchange, { thread, id }, context) => {
   const target = threadsOf(context)[thread]
   if (target === undefined) {
     exchange.respond(notFound)
@@ -98,11 +86,7 @@ export function handleCloseConnection (
   return true
 }
 
-export function handleListAudit (
-  exchange: Exchange,
-  { event, search, limit: wanted }: RequestOf<typeof listAudit>,
-  context: RequestContext
-): boolean {
+export const handleListAudit: Handler<'listAudit'> = (exchange, { event, search, limit: wanted }, context) => {
   if (context.gateway.rights === undefined) {
     const errorMessage = 'security.mode is off on this broker, so it has no audit log'
     exchange.respond({ errorCode: ErrorCode.SECURITY_DISABLED, errorMessage })

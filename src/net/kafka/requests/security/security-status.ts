@@ -1,8 +1,6 @@
 /** The APIs that tell a client who it is, why it is denied, and how secure this broker is. */
 import { nameIn, Operation, ResourceType } from '../../../../protocol/domain/acl.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import type { RequestOf } from '../../../../protocol/api.ts'
-import type { explainAccess } from '../../../../protocol/apis/explain-access.ts'
 import { sumFindings } from '../../../../security/audit-findings.ts'
 import { canonicalAddress } from '../../../../security/ip-address.ts'
 import { checkLogins, reviewPrincipals } from '../../../../security/login-checks.ts'
@@ -10,15 +8,14 @@ import { secretFingerprint } from '../../../../security/secret-fingerprint.ts'
 import { retryOwnerWarnings } from '../../../gateway/owner-warnings.ts'
 import { spellingProblem } from '../../../../security/subject-spelling.ts'
 import type { SecurityReported } from '../../../gateway/security-report.ts'
-import type { RequestContext } from '../../request-context.ts'
-import type { Exchange } from '../../session.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askSeveral } from '../ask-several.ts'
 
 const threadDeadlineMs = 5000
 const findingsMax = 1000
 const ownAclsMax = 1000
 
-export function handleWhoAmI (exchange: Exchange, _request: unknown, { options, gateway }: RequestContext): boolean {
+export const handleWhoAmI: Handler<'whoAmI'> = (exchange, _request, { options, gateway }) => {
   const { caller } = exchange.session
   exchange.respond({
     errorCode: ErrorCode.NONE,
@@ -29,7 +26,7 @@ export function handleWhoAmI (exchange: Exchange, _request: unknown, { options, 
   return true
 }
 
-export function handleOwnAcls (exchange: Exchange, _request: unknown, { gateway }: RequestContext): boolean {
+export const handleOwnAcls: Handler<'ownAcls'> = (exchange, _request, { gateway }) => {
   const all = gateway.security?.authorizer.aclsOf(exchange.session.caller) ?? []
   const acls = all.slice(0, ownAclsMax)
   exchange.session.holdForLargeResponse()
@@ -37,11 +34,11 @@ export function handleOwnAcls (exchange: Exchange, _request: unknown, { gateway 
   return true
 }
 
-export function handleExplainAccess (
-  exchange: Exchange,
-  request: RequestOf<typeof explainAccess>,
-  { options, gateway: { security, rights } }: RequestContext
-): boolean {
+export const handleExplainAccess: Handler<'explainAccess'> = (
+  exchange,
+  request,
+  { options, gateway: { security, rights } }
+) => {
   const fail = (errorCode: number, errorMessage: string): true => {
     exchange.respond({ errorCode, errorMessage })
     return true
@@ -100,7 +97,7 @@ function reviewLogins ({ options: { security }, gateway: { security: cache } }: 
   }
 }
 
-export function handleSecurityStatus (exchange: Exchange, _request: unknown, context: RequestContext): boolean {
+export const handleSecurityStatus: Handler<'securityStatus'> = (exchange, _request, context) => {
   const { broker, security } = context.options
   const threads = security?.networkActors ?? [context.gateway.self]
   exchange.session.holdForLargeResponse()

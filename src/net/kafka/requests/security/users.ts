@@ -8,8 +8,7 @@ import { iterationsMax, iterationsMin, keyBytes, verifierOf } from '../../../../
 import { userNameProblem } from '../../../../security/caller.ts'
 import type { SecurityEdit } from '../../../../security/edit.ts'
 import { securityLimits, type User } from '../../../../security/tables.ts'
-import type { RequestContext } from '../../request-context.ts'
-import type { Exchange } from '../../session.ts'
+import type { Handler } from '../../request-context.ts'
 import { alterSecurity, rejected, type Rejected, respondWhenCurrent, tooLarge } from './ask-security.ts'
 import { repeated } from '../distinct.ts'
 
@@ -21,11 +20,11 @@ const namedTwice = rejected(ErrorCode.DUPLICATE_RESOURCE, 'a request can name a 
 const unacceptable = (message: string): Rejected => rejected(ErrorCode.UNACCEPTABLE_CREDENTIAL, message)
 
 /** Lists users and their SCRAM mechanisms. With security off the list is empty, like in Kafka without SCRAM. */
-export function handleDescribeUserScramCredentials (
-  exchange: Exchange,
-  request: RequestOf<typeof describeUserScramCredentials>,
-  context: RequestContext
-): boolean {
+export const handleDescribeUserScramCredentials: Handler<'describeUserScramCredentials'> = (
+  exchange,
+  request,
+  context
+) => {
   const names = (request.users ?? []).map(({ name }) => name)
   if (names.length > securityLimits.requestEntries) {
     exchange.respond(tooLarge)
@@ -52,11 +51,11 @@ function describe (user: User | undefined): Omit<NonNullable<Described['results'
   return { errorCode: ErrorCode.NONE, credentialInfos }
 }
 
-export function handleAlterUserScramCredentials (
-  exchange: Exchange,
-  { deletions, upsertions, disconnect }: Alter,
-  context: RequestContext
-): boolean {
+export const handleAlterUserScramCredentials: Handler<'alterUserScramCredentials'> = (
+  exchange,
+  { deletions, upsertions, disconnect },
+  context
+) => {
   const byUser = [...Map.groupBy([...deletions, ...upsertions], ({ name }) => name)]
   const names = byUser.map(([name]) => name)
   alterSecurity(exchange, context, {

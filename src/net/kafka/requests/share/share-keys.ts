@@ -6,8 +6,7 @@ import { shareErrorBytesMax } from '../../../../protocol/domain/share-skip.ts'
 import type { RequestOf, ResponseToRead } from '../../../../protocol/api.ts'
 import type { describeShareKeys } from '../../../../protocol/apis/describe-share-keys.ts'
 import type { shareAcknowledge } from '../../../../protocol/apis/share-acknowledge.ts'
-import type { RequestContext } from '../../request-context.ts'
-import type { Exchange } from '../../session.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askPartitions } from '../ask-partitions.ts'
 import { locate, type ShareRequest } from './share-request.ts'
 
@@ -17,11 +16,11 @@ type Partition = ResponseToRead<typeof describeShareKeys>['topics'][number]['par
 const partitionChainsMax = 100
 const requestFailuresMax = 1000
 
-export function handleDescribeShareKeys (
-  exchange: Exchange,
-  { groupId, topics, chainsMax }: RequestOf<typeof describeShareKeys>,
-  context: RequestContext
-): boolean {
+export const handleDescribeShareKeys: Handler<'describeShareKeys'> = (
+  exchange,
+  { groupId, topics, chainsMax },
+  context
+) => {
   const keysMax = Math.min(Math.max(0, chainsMax), partitionChainsMax)
   exchange.session.holdForLargeResponse()
   askPartitions(exchange, context, {

@@ -9,8 +9,7 @@ import { skipHolderPrefix, type SkipRefusal, type SkipStep, skipSteps } from '..
 import type { RequestOf, ResponseToRead } from '../../../../protocol/api.ts'
 import type { skipShareRecord } from '../../../../protocol/apis/skip-share-record.ts'
 import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
-import type { RequestContext } from '../../request-context.ts'
-import type { Exchange } from '../../session.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askOne } from '../ask-one.ts'
 import { type Failure, invalid, memberIdLengthMax, replyDeadlineMs } from './share-request.ts'
 
@@ -26,7 +25,7 @@ const reasons: Record<SkipRefusal, string> = {
   unordered: 'the group is not ordered by key, and so knows no keys; name an offset, or all messages'
 }
 
-export function handleSkipShareRecord (exchange: Exchange, request: Request, context: RequestContext): boolean {
+export const handleSkipShareRecord: Handler<'skipShareRecord'> = (exchange, request, context) => {
   const { groupId, name, partition, offset, step, skipId, key } = request
   const image = context.metadata.byName(name)
   const actor = openPartition(image, partition)?.actor

@@ -2,10 +2,10 @@
 import type { TransactionsListed } from '../../../../actors/coordinator/transactions/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { Pattern } from '../../../../base/text/pattern.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { listTransactions } from '../../../../protocol/apis/list-transactions.ts'
 import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { collectReplies } from '../ask-several.ts'
 
 type Response = ResponseOf<typeof listTransactions>
@@ -19,11 +19,7 @@ const slicesMax = 5000
 
 const states = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort']
 
-export function handleListTransactions (
-  exchange: Exchange,
-  request: RequestOf<typeof listTransactions>,
-  context: RequestContext
-): boolean {
+export const handleListTransactions: Handler<'listTransactions'> = (exchange, request, context) => {
   const { statesFilter, producerIdsFilter, durationFilterMs: openForMs } = request
   const source = request.transactionalIdPattern ?? ''
   const pattern = source === '' ? undefined : Pattern.compile(source)

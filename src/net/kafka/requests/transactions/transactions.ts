@@ -25,7 +25,7 @@ import type { initProducerId } from '../../../../protocol/apis/init-producer-id.
 import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
 import type { ActorRequest } from '../../../gateway/actor-request.ts'
 import type { Exchange, Session } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { controllerDeadlineMs } from '../ask-controller.ts'
 import { askOne, callForClient } from '../ask-one.ts'
 import { type Addressed, askSeveral } from '../ask-several.ts'
@@ -140,11 +140,7 @@ export function closeIfLate ({ session }: Exchange, errorCode: number): void {
 }
 
 /** Gives a producer its id and epoch, with or without transactions. */
-export function handleInitProducerId (
-  exchange: Exchange,
-  request: RequestOf<typeof initProducerId>,
-  context: RequestContext
-): boolean {
+export const handleInitProducerId: Handler<'initProducerId'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof initProducerId>
   // This error means that another producer has taken over the transactional id, which clients know as "fenced".
   const mapErrorCode = (errorCode: number): number =>
@@ -201,11 +197,7 @@ type RequestedTopics = AddPartitions['topics']
 type TopicResults = Array<{ name: string, partitions: Array<{ index: number, errorCode: number }> }>
 
 /** A request has one transaction up to version 3, and several in later versions. */
-export function handleAddPartitionsToTxn (
-  exchange: Exchange,
-  request: AddPartitions,
-  context: RequestContext
-): boolean {
+export const handleAddPartitionsToTxn: Handler<'addPartitionsToTxn'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof addPartitionsToTxn>
   const requested = exchange.version < 4 ? [{ ...request, verifyOnly: false }] : request.transactions
   const results: TopicResults[] = []
@@ -293,11 +285,7 @@ function joinedTopics (
 }
 
 /** Adds the partition that stores the group's offsets to the transaction. */
-export function handleAddOffsetsToTxn (
-  exchange: Exchange,
-  request: RequestOf<typeof addOffsetsToTxn>,
-  context: RequestContext
-): boolean {
+export const handleAddOffsetsToTxn: Handler<'addOffsetsToTxn'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof addOffsetsToTxn>
   const respond = (errorCode: number): Response => ({ errorCode: errorFor(exchange, errorCode) })
   const join = (): void => {
@@ -328,7 +316,7 @@ function makeOffsetsTopic (exchange: Exchange, context: RequestContext, then: ()
   callForClient(exchange, context, context.gateway.controller, request, controllerDeadlineMs(makeTopicMs), then)
 }
 
-export function handleEndTxn (exchange: Exchange, request: RequestOf<typeof endTxn>, context: RequestContext): boolean {
+export const handleEndTxn: Handler<'endTxn'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof endTxn>
   const failed = (errorCode: number): Response => ({
     errorCode: errorFor(exchange, errorCode),
@@ -351,11 +339,7 @@ export function handleEndTxn (exchange: Exchange, request: RequestOf<typeof endT
   return true
 }
 
-export function handleDescribeTransactions (
-  exchange: Exchange,
-  request: RequestOf<typeof describeTransactions>,
-  context: RequestContext
-): boolean {
+export const handleDescribeTransactions: Handler<'describeTransactions'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof describeTransactions>
   const { metadata, transactions } = context.gateway
   const ids = [...new Set(request.transactionalIds)]

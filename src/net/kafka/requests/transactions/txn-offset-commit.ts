@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { txnOffsetCommit } from '../../../../protocol/apis/txn-offset-commit.ts'
 import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { askGroup, groupDeadlineMs } from '../groups/ask-groups.ts'
 import { currentMs, offsetsToCommit } from '../groups/offsets-to-commit.ts'
 import { closeIfLate } from './transactions.ts'
@@ -14,11 +14,7 @@ import { endsStreams } from './streams-errors.ts'
 const firstThatAdds = 5
 const firstWithAbortable = 4
 
-export function handleTxnOffsetCommit (
-  exchange: Exchange,
-  request: RequestOf<typeof txnOffsetCommit>,
-  context: RequestContext
-): boolean {
+export const handleTxnOffsetCommit: Handler<'txnOffsetCommit'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof txnOffsetCommit>
   const {
     groupId,

@@ -6,22 +6,17 @@
 import { noActor } from '../../../../actors/controller/messages.ts'
 import type { TransactionAborted } from '../../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { ResponseOf } from '../../../../protocol/api.ts'
 import type { writeTxnMarkers } from '../../../../protocol/apis/write-txn-markers.ts'
 import type { Undeliverable } from '../../../../runtime/actor.ts'
 import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler } from '../../request-context.ts'
 import { type Addressed, askSeveral } from '../ask-several.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 
 const deadlineMs = 30_000
 
-export function handleWriteTxnMarkers (
-  exchange: Exchange,
-  { markers }: RequestOf<typeof writeTxnMarkers>,
-  context: RequestContext
-): boolean {
+export const handleWriteTxnMarkers: Handler<'writeTxnMarkers'> = (exchange, { markers }, context) => {
   const requests: Addressed[] = []
   /** The partition results in the response. `requested[i]` gets the error code from the reply to `requests[i]`. */
   const requested: Array<{ errorCode: number }> = []
