@@ -83,6 +83,7 @@ export async function metricsPage (
     }
     registry.registerMetric(metric as unknown as Parameters<typeof registry.registerMetric>[0])
   }
+  const addGauge = (name: string, help: string, value: number): void => add(name, 'gauge', help, single(value))
   const allCounters = countersByThread(shared)
   for (const metric of metricList) {
     const name = `ringmq_${metric.name}`
@@ -90,7 +91,7 @@ export async function metricsPage (
       ? histogramSamples(metric, name, allCounters)
       : sumSamples(metric, allCounters, names)
     const isReadiness = metric === metrics.catchingUpReplicas
-    add(name, metric.kind, metric.help, isReadiness ? [{ labels: {}, value: facts.replicasBehind }] : samples)
+    add(name, metric.kind, metric.help, isReadiness ? single(facts.replicasBehind) : samples)
     if (metric.perThread) {
       add(`ringmq_thread_${metric.name}`, metric.kind, `${metric.help}, by thread`, threadSamples(metric, allCounters))
     }
@@ -100,31 +101,23 @@ export async function metricsPage (
     labels: { version },
     value: 1
   }])
-  add('ringmq_active_controller', 'gauge', 'Whether the active controller of the cluster is here', [{
-    labels: {},
-    value: Number(isController)
-  }])
-  add('ringmq_controller_known', 'gauge', 'Whether this broker knows an active controller', [{
-    labels: {},
-    value: Number(facts.knowsController)
-  }])
-  add('ringmq_last_backup_timestamp_seconds', 'gauge', "Time of the cluster's newest backup, or 0 if it has none", [{
-    labels: {},
-    value: (facts.lastBackupMs ?? 0) / 1000
-  }])
-  add('ringmq_offline_partitions', 'gauge', 'Partitions of the whole cluster that have no leader', [{
-    labels: {},
-    value: partitions.offline
-  }])
-  add('ringmq_leaderless_partitions', 'gauge', 'Partitions with a replica on this broker that have no leader', [{
-    labels: {},
-    value: partitions.leaderless
-  }])
-  add(
+  addGauge('ringmq_active_controller', 'Whether the active controller of the cluster is here', Number(isController))
+  addGauge('ringmq_controller_known', 'Whether this broker knows an active controller', Number(facts.knowsController))
+  addGauge(
+    'ringmq_last_backup_timestamp_seconds',
+    "Time of the cluster's newest backup, or 0 if it has none",
+    (facts.lastBackupMs ?? 0) / 1000
+  )
+  addGauge('ringmq_offline_partitions', 'Partitions of the whole cluster that have no leader', partitions.offline)
+  addGauge(
+    'ringmq_leaderless_partitions',
+    'Partitions with a replica on this broker that have no leader',
+    partitions.leaderless
+  )
+  addGauge(
     'ringmq_under_replicated_partitions',
-    'gauge',
     'Partitions led here that have fewer replicas in sync than replicas',
-    [{ labels: {}, value: partitions.underReplicated }]
+    partitions.underReplicated
   )
   for (const [index, { kind, name, help }] of topicMetricList.entries()) {
     add(
@@ -149,22 +142,19 @@ export async function metricsPage (
     [...slots].flatMap(([topic, counts]) => counts.map((value, partition) => ({ labels: { topic, partition }, value })))
   )
   const { user, system } = process.cpuUsage()
-  add('process_cpu_user_seconds_total', 'counter', 'User CPU time of the process', [{ labels: {}, value: user / 1e6 }])
-  add('process_cpu_system_seconds_total', 'counter', 'System CPU time of the process', [{
-    labels: {},
-    value: system / 1e6
-  }])
-  add('process_resident_memory_bytes', 'gauge', 'Resident memory of the process', [{
-    labels: {},
-    value: residentBytes()
-  }])
-  add('process_uptime_seconds', 'gauge', 'Time since the process started', [{ labels: {}, value: process.uptime() }])
+  add('process_cpu_user_seconds_total', 'counter', 'User CPU time of the process', single(user / 1e6))
+  add('process_cpu_system_seconds_total', 'counter', 'System CPU time of the process', single(system / 1e6))
+  addGauge('process_resident_memory_bytes', 'Resident memory of the process', residentBytes())
+  addGauge('process_uptime_seconds', 'Time since the process started', process.uptime())
   return {
     contentType: registry.contentType,
     text: await registry.metrics() + (groups === undefined ? '' : groupLines(groups)) +
       (tubes === undefined ? '' : tubeLines(tubes)) + facts.sampled.map(gaugeLines).join('')
   }
 }
+
+/** Returns the only sample of a metric without labels. */
+const single = (value: number): Sample[] => [{ labels: {}, value }]
 
 const sum = (metric: Metric, allCounters: readonly ThreadCounters[], index: number): number =>
   allCounters.reduce((total, counters) => total + counters.at(metric, index), 0)
@@ -175,7 +165,7 @@ function sumSamples (metric: Metric, allCounters: readonly ThreadCounters[], nam
     metric.isMax
       ? Math.max(...allCounters.map(counters => counters.at(metric, index)))
       : sum(metric, allCounters, index)
-  if (label === undefined) return [{ labels: {}, value: valueAt(0) }]
+  if (label === undefined) return single(valueAt(0))
   return label.values.flatMap((text, index) => {
     const name = label.name in names ? names[label.name]!(Number(text)) : text
     const value = valueAt(index)
