@@ -140,11 +140,6 @@ function others (peers: readonly PeerAddress[], self: NodeId): PeerAddress[] {
   return [...byMember.values()].filter(({ nodeId }) => nodeId !== self).sort((a, b) => a.member - b.member)
 }
 
-/** Returns a list of addresses in canonical form: sorted and without duplicates. */
-export function sortedEndpoints (endpoints: readonly string[]): string[] {
-  return [...new Set(endpoints)].sort()
-}
-
 /** A broker that takes part in founding a cluster, with its address as written in `discovery.endpoints`. */
 export interface FoundingBroker extends Pick<Founder, 'nodeName' | 'directoryId' | 'rack' | 'topicDefaults'> {
   readonly endpoint: string

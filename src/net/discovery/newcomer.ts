@@ -5,7 +5,7 @@ import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { MemberId, NodeId } from '../../base/ids.ts'
 import { readJoinResponse } from './responses.ts'
-import { DiscoveryError, type Joined, type Membership, originOf, sortedEndpoints, unmarkedId } from './membership.ts'
+import { DiscoveryError, type Joined, type Membership, originOf, unmarkedId } from './membership.ts'
 import type { Discovered, JoinRequest, PeerCalls } from './peer-calls.ts'
 import type { Waiting } from './waiting.ts'
 
@@ -48,8 +48,9 @@ export function raftAddresses (
   return { bind, address: parseAddress(advertisedRaftAddr) ?? here }
 }
 
+/** Returns the listed addresses in canonical form: sorted and without duplicates. */
 export function endpointsOf ({ discoveryEndpoints }: Pick<BrokerConfig, 'discoveryEndpoints'>): string[] {
-  return sortedEndpoints(discoveryEndpoints)
+  return [...new Set(discoveryEndpoints)].sort()
 }
 
 /**

@@ -198,7 +198,7 @@ function liveBrokers ({ brokers }: ClusterImage): Set<NodeId> {
   return new Set(brokers.filter(({ fenced }) => !fenced).map(({ nodeId }) => nodeId))
 }
 
-function holdersOf ({ replicas, adding, removing }: PartitionImage): readonly NodeId[] {
+export function holdersOf ({ replicas, adding, removing }: PartitionImage): readonly NodeId[] {
   // During a reassignment both old and new replicas hold the partition.
   return adding.length + removing.length === 0 ? replicas : [...new Set([...replicas, ...adding, ...removing])]
 }

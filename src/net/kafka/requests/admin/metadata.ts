@@ -13,6 +13,7 @@ import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { describeTopicPartitions } from '../../../../protocol/apis/describe-topic-partitions.ts'
 import type { metadata } from '../../../../protocol/apis/metadata.ts'
 import { zeroUuid } from '../../../../protocol/schema.ts'
+import { holdersOf } from '../../../gateway/cluster-status.ts'
 import { onListener } from '../../listener-addresses.ts'
 import type { Exchange } from '../../session.ts'
 import type { Handler, RequestContext } from '../../request-context.ts'
@@ -185,7 +186,7 @@ function describePartition (
   { metadata }: RequestContext,
   threads: ThreadAddresses | undefined
 ): MetadataTopic['partitions'][number] {
-  const { term, leader, replicas, isr, adding, removing, offline } = partition
+  const { term, leader, isr, offline } = partition
   // If the leader's broker is considered down (fenced), report no leader, so that clients wait for the next one.
   const broker = metadata.broker(leader)
   const isLed = onListener(broker, listener)?.fenced === false
@@ -196,9 +197,7 @@ function describePartition (
     leaderId: isLed ? threads?.leaderOf(partition, metadata, listener) ?? leader : -1,
     leaderEpoch: term === 0 ? -1 : term,
     // During a reassignment, both the old and the new replicas are listed.
-    replicaNodes: adding.length + removing.length === 0
-      ? replicas
-      : [...new Set([...replicas, ...adding, ...removing])],
+    replicaNodes: holdersOf(partition),
     isrNodes: isr,
     offlineReplicas: offline
   }

@@ -26,6 +26,8 @@ import { newTopicSettings } from './topic-defaults.ts'
 
 type WantedTopic = RequestOf<typeof createTopics>['topics'][number]
 
+const namedTwice = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'the topic is named twice in one request' }
+
 export const handleCreateTopics: Handler<'createTopics'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof createTopics>
   const twice = repeated(request.topics.map(({ name }) => name))
@@ -37,12 +39,7 @@ export const handleCreateTopics: Handler<'createTopics'> = (exchange, request, c
     ...request.topics.flatMap(({ name }, i) =>
       problems[i] === undefined ? [] : [{ name, ...problems[i], configs: [] }]
     ),
-    ...[...twice].map(name => ({
-      name,
-      errorCode: ErrorCode.INVALID_REQUEST,
-      errorMessage: 'the topic is named twice in one request',
-      configs: []
-    }))
+    ...[...twice].map(name => ({ name, ...namedTwice, configs: [] }))
   ]
   const describe = topicDescriber(context)
   const succeeded = (results: readonly TopicResult[]): Response => ({
@@ -150,11 +147,7 @@ function assignmentProblem (
 export const handleCreatePartitions: Handler<'createPartitions'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof createPartitions>
   const twice = repeated(request.topics.map(({ name }) => name))
-  const rejected = [...twice].map(name => ({
-    name,
-    errorCode: ErrorCode.INVALID_REQUEST,
-    errorMessage: 'the topic is named twice in one request'
-  }))
+  const rejected = [...twice].map(name => ({ name, ...namedTwice }))
   const topics = request.topics.filter(({ name }) => !twice.has(name)).map(({ name, count, assignments }) => ({
     name,
     count,
