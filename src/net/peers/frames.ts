@@ -257,15 +257,3 @@ export function writePrefix (view: DataView, offset: number, frameBytes: number,
   view.setInt16(offset + 6, version)
   view.setInt32(offset + 8, 0)
 }
-
-/**
- * Calls back for each frame in bytes written to a {@link Transport}, so that simulators can deliver them one by one.
- */
-export function eachFrame (bytes: Uint8Array, deliver: (start: number, end: number) => void): void {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  for (let at = 0; at < bytes.length;) {
-    const end = at + lengthBytes + view.getInt32(at)
-    deliver(at + lengthBytes, end)
-    at = end
-  }
-}

@@ -4,7 +4,7 @@
  */
 import type { HostPort } from '../../../src/base/address.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { eachFrame, lengthBytes } from '../../../src/net/peers/frames.ts'
+import { lengthBytes } from '../../../src/net/peers/frames.ts'
 import type {
   CloseReason,
   FrameConnection,
@@ -163,5 +163,15 @@ export class Side implements FrameConnection {
     this.closed = true
     this.#network.sides.delete(this)
     this.handler.closed({ text, refused, malformed: false } satisfies CloseReason)
+  }
+}
+
+/** Calls back for each frame in bytes written to a transport, so that they can be delivered one by one. */
+function eachFrame (bytes: Uint8Array, deliver: (start: number, end: number) => void): void {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  for (let at = 0; at < bytes.length;) {
+    const end = at + lengthBytes + view.getInt32(at)
+    deliver(at + lengthBytes, end)
+    at = end
   }
 }
