@@ -137,6 +137,16 @@ export function optionsProblem (
   return undefined
 }
 
+/** Throws the error of {@link optionsProblem}, if there is one. */
+export function requireKnownOptions (
+  options: object | undefined,
+  names: readonly string[],
+  advice?: ReadonlyMap<string, string>
+): void {
+  const problem = optionsProblem(options, names, advice)
+  if (problem !== undefined) throw problem
+}
+
 export function messageProblem (message: RawMessage): RingMQError | undefined {
   const { topic, value, key, headers } = message ?? {}
   if (value !== null && !isBytes(value)) {

@@ -10,7 +10,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { parseDuration } from '../base/text/units.ts'
 import { isPlainObject } from '../base/host/realms.ts'
-import { allowedDuration, type Duration, durationMs, optionsProblem } from './arguments.ts'
+import { allowedDuration, type Duration, durationMs, requireKnownOptions } from './arguments.ts'
 import { invalidArgument, RingMQError } from './errors/error.ts'
 import { Lifecycle, type LifecycleSteps } from './lifecycle.ts'
 import { type Caller, currentJob, endCaller, LoopStop } from './loop-stop.ts'
@@ -251,8 +251,7 @@ function timeoutOf (options: CloseOptions | undefined): number {
   // Do not warn about 0, because `close` receives that exit code when it is used as a `beforeExit` listener.
   if ((parseDuration(options) ?? 0) > 0) warnOnce("close ignores a bare duration: write close({ timeout: '25s' })")
   if (!isPlainObject(options)) return Infinity
-  const problem = optionsProblem(options, ['timeout'])
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, ['timeout'])
   const timeoutMs = options.timeout === undefined ? Infinity : durationMs(options.timeout)
   if (timeoutMs === undefined) throw invalidArgument('timeout', options.timeout, allowedDuration)
   return timeoutMs

@@ -1,7 +1,7 @@
 /** The options that say when a schedule of messages or jobs runs, and their validation. */
 import { normalCron } from '../base/timing/cron.ts'
 import { defaultWindowMs, missedPolicies, overlapPolicies, type Timing } from '../protocol/domain/schedules/timing.ts'
-import { allowedDuration, type Duration, durationMs, optionsProblem, requireObject } from './arguments.ts'
+import { allowedDuration, type Duration, durationMs, requireKnownOptions, requireObject } from './arguments.ts'
 import { invalidArgument } from './errors/error.ts'
 
 /** When a schedule runs. It needs either `cron` or `every`. */
@@ -43,8 +43,7 @@ const advice = new Map([['pattern', 'use cron'], ['tz', 'use timeZone']])
  */
 export function timingOf (options: JobScheduleTiming, kind: 'messages' | 'jobs'): Timing {
   requireObject('timing', options, "{ cron: '0 9 * * *', timeZone: 'Europe/Berlin' } or { every: '5m' }")
-  const problem = optionsProblem(options, kind === 'jobs' ? [...names, 'overlap'] : names, advice)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, kind === 'jobs' ? [...names, 'overlap'] : names, advice)
   const { cron = '', timeZone = cron === '' ? '' : 'UTC', missed = 'once' } = options
   const { overlap = kind === 'jobs' ? 'skip' : 'allow' } = options
   if (typeof cron !== 'string') throw invalidArgument('cron', cron, "a text such as '0 9 * * *'")

@@ -1,6 +1,6 @@
 /** The SDK's types for ACLs, and their conversion to and from the numeric codes of Kafka's protocol. */
 import * as wire from '../../protocol/domain/acl.ts'
-import { optionsProblem, requireObject } from '../arguments.ts'
+import { requireKnownOptions, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 
 /** An access control rule. It allows or denies one operation on some resources for a principal (a user). */
@@ -64,8 +64,7 @@ const example = "{ principal: 'User:shop', operation: 'Write', resourceType: 'To
 export function encodeFilter (filter: AclFilter): wire.AclFilter {
   requireObject('acl', filter, example)
   // Unknown fields are rejected, because ignoring a misspelt one would select more ACLs than the caller intends.
-  const problem = optionsProblem(filter, fields)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(filter, fields)
   return {
     principal: textIn(filter, 'principal'),
     operation: codeIn(filter, 'operation', wire.Operation),

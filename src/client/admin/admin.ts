@@ -4,7 +4,7 @@ import { isUint8Array } from '../../base/host/realms.ts'
 import type { Silence } from '../../protocol/domain/alert.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
-import { optionsProblem, requireObject, topicProblem } from '../arguments.ts'
+import { optionsProblem, requireKnownOptions, requireObject, topicProblem } from '../arguments.ts'
 import type { Cluster, CreatedTopic, PartitionInfo, TopicInfo } from '../cluster/cluster.ts'
 import { requireWhole } from '../consumer/consumer-options.ts'
 import { BrokerError, ignoreDenial } from '../errors/broker-error.ts'
@@ -281,8 +281,7 @@ export class Admin {
   async releaseSlots (name: string, options: ReleaseSlotsOptions = {}): Promise<ReleasedSlots> {
     options = copyArgument(options)
     requireObject('options', options, '{ deleteMessages: true }')
-    const problem = optionsProblem(options, ['deleteMessages', 'oldProducersStopped'])
-    if (problem !== undefined) throw problem
+    requireKnownOptions(options, ['deleteMessages', 'oldProducersStopped'])
     return await this.#ofTopic(name, async ({ router }) => {
       const { releaseSlots } = await import('../ordered/slot-release.ts')
       return await releaseSlots(router, name, options)
@@ -400,8 +399,7 @@ export class Admin {
     requireGroup(group)
     requireObject('message', message, "{ topic: 'orders', partition: 0, offset: 17 }")
     requireObject('options', options, '{ deadLetter: false }')
-    const problem = optionsProblem(options, ['deadLetter'])
-    if (problem !== undefined) throw problem
+    requireKnownOptions(options, ['deadLetter'])
     const [{ topic, partition, offset }, { deadLetter = true }] = [message, options]
     requireTopic(topic)
     requireWhole('partition', partition, 0)
@@ -423,8 +421,7 @@ export class Admin {
   async resetOffsets (group: string, options: ResetOffsetsOptions): Promise<OffsetChange[]> {
     requireGroup(group)
     requireObject('options', options, "{ topic: 'orders', to: 'earliest' }")
-    const problem = optionsProblem(options, ['to', 'topic', 'partitions', 'share', 'dryRun'])
-    if (problem !== undefined) throw problem
+    requireKnownOptions(options, ['to', 'topic', 'partitions', 'share', 'dryRun'])
     const { topic, share = false, dryRun = false } = options
     const [to, partitions] = [startOf(options.to, 'to'), requirePartitions(options.partitions)]
     if (topic !== undefined || partitions !== undefined) requireTopic(topic!)
@@ -532,8 +529,7 @@ export class Admin {
   async createSilence (silence: NewSilence): Promise<Silence> {
     silence = copyArgument(silence)
     requireObject('silence', silence, "{ rule: 'BrokerDown', durationMs: 600_000 }")
-    const problem = optionsProblem(silence, ['durationMs', 'rule', 'subject', 'comment'])
-    if (problem !== undefined) throw problem
+    requireKnownOptions(silence, ['durationMs', 'rule', 'subject', 'comment'])
     return await this.#run(async client => await (await monitorOf(client)).silence(silence))
   }
 

@@ -1,5 +1,5 @@
 /** The SDK's types for quotas, and their conversion to and from the form in Kafka's protocol. */
-import { optionsProblem, requireObject } from '../arguments.ts'
+import { requireKnownOptions, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 
 /**
@@ -39,8 +39,7 @@ const fields = Object.keys(entityTypes) as Array<keyof QuotaEntity>
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function encodeEntity (entity: QuotaEntity): WireEntity {
   requireObject('entity', entity, "{ user: 'shop' }")
-  const problem = optionsProblem(entity, fields)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(entity, fields)
   const parts = fields.flatMap(field => {
     const entityName = entity[field]
     if (entityName === undefined) return []

@@ -11,7 +11,7 @@ import type { WaitingMoves } from '../../protocol/domain/placement/move-waits.ts
 import { placeEvenly, placeMissing, placeOn, type Plan } from '../../protocol/domain/placement/planner.ts'
 import { placementRisks, type PlacementRisks } from '../../protocol/domain/placement/risks.ts'
 import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
-import { optionsProblem, requireObject, type Size, sizeBytes } from '../arguments.ts'
+import { requireKnownOptions, requireObject, type Size, sizeBytes } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { invalidArgument } from '../errors/error.ts'
@@ -312,8 +312,7 @@ export class Rebalancer {
 /** Implements `admin.rebalance`. */
 export async function rebalance (cluster: Cluster, options: RebalanceOptions): Promise<RebalancePlan> {
   requireObject('options', options, '{ execute: true }')
-  const problem = optionsProblem(options, ['execute', 'replicas', 'throttle'])
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, ['execute', 'replicas', 'throttle'])
   const { execute = false, replicas, throttle } = options
   if (typeof execute !== 'boolean') throw invalidArgument('execute', execute, 'true or false')
   if (replicas !== undefined && !(Number.isInteger(replicas) && replicas >= 1 && replicas <= replicasMax)) {

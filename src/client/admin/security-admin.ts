@@ -11,7 +11,7 @@ import { describeClientQuotas } from '../../protocol/apis/describe-client-quotas
 import { describeUserScramCredentials } from '../../protocol/apis/describe-user-scram-credentials.ts'
 import { type ScramMechanism, scramMechanisms } from '../../security/sasl/mechanisms.ts'
 import { iterationsMax, iterationsMin, randomSalt, saltPassword } from '../../security/sasl/scram-keys.ts'
-import { optionsProblem, requireObject } from '../arguments.ts'
+import { requireKnownOptions, requireObject } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
 import { BrokerError, check, lacksController, type Needs } from '../errors/broker-error.ts'
@@ -221,8 +221,7 @@ function requireUser (name: unknown): void {
 function checkedUser (options: UserOptions): { [Name in keyof UserOptions]-?: NonNullable<UserOptions[Name]> } {
   // A string in place of the options is probably the password, so it is kept out of the error message.
   requireObject('options', typeof options === 'string' ? undefined : options, '{ password }')
-  const problem = optionsProblem(options, userOptions)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, userOptions)
   const { password, mechanisms = scramMechanisms, iterations = iterationsMin, disconnect = false } = options
   if (!isText(password)) throw new RingMQError('INVALID_ARGUMENT', 'password: it must be text that is not empty')
   if (!Array.isArray(mechanisms) || mechanisms.length === 0 || mechanisms.some(name => codeOf(name) === 0)) {

@@ -1,7 +1,7 @@
 /** The client's options for reaching a cluster, and their validation. */
 import { type HostPort, parseAddress } from '../../base/address.ts'
 import { copyArgument } from '../../base/copy-argument.ts'
-import { allowedDuration, type Duration, durationMs, optionsProblem, requireObject } from '../arguments.ts'
+import { allowedDuration, type Duration, durationMs, requireKnownOptions, requireObject } from '../arguments.ts'
 import type { ClusterOptions } from './cluster.ts'
 import { silenceMsOf } from '../deadlines.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
@@ -50,8 +50,7 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
   const options = portedOptions(given, portedToClient)
   // `ssl` is other Kafka clients' name for `tls`. The generic spelling hint would wrongly suggest `sasl` for it.
   if ('ssl' in options) throw new RingMQError('INVALID_ARGUMENT', 'there is no option ssl; did you mean tls?')
-  const problem = optionsProblem(options, optionNames)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, optionNames)
   const { brokers, timeoutMs: timeout = defaultTimeoutMs, clientId, rack } = options
   const texts = typeof brokers === 'string' ? [brokers] : brokers
   const addresses = Array.isArray(texts) ? texts.flatMap(addressesIn) : []

@@ -5,7 +5,7 @@ import {
   type CallOptions,
   type Duration,
   durationMs,
-  optionsProblem,
+  requireKnownOptions,
   requireObject
 } from '../arguments.ts'
 import type { AssignedTopic } from './assignment.ts'
@@ -167,8 +167,7 @@ export function loopOptions (
   const options = portedOptions(given, portedToGroup)
   const names = [...groupOptionNames, ...moreNames]
   const isAdvised = Object.keys(options).some(name => advice.has(name) && !names.includes(name))
-  const problem = optionsProblem(options, names, isAdvised ? advice : undefined)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, names, isAdvised ? advice : undefined)
   const {
     group,
     topics,
@@ -235,8 +234,7 @@ function timeoutMsOf (name: string, timeout: Duration): number {
 
 export function checkCall (work: unknown, options: CallOptions, moreNames: readonly string[] = []): void {
   if (typeof work !== 'function') throw invalidArgument('work', work, 'a function that is given messages')
-  const problem = optionsProblem(options, ['signal', ...moreNames])
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, ['signal', ...moreNames])
 }
 
 export function requireWhole (name: string, value: unknown, least: number): void {

@@ -3,7 +3,7 @@
  * promise or asks to be called again. docs/internals/client.md says how each kind of consumer ends that wait.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
-import { optionsProblem } from '../arguments.ts'
+import { requireKnownOptions } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { errorText } from '../errors/error-text.ts'
 import { TryAgainError } from '../errors/try-again-error.ts'
@@ -96,8 +96,7 @@ export class Deserializer<Key, Value> {
     ) {
       throw invalidArgument('deserializers', deserializers, 'an object of functions, such as { value: String }')
     }
-    const problem = optionsProblem(deserializers, names)
-    if (problem !== undefined) throw problem
+    requireKnownOptions(deserializers, names)
     this.#key = deserializers.key && converterOf(deserializers.key)
     this.#value = deserializers.value && converterOf(deserializers.value)
     this.#onError = onError

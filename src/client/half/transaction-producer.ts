@@ -18,6 +18,7 @@ import {
   type HeaderValue,
   optionsProblem,
   type ProduceMessage,
+  requireKnownOptions,
   requireObject,
   requireTopics,
   unlessAborted
@@ -267,8 +268,7 @@ function checkState (source: string, state: unknown): void {
 
 function checkOptions (options: TransactionOptions): void {
   requireObject('options', options, "{ group: 'shop', topics: ['orders'], listener }")
-  const problem = optionsProblem(options, optionNames)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, optionNames)
   const { group, topics, listener, onError } = options
   if (onError != null && typeof onError !== 'function') throw invalidArgument('onError', onError, 'a function')
   if (typeof group !== 'string' || !groupPattern.test(group) || group.length >= nameBytesMax) {

@@ -2,7 +2,7 @@
  * The public API for ordered messages. All messages of a message group go to one partition, even after partitions are
  * added, and groups are spread evenly over the partitions. The first call loads the implementation.
  */
-import { type Bytes, type HeaderValue, optionsProblem, requireObject } from '../arguments.ts'
+import { type Bytes, type HeaderValue, requireKnownOptions, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { LazyParts } from '../producer/lazy-parts.ts'
 import {
@@ -155,7 +155,6 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
 /** Validates an ordered producer's options, or throws INVALID_ARGUMENT, and converts them to producer options. */
 export function orderedOptions (options: OrderedProducerOptions<never, never> = {}): ProducerOptions<never, never> {
   requireObject('options', options, "{ compression: 'zstd' }")
-  const problem = optionsProblem(options, optionNames)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, optionNames)
   return { ...options, partitioner: 'manual' }
 }

@@ -7,7 +7,7 @@ import {
   type Duration,
   durationMs,
   type HeaderValue,
-  optionsProblem,
+  requireKnownOptions,
   requireObject,
   type Size,
   sizeBytes
@@ -146,8 +146,7 @@ const defaultThreshold = 1024
 /** Validates a producer's options and fills in the defaults. It throws INVALID_ARGUMENT for a bad option. */
 export function producerSettings (options: ProducerOptions<never, never> = {}): ProducerSettings {
   requireObject('options', options, "{ compression: 'zstd' }")
-  const problem = optionsProblem(options, optionNames)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, optionNames)
   const { transactionalId, linger = 0 } = options
   const lingerMs = durationMs(linger)
   if (lingerMs === undefined || lingerMs > lingerMsMax) {

@@ -1,5 +1,5 @@
 /** The public API for sending messages and running transactions. The first call loads the implementation. */
-import { type Bytes, type CallOptions, optionsProblem } from '../arguments.ts'
+import { type Bytes, type CallOptions, requireKnownOptions } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { LazyParts } from './lazy-parts.ts'
 import { type RawSend, type SentMessage, warnOfSendOptions } from './message-to-send.ts'
@@ -126,8 +126,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
     if (typeof work !== 'function') {
       throw invalidArgument('work', work, 'a function that sends the messages of the transaction')
     }
-    const problem = optionsProblem(options, callOptionNames)
-    if (problem !== undefined) throw problem
+    requireKnownOptions(options, callOptionNames)
     const { signal } = options
     const typed = (open: OpenTransaction): Transaction<Key, Value> => ({
       signal: open.signal,

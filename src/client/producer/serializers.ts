@@ -1,6 +1,6 @@
 /** Turns the typed keys and values of a program into the text or bytes that are sent. */
 import { isPromise } from '../../base/host/realms.ts'
-import { type Bytes, optionsProblem } from '../arguments.ts'
+import { type Bytes, requireKnownOptions } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 
 /**
@@ -35,8 +35,7 @@ export function checkSerializers (serializers: AnySerializers): AnySerializers {
   if (!isObject || names.some(name => serializers[name] !== undefined && typeof serializers[name] !== 'function')) {
     throw invalidArgument('serializers', serializers, 'an object of functions, such as { value: JSON.stringify }')
   }
-  const problem = optionsProblem(serializers, names)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(serializers, names)
   return serializers
 }
 

@@ -2,7 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { isError } from '../../base/host/realms.ts'
 import { cryptoRandom } from '../../base/prng.ts'
-import { allowedMoment, momentMs, optionsProblem, type RawMessage } from '../arguments.ts'
+import { type RawMessage, requireKnownOptions, requireMoment } from '../arguments.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { waitMsAfter } from '../attempts/retry-rules.ts'
 import { invalidArgument } from '../errors/error.ts'
@@ -111,9 +111,6 @@ function described (failure: Error | FailureInfo): Pick<Failure, 'error' | 'atMs
   if (typeof errorMessage !== 'string') {
     throw invalidArgument('failure', failure, "an Error, or an object such as { errorMessage: 'no connection' }")
   }
-  const problem = optionsProblem(failure, ['errorMessage', 'failureTime'])
-  if (problem !== undefined) throw problem
-  const atMs = momentMs(failureTime)
-  if (atMs === undefined) throw invalidArgument('failureTime', failureTime, allowedMoment)
-  return { error: errorMessage, atMs }
+  requireKnownOptions(failure, ['errorMessage', 'failureTime'])
+  return { error: errorMessage, atMs: requireMoment('failureTime', failureTime) }
 }

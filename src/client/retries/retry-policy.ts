@@ -1,6 +1,6 @@
 /** The retry policy for failed messages, and its validation. */
 import { consumerWaitDaysMax, retrySuffix } from '../../protocol/domain/dead-letters.ts'
-import { allowedDuration, type Duration, durationMs, optionsProblem } from '../arguments.ts'
+import { allowedDuration, type Duration, durationMs, requireKnownOptions, requireObject } from '../arguments.ts'
 import {
   checkedBackOff,
   checkedRetries,
@@ -85,11 +85,8 @@ const defaultDelayMsMax = 30_000
 
 /** Validates a retry policy and fills in the defaults. It throws INVALID_ARGUMENT for a bad option. */
 export function checkedPolicy (policy: RetryPolicy = {}, { retries, backOff }: SharedOptions = {}): CheckedPolicy {
-  if (typeof policy !== 'object' || policy === null) {
-    throw invalidArgument('retry', policy, "an object such as { initialDelay: '5s' }")
-  }
-  const problem = optionsProblem(policy, optionNames)
-  if (problem !== undefined) throw problem
+  requireObject('retry', policy, "{ initialDelay: '5s' }")
+  requireKnownOptions(policy, optionNames)
   const { mode = 'later', countWhilePaused = false, maxRetries, topicSuffix = defaultDeadSuffix } = policy
   if (!modes.includes(mode)) throw invalidArgument('mode', mode, modes.join(' or '))
   if (typeof countWhilePaused !== 'boolean') {

@@ -5,7 +5,7 @@ import {
   type CallOptions,
   type Duration,
   durationMs,
-  optionsProblem,
+  requireKnownOptions,
   requireObject,
   requireTopics
 } from '../arguments.ts'
@@ -169,8 +169,7 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
 
 function checkedOptions (options: ShareConsumerOptions<unknown, unknown>): ShareOptions {
   requireObject('options', options, "{ group: 'billing', topics: ['orders'], orderBy: 'key' }")
-  const problem = optionsProblem(options, optionNames, advice)
-  if (problem !== undefined) throw problem
+  requireKnownOptions(options, optionNames, advice)
   const pattern = [options.topics].flat().find(isRegExp)
   if (pattern !== undefined) {
     throw invalidArgument('topics', pattern, 'a list of names, because a share consumer takes no patterns')
