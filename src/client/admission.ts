@@ -43,6 +43,16 @@ export class Admission {
     this.letGo()
   }
 
+  /** Runs a call that has no payload between {@link enter} and {@link leave}. */
+  async run<T> (call: () => Promise<T>): Promise<T> {
+    this.enter(0)
+    try {
+      return await call()
+    } finally {
+      this.leave(0)
+    }
+  }
+
   /** Counts multi-step work as in flight until {@link letGo}, so that {@link close} also waits between steps. */
   hold (): void {
     this.#calls++

@@ -600,12 +600,7 @@ export class Admin {
 
   async #admit<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
     const client = await this.#load()
-    client.admission.enter(0)
-    try {
-      return await work(client)
-    } finally {
-      client.admission.leave(0)
-    }
+    return await client.admission.run(() => work(client))
   }
 }
 

@@ -53,7 +53,7 @@ export class DelayedReports {
     let messages: ReturnType<typeof listDelayed> | undefined
     for (;;) {
       // Make `close` wait only for the current step, not the whole iteration, which the program may never finish.
-      const { done, value } = await this.#admit(async () => {
+      const { done, value } = await this.#admission.run(async () => {
         messages ??= listDelayed(router, router.get(name) ?? await router.find(name, false), range)
         return await messages.next()
       })
@@ -63,16 +63,7 @@ export class DelayedReports {
   }
 
   async stats (name: string | undefined): Promise<DelayedStats> {
-    return await this.#admit(async () => await delayedStats(this.#router, name))
-  }
-
-  async #admit<T> (work: () => Promise<T>): Promise<T> {
-    this.#admission.enter(0)
-    try {
-      return await work()
-    } finally {
-      this.#admission.leave(0)
-    }
+    return await this.#admission.run(async () => await delayedStats(this.#router, name))
   }
 }
 

@@ -99,13 +99,8 @@ export class TableFollower {
   }
 
   /** Runs a call and counts it as in flight, so that the client waits for it before closing. */
-  async admitted (call: () => Promise<void>): Promise<void> {
-    this.#admission.enter(0)
-    try {
-      await call()
-    } finally {
-      this.#admission.leave(0)
-    }
+  admitted (call: () => Promise<void>): Promise<void> {
+    return this.#admission.run(call)
   }
 
   /** Resolves once the table is loaded and is not being reloaded. There is no time limit. */
