@@ -156,10 +156,7 @@ export class Admin {
   async getTopicInfo (name: string): Promise<TopicDetails> {
     requireTopic(name)
     return await this.#read(async ({ router: { cluster } }) => {
-      const { topic: { id, partitions }, offsets } = await cluster.topicWithOffsets(
-        name,
-        ({ partitions }) => partitions.map(({ index }) => index)
-      )
+      const { topic: { id, partitions }, offsets } = await cluster.topicWithOffsets(name)
       const settings = await cluster.topicSettings(name)
       return {
         name,

@@ -22,6 +22,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { electionFailures } from '../cluster/elections.ts'
 import { retrying } from '../deadlines.ts'
+import { byTopic } from '../cluster/by-topic.ts'
 
 export type ClusterStatus = ResponseToRead<typeof clusterStatus>
 export type BrokerStatus = ClusterStatus['brokers'][number]
@@ -141,11 +142,8 @@ export class ClusterAdmin {
     resizes = false
   ): Promise<void> {
     for (let at = 0; at < moves.length; at += movesAtOnce) {
-      const topics = [...Map.groupBy(moves.slice(at, at + movesAtOnce), ({ topic }) => topic)]
-        .map(([name, partitions]) => ({
-          name,
-          partitions: partitions.map(({ partition, replicas }) => ({ index: partition, replicas }))
-        }))
+      const some = moves.slice(at, at + movesAtOnce)
+      const topics = byTopic(some, ({ partition, replicas }) => ({ index: partition, replicas }))
       const response = await this.#request(alterPartitionReassignments, 1, {
         timeoutMs: this.#cluster.timeoutMs,
         allowReplicationFactorChange: resizes,

@@ -536,12 +536,12 @@ export class Cluster {
   }
 
   /**
-   * Returns a topic and the offsets of the partitions that `choose` selects. After a leader change it retries until the
-   * timeout.
+   * Returns a topic and the offsets of the partitions that `choose` selects, or of all. After a leader change it
+   * retries until the timeout.
    */
   async topicWithOffsets (
     name: string,
-    choose: (topic: TopicInfo) => readonly number[],
+    choose = ({ partitions }: TopicInfo): readonly number[] => partitions.map(({ index }) => index),
     isolation?: Isolation
   ): Promise<{ topic: TopicInfo, offsets: Map<number, OffsetRange> }> {
     return await this.askLeaders(name, async topic => ({

@@ -1,7 +1,6 @@
 /** A member of a consumer group with either protocol. It joins and leaves, and reads and commits the offsets. */
 import { timeoutSignal } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { offsetCommit } from '../../protocol/apis/offset-commit.ts'
 import { offsetFetch } from '../../protocol/apis/offset-fetch.ts'
 import { byTopic, committedPartition } from '../cluster/by-topic.ts'
@@ -21,6 +20,7 @@ import type { Generation } from './membership/generation.ts'
 import { IncrementalMembership } from './membership/incremental-membership.ts'
 import type { Membership, Session, SessionOptions } from './membership/session.ts'
 import type { Subscription } from './membership/subscription.ts'
+import { newestVersion } from '../cluster/api-version.ts'
 
 export interface GroupMemberOptions extends SessionOptions {
   readonly protocol: 'classic' | 'consumer'
@@ -158,11 +158,8 @@ export class GroupMember {
 
   async #commitsById (connection: Connection): Promise<boolean> {
     if (!this.#takesIds.has(connection)) {
-      const { apiKeys } = await connection.request(apiVersions, 3, ownSoftware)
-      this.#takesIds.set(
-        connection,
-        apiKeys.some(({ apiKey, maxVersion }) => apiKey === offsetCommit.key && maxVersion >= commitVersions.byId)
-      )
+      const version = await newestVersion(connection, offsetCommit) ?? 0
+      this.#takesIds.set(connection, version >= commitVersions.byId)
     }
     return this.#takesIds.get(connection)!
   }

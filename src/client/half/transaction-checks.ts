@@ -29,6 +29,7 @@ import { requestExtension } from '../cluster/extension-apis.ts'
 import { messagesIn } from '../reader/topic-reader.ts'
 import { corruptBatch, damageIn } from '../reader/intact-batches.ts'
 import type { CheckedMessage, Decision, TransactionState } from './transaction-state.ts'
+import { byTopic } from '../cluster/by-topic.ts'
 
 export interface CheckOptions {
   readonly group: string
@@ -211,18 +212,9 @@ export class TransactionChecks {
 
 /** Builds the request for each leader, which covers all partitions that it leads. */
 function requestsOf (topics: readonly TopicInfo[]): Map<number, CheckRequest> {
-  const led = topics.flatMap(({ name, partitions }) =>
-    partitions.filter(({ leader }) => leader >= 0).map(({ index, leader }) => ({ name, index, leader }))
+  const led = topics.flatMap(({ name: topic, partitions }) =>
+    partitions.filter(({ leader }) => leader >= 0).map(({ index, leader }) => ({ topic, index, leader }))
   )
-  return new Map(
-    [...Map.groupBy(led, ({ leader }) => leader)].map((
-      [leader, ofLeader]
-    ) => [
-      leader,
-      [...Map.groupBy(ofLeader, ({ name }) => name)].map(([name, same]) => ({
-        name,
-        partitions: same.map(({ index }) => ({ index }))
-      }))
-    ])
-  )
+  const byLeader = Map.groupBy(led, ({ leader }) => leader)
+  return new Map(Array.from(byLeader, ([leader, own]) => [leader, byTopic(own, ({ index }) => ({ index }))]))
 }

@@ -19,6 +19,7 @@ import { requestExtension } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { retrying } from '../deadlines.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
+import { askEach } from '../cluster/shared-lookups.ts'
 
 /** Options of `admin.releaseSlots`. */
 export interface ReleaseSlotsOptions {
@@ -122,8 +123,7 @@ class SlotRelease {
   }
 
   async #fence (generation: number, count: number): Promise<Response[]> {
-    const left = Array.from({ length: count }, (_, partition) => partition)
-    const logs: Response[] = []
+    const partitions = Array.from({ length: count }, (_, partition) => partition)
     const fence = async (partition: number): Promise<Response> =>
       await this.#router.requestLeader(
         this.#topic.name,
@@ -131,8 +131,7 @@ class SlotRelease {
         true,
         async connection => await this.#request(connection, { step: ReleaseStep.fence, generation, partition })
       )
-    while (left.length > 0) logs.push(...await Promise.all(left.splice(0, requestsAtOnce).map(fence)))
-    return logs
+    return await askEach(partitions, requestsAtOnce, async partition => [await fence(partition)])
   }
 
   /** Returns the committed offsets, by partition, of each consumer group that reads the topic or has offsets in it. */

@@ -110,11 +110,7 @@ export class DeadLetterBox {
     const { deadLetters } = this.#names
     return await this.#request(async () => {
       if ((await cluster.existingTopics([deadLetters])).length === 0) return undefined
-      return (await cluster.topicWithOffsets(
-        deadLetters,
-        ({ partitions }) => partitions.map(({ index }) => index),
-        isolation
-      )).offsets
+      return (await cluster.topicWithOffsets(deadLetters, undefined, isolation)).offsets
     })
   }
 
