@@ -28,9 +28,7 @@ export type ClusterStatus = ResponseToRead<typeof clusterStatus>
 export type BrokerStatus = ClusterStatus['brokers'][number]
 
 /** A partition with a reassignment in progress. */
-export interface Moving {
-  readonly topic: string
-  readonly partition: number
+export interface Moving extends InTopic {
   /** The replicas after the reassignment, with the preferred leader first. */
   readonly target: readonly number[]
   readonly adding: readonly number[]
@@ -40,9 +38,7 @@ export interface Moving {
 }
 
 /** A partition and the brokers that hold it. */
-export interface Placed {
-  readonly topic: string
-  readonly partition: number
+export interface Placed extends InTopic {
   /** Whether the partition belongs to an internal topic. */
   readonly internal: boolean
   /** The replicas, with the preferred leader first. Replicas that a reassignment is removing are left out. */

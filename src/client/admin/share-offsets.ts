@@ -9,14 +9,9 @@ import type { Connection } from '../cluster/connection.ts'
 import { newestVersion } from '../cluster/api-version.ts'
 import { topicsOf } from '../cluster/topic-ids.ts'
 import { BrokerError, check, checkTopic } from '../errors/broker-error.ts'
+import type { NextOffset } from '../consumer/consumed-message.ts'
 
-interface StartOffset {
-  readonly topic: string
-  readonly partition: number
-  readonly offset: number
-}
-
-interface ShareOffset extends StartOffset {
+interface ShareOffset extends NextOffset {
   readonly unfinished: number | null
 }
 
@@ -47,7 +42,7 @@ export async function readShareOffsets (coordinator: Connection, groupId: string
 export async function setShareOffsets (
   coordinator: Connection,
   groupId: string,
-  offsets: readonly StartOffset[]
+  offsets: readonly NextOffset[]
 ): Promise<void> {
   const version = await versionOf(coordinator, alterShareGroupOffsets)
   const { errorCode, errorMessage, topics } = await coordinator.request(alterShareGroupOffsets, version, {
@@ -64,7 +59,7 @@ export async function setShareOffsets (
 export async function deleteShareOffsets (
   coordinator: Connection,
   groupId: string,
-  offsets: readonly StartOffset[]
+  offsets: readonly NextOffset[]
 ): Promise<void> {
   const { errorCode, errorMessage, topics } = await coordinator.request(deleteShareGroupOffsets, 0, {
     groupId,

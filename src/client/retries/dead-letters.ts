@@ -66,8 +66,6 @@ interface Opened {
 /** Lists, resends (redrives) and drops a topic's messages that a group gave up on. All errors are `RingMQError`s. */
 export class DeadLetters<Key = Buffer, Value = Buffer> {
   readonly #options: DeadLettersOptions
-  readonly #topic: string
-  readonly #group: string
   readonly #policy: CheckedPolicy
   readonly #deserializer: Deserializer<Key, Value>
   readonly #load: () => Promise<OpenClient>
@@ -85,8 +83,6 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
     if (problem !== undefined) throw problem
     if (typeof group !== 'string' || group === '') throw invalidArgument('group', group, 'the name of a group')
     this.#options = { group, topic, retry: copyArgument(retry) }
-    this.#topic = topic
-    this.#group = group
     this.#policy = checkedPolicy(retry)
     this.#deserializer = new Deserializer(types, error => warn(String(error)))
     this.#load = load
@@ -204,7 +200,7 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
         import('./failure-handler.ts'),
         import('./retry-names.ts')
       ])
-      const names = retryNames(this.#topic, this.#group, this.#policy.topicSuffix)
+      const names = retryNames(this.#options.topic, this.#options.group, this.#policy.topicSuffix)
       return { box: new DeadLetterBox(client, names), handler: new FailureHandler(client, names) }
     })
     return await this.#opened

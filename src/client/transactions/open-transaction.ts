@@ -30,15 +30,11 @@ import { produceBatches, type ProduceResult } from '../cluster/wire.ts'
 import { SharedRequests } from '../producer/shared-requests.ts'
 import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 import { copyMessage } from '../producer/copy-message.ts'
+import type { AssignedPartition } from '../consumer/assignment.ts'
 
 const allReplicas = -1
 /** Matches the headers that have no effect without a delay. Those that cancel or release a message work without one. */
 const needsDelay = /^ringmq-(deliver|delay(?!-cancel$|-release$))/
-
-interface JoiningPartition {
-  readonly topic: string
-  readonly partition: number
-}
 
 export class OpenTransaction implements Transaction {
   readonly signal: AbortSignal
@@ -47,7 +43,7 @@ export class OpenTransaction implements Transaction {
   readonly #identity: TransactionIdentity
   /** Collects the messages of each partition into batches. Sending a batch resolves to its base offset. */
   readonly #accumulators = new Accumulators<BatchBuilder, number>()
-  readonly #joins: SerialAccumulator<JoiningPartition[], void>
+  readonly #joins: SerialAccumulator<AssignedPartition[], void>
   readonly #requests: SharedRequests<ProduceResult>
   readonly #settings: BatchSettings
   readonly #writer: MessageWriter
@@ -94,7 +90,7 @@ export class OpenTransaction implements Transaction {
         transactionalId: session.transactionalId,
         version: produceVersion(identity)
       }, topics), session.transactionalId)
-    this.#joins = new SerialAccumulator<JoiningPartition[], void>(
+    this.#joins = new SerialAccumulator<AssignedPartition[], void>(
       () => [],
       async partitions => await session.join(identity, partitions)
     )

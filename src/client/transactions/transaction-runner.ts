@@ -34,11 +34,11 @@ interface Turn {
 const abortWaitMs = 1000
 
 export class TransactionRunner {
+  readonly transactionMs: number
   readonly #router: TopicRouter
   readonly #admission: Admission
   readonly #settings: BatchSettings
   readonly #session: TransactionSession
-  readonly #transactionMs: number
   /** Resolves when all transactions that are queued so far have ended. */
   #last: Promise<void> = Promise.resolve()
   /** Detects calls from within a transaction's callback, which would deadlock. */
@@ -49,11 +49,7 @@ export class TransactionRunner {
     this.#settings = settings
     this.#admission = admission
     this.#session = new TransactionSession(router.cluster, options)
-    this.#transactionMs = options.transactionMs
-  }
-
-  get transactionMs (): number {
-    return this.#transactionMs
+    this.transactionMs = options.transactionMs
   }
 
   /**
@@ -93,11 +89,11 @@ export class TransactionRunner {
       deadline.abort(
         new RingMQError(
           'TRANSACTION_TIMEOUT',
-          `the transaction was aborted because it timed out after ${this.#transactionMs} ms`,
+          `the transaction was aborted because it timed out after ${this.transactionMs} ms`,
           { canRetry: true }
         )
       )
-    }, this.#transactionMs)
+    }, this.transactionMs)
     // Also abort when the client's `close` times out and drops the connections. The transaction can no longer commit
     // then, and its timer would keep the process alive.
     const { closed } = this.#router.cluster
