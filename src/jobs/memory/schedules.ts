@@ -16,7 +16,7 @@ interface Entry extends HeapItem {
 }
 
 export class MemorySchedules implements ScheduleStore {
-  readonly #jobs: MemoryJobs
+  readonly nodes: MemoryJobs
   readonly #clock: Clock
   readonly #checkCapacity: (bytes: number) => void
   readonly #byId = new Map<string, Entry>()
@@ -29,7 +29,7 @@ export class MemorySchedules implements ScheduleStore {
   #lastId = 0
 
   constructor (jobs: MemoryJobs, clock: Clock, checkCapacity: (bytes: number) => void) {
-    this.#jobs = jobs
+    this.nodes = jobs
     this.#clock = clock
     this.#checkCapacity = checkCapacity
   }
@@ -85,7 +85,7 @@ export class MemorySchedules implements ScheduleStore {
     const entry = { schedule, template: copyOf(template), id: ++this.#lastId, rank: 0, place: 0 }
     this.#byId.set(id, entry)
     this.#byName.set(name, (this.#byName.get(name) ?? new Map<string, Entry>()).set(topic, entry))
-    this.#jobs.charge(bytesOf(template))
+    this.nodes.charge(bytesOf(template))
     this.#due.add(entry)
     this.#place(entry, this.nowMs)
   }
@@ -97,23 +97,19 @@ export class MemorySchedules implements ScheduleStore {
   delete ({ id, name, topic }: Schedule): void {
     const [entry, byTopic] = [this.#byId.get(id)!, this.#byName.get(name)!]
     if (!this.#due.delete(entry)) this.#later.remove(entry)
-    this.#jobs.charge(-bytesOf(entry.template))
+    this.nodes.charge(-bytesOf(entry.template))
     this.#byId.delete(id)
     byTopic.delete(topic)
     if (byTopic.size === 0) this.#byName.delete(name)
   }
 
-  get nodes (): MemoryJobs {
-    return this.#jobs
-  }
-
   put ({ jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): number | undefined {
     this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job, onChildFailure !== undefined), 0))
-    if (this.#jobs.holderOf(jobs.at(-1)!) !== undefined) return undefined
+    if (this.nodes.holderOf(jobs.at(-1)!) !== undefined) return undefined
     const id = onChildFailure === undefined
-      ? this.#jobs.insert(jobs[0]!).id
-      : this.#jobs.insertFlow(jobs, onChildFailure)
-    this.#jobs.markRun(this.#jobs.record(id)!)
+      ? this.nodes.insert(jobs[0]!).id
+      : this.nodes.insertFlow(jobs, onChildFailure)
+    this.nodes.markRun(this.nodes.record(id)!)
     return id
   }
 

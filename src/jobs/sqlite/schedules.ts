@@ -30,15 +30,15 @@ const dueSelections = dueRanges('?').map(([time, from, to]) =>
 const duePage = `${dueSelections.join(' UNION ALL ')} LIMIT ${sweepStepsMax} OFFSET ?`
 
 export class SQLiteSchedules implements ScheduleStore {
+  readonly nodes: SQLiteNodes
   readonly #file: SQLiteFile
   readonly #jobs: SQLiteJobs
-  readonly #nodes: SQLiteNodes
   readonly #checkCapacity: () => void
 
   constructor (file: SQLiteFile, jobs: SQLiteJobs, nodes: SQLiteNodes, checkCapacity: () => void) {
     this.#file = file
     this.#jobs = jobs
-    this.#nodes = nodes
+    this.nodes = nodes
     this.#checkCapacity = checkCapacity
   }
 
@@ -104,16 +104,12 @@ export class SQLiteSchedules implements ScheduleStore {
     this.#file.run('DELETE FROM ringmq_schedules WHERE name = ?', id)
   }
 
-  get nodes (): SQLiteNodes {
-    return this.#nodes
-  }
-
   put ({ jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): number | undefined {
     this.#checkCapacity()
-    if (this.#nodes.holderOf(jobs.at(-1)!) !== undefined) return undefined
+    if (this.nodes.holderOf(jobs.at(-1)!) !== undefined) return undefined
     const id = onChildFailure === undefined
-      ? this.#nodes.insert(jobs[0]!)
-      : this.#nodes.insertFlow(jobs, onChildFailure)
+      ? this.nodes.insert(jobs[0]!)
+      : this.nodes.insertFlow(jobs, onChildFailure)
     this.#file.run('UPDATE {jobs} SET is_run = 1 WHERE id = ?', id)
     return id
   }
