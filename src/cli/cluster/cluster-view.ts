@@ -14,7 +14,7 @@ import {
 import { type MoveWait, waitText } from '../../protocol/domain/placement/move-waits.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
 import { type Disks, sizeAsText } from '../disk-sizes.ts'
-import { plural, Table } from '../terminal/table.ts'
+import { plural, Table, tableText } from '../terminal/table.ts'
 
 /** The maximum number of partitions in a table. Further ones are only counted. */
 const rowsMax = 50
@@ -96,18 +96,15 @@ export function statusAsText (
     const [kind, list] of [['leaderless', leaderless(placed)], ['under-replicated', underReplicated(placed)]] as const
   ) {
     if (list.length === 0) continue
-    const table = new Table(['topic', 'partition', 'leader', 'replicas', 'in sync', 'behind'])
-    for (const { topic, partition, leader, replicas, inSync } of list.slice(0, rowsMax)) {
-      table.push([
-        topic,
-        partition,
-        leader < 0 ? 'none' : leader,
-        replicas.join(' '),
-        inSync.join(' '),
-        replicas.filter(id => !inSync.includes(id)).join(' ')
-      ])
-    }
-    lines.push(`${kind} partitions`, table.toString(), ...more(list.length))
+    const table = tableText(list.slice(0, rowsMax), {
+      topic: row => row.topic,
+      partition: row => row.partition,
+      leader: row => row.leader < 0 ? 'none' : row.leader,
+      replicas: row => row.replicas.join(' '),
+      'in sync': row => row.inSync.join(' '),
+      behind: ({ replicas, inSync }) => replicas.filter(id => !inSync.includes(id)).join(' ')
+    })
+    lines.push(`${kind} partitions`, table, ...more(list.length))
   }
   if (moving.length > 0) {
     const table = new Table(['topic', 'partition', 'will be on', 'come', 'go', 'waits for'])
@@ -159,36 +156,19 @@ function backupLines ({ lastBackup }: ClusterStatus): string[] {
 }
 
 function brokerTable (brokers: readonly BrokerStatus[], disks: Disks | undefined): string {
-  const table = new Table([
-    'id',
-    'name',
-    'clients',
-    'brokers',
-    'rack',
-    'state',
-    'partitions',
-    'leads',
-    'behind',
-    'last heard',
-    'disk free'
-  ])
-  for (const broker of brokers) {
-    const { nodeId, name, host, port, raftHost, raftPort, rack, replicas, leaders, behind, silentMs } = broker
-    table.push([
-      nodeId,
-      name,
-      formatAddress({ host, port }),
-      raftPort === 0 ? '' : formatAddress({ host: raftHost, port: raftPort }),
-      rack ?? '',
-      stateOf(broker) + (broker.unfit ? `, unfit (${broker.unfit})` : broker.isFull ? ', full' : ''),
-      replicas,
-      leaders,
-      behind,
-      lastContactText(silentMs),
-      sizeAsText(disks?.get(nodeId)?.freeBytes)
-    ])
-  }
-  return table.toString()
+  return tableText(brokers, {
+    id: broker => broker.nodeId,
+    name: broker => broker.name,
+    clients: ({ host, port }) => formatAddress({ host, port }),
+    brokers: ({ raftHost, raftPort }) => raftPort === 0 ? '' : formatAddress({ host: raftHost, port: raftPort }),
+    rack: broker => broker.rack ?? '',
+    state: broker => stateOf(broker) + (broker.unfit ? `, unfit (${broker.unfit})` : broker.isFull ? ', full' : ''),
+    partitions: broker => broker.replicas,
+    leads: broker => broker.leaders,
+    behind: broker => broker.behind,
+    'last heard': broker => lastContactText(broker.silentMs),
+    'disk free': broker => sizeAsText(disks?.get(broker.nodeId)?.freeBytes)
+  })
 }
 
 /** Lists what one failure would stop, each with its remedy, and the progress of a rebalance. */

@@ -2,7 +2,7 @@
 import { formatBytes } from '../../base/text/units.ts'
 import type { PartitionTotals } from '../../client/delayed/delayed-list.ts'
 import type { DelayedMessage } from '../../client/delayed/delayed-message.ts'
-import { Table } from '../terminal/table.ts'
+import { Table, tableText } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
 
 const unknown = '-'
@@ -47,21 +47,14 @@ const distanceAsText = (dueMs: number, nowMs: number): string =>
   dueMs >= nowMs ? `in ${spanAsText(dueMs - nowMs)}` : `${spanAsText(nowMs - dueMs)} late`
 
 export function messagesAsText (messages: readonly DelayedMessage[], nowMs: number): string {
-  const named = messages.some(({ ownId }) => ownId !== null)
-  const conditions = messages.map(conditionsAsText)
-  const isConditional = conditions.some(text => text !== '')
-  const table = new Table(['id', ...named ? ['own id'] : [], 'due', '', 'size', ...isConditional ? ['conditions'] : []])
-  for (const [index, { id, ownId, due, bytes }] of messages.entries()) {
-    table.push([
-      id ?? unknown,
-      ...named ? [ownId ?? ''] : [],
-      due?.toISOString() ?? unknown,
-      due === null ? '' : distanceAsText(due.getTime(), nowMs),
-      formatBytes(bytes),
-      ...isConditional ? [conditions[index]!] : []
-    ])
-  }
-  return table.toString()
+  return tableText(messages, {
+    id: ({ id }) => id ?? unknown,
+    ...messages.some(({ ownId }) => ownId !== null) && { 'own id': ({ ownId }) => ownId ?? '' },
+    due: ({ due }) => due?.toISOString() ?? unknown,
+    '': ({ due }) => due === null ? '' : distanceAsText(due.getTime(), nowMs),
+    size: ({ bytes }) => formatBytes(bytes),
+    ...messages.some(message => conditionsAsText(message) !== '') && { conditions: conditionsAsText }
+  })
 }
 
 function conditionsAsText ({ state, priority, cancels, releases, awaitsTransaction }: DelayedMessage): string {

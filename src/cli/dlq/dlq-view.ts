@@ -1,7 +1,7 @@
 /** Formats dead letters for the `dlq` commands. */
 import type { DeadLetter } from '../../client/retries/failed-message.ts'
 import { bytesAsJson } from '../terminal/output.ts'
-import { Table } from '../terminal/table.ts'
+import { Table, tableText } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
 
 export interface LetterCount {
@@ -29,17 +29,13 @@ export function countsAsText (counts: readonly LetterCount[], nowMs: number): st
 }
 
 export function lettersAsText (letters: readonly DeadLetter[], nowMs: number): string {
-  const table = new Table(['id', 'key', 'attempts', 'last failure', 'error'])
-  for (const { id, key, attempts, lastFailure, error } of letters) {
-    table.push([
-      id,
-      key === null ? unknown : shortened(String(key)),
-      attempts,
-      ago(lastFailure, nowMs),
-      shortened(error ?? unknown)
-    ])
-  }
-  return table.toString()
+  return tableText(letters, {
+    id: letter => letter.id,
+    key: letter => letter.key === null ? unknown : shortened(String(letter.key)),
+    attempts: letter => letter.attempts,
+    'last failure': letter => ago(letter.lastFailure, nowMs),
+    error: letter => shortened(letter.error ?? unknown)
+  })
 }
 
 /** Returns the lines that describe one dead letter in full. */

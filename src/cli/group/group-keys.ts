@@ -8,7 +8,7 @@ import { clientOn } from '../../client/open-client.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { bytesAsJson, bytesAsText, printJson, printLine, printResult } from '../terminal/output.ts'
-import { plural, Table } from '../terminal/table.ts'
+import { plural, tableText } from '../terminal/table.ts'
 import { findGroup, type GroupFlags, notShared, oneGroup } from './group-commands.ts'
 
 type Row = BlockedKey & { readonly key: Uint8Array | null | undefined }
@@ -87,19 +87,16 @@ async function findShareGroup (session: Session, flags: GroupFlags): Promise<Gro
 }
 
 function asText (rows: readonly Row[]): string {
-  const table = new Table(['key', 'topic', 'partition', 'offset', 'waiting', 'attempts', 'why'])
-  for (const { key, topic, partition, offset, waiting, attempts, member, reason } of rows) {
-    const text = key === undefined ? '-' : bytesAsText(key)
-    const excerpt = text.length > keyCharsMax ? `${text.slice(0, keyCharsMax)}…` : text
-    table.push([
-      excerpt,
-      topic,
-      partition,
-      offset,
-      waiting,
-      attempts,
-      member === null ? reason : `${reason}: ${member}`
-    ])
-  }
-  return table.toString()
+  return tableText(rows, {
+    key: ({ key }) => {
+      const text = key === undefined ? '-' : bytesAsText(key)
+      return text.length > keyCharsMax ? `${text.slice(0, keyCharsMax)}…` : text
+    },
+    topic: row => row.topic,
+    partition: row => row.partition,
+    offset: row => row.offset,
+    waiting: row => row.waiting,
+    attempts: row => row.attempts,
+    why: ({ member, reason }) => member === null ? reason : `${reason}: ${member}`
+  })
 }

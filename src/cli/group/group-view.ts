@@ -7,7 +7,7 @@ import type { Group, GroupMember, GroupSummary } from '../../client/admin/group-
 import type { GroupLag, PartitionLag } from '../../client/admin/group-lag.ts'
 import type { RetryInfo } from '../../client/admin/group-retries.ts'
 import type { Change } from '../../client/admin/offset-reset.ts'
-import { plural, Table } from '../terminal/table.ts'
+import { plural, Table, tableText } from '../terminal/table.ts'
 
 /** The most partitions of one topic that are listed next to a member. The table of partitions shows all of them. */
 const partitionsMax = 10
@@ -46,39 +46,23 @@ export function groupAsText (
   ]
   if (members === undefined) lines.push('the broker shows members only of groups that use the classic protocol')
   if (members !== undefined && members.length > 0) {
-    const table = new Table(['member', 'client', 'host', 'assignment'])
-    for (const { id, instanceId, clientId, host, assignment } of members) {
-      table.push([
-        instanceId === null ? id : `${id} (${instanceId})`,
-        clientId,
-        host,
-        assignment === undefined ? unknown : assignment.map(topicAsText).join(', ')
-      ])
-    }
-    lines.push(table.toString())
+    lines.push(tableText(members, {
+      member: ({ id, instanceId }) => instanceId === null ? id : `${id} (${instanceId})`,
+      client: member => member.clientId,
+      host: member => member.host,
+      assignment: member => member.assignment?.map(topicAsText).join(', ') ?? unknown
+    }))
   }
   if (partitions.length > 0) {
-    const table = new Table([
-      'topic',
-      'partition',
-      type === 'share' ? 'first unfinished' : 'committed',
-      'end offset',
-      'lag',
-      'lag in seconds',
-      ...owners.size > 0 ? ['member'] : []
-    ])
-    for (const { topic, partition, committed, end, lag, lagSeconds } of partitions) {
-      table.push([
-        topic,
-        partition,
-        committed ?? unknown,
-        end ?? unknown,
-        lag ?? unknown,
-        secondsAsText(lagSeconds),
-        ...owners.size > 0 ? [owners.get(`${topic}/${partition}`) ?? ''] : []
-      ])
-    }
-    lines.push(table.toString())
+    lines.push(tableText(partitions, {
+      topic: row => row.topic,
+      partition: row => row.partition,
+      [type === 'share' ? 'first unfinished' : 'committed']: row => row.committed ?? unknown,
+      'end offset': row => row.end ?? unknown,
+      lag: row => row.lag ?? unknown,
+      'lag in seconds': row => secondsAsText(row.lagSeconds),
+      ...owners.size > 0 && { member: row => owners.get(`${row.topic}/${row.partition}`) ?? '' }
+    }))
   }
   const beyond = partitions.filter(({ committed, end }) => end !== null && (committed ?? 0) > end).length
   if (beyond > 0) {

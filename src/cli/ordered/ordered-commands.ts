@@ -6,7 +6,7 @@ import { releaseSlots, type ReleaseSlotsOptions } from '../../client/ordered/slo
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine } from '../terminal/output.ts'
-import { plural, Table } from '../terminal/table.ts'
+import { plural, tableText } from '../terminal/table.ts'
 
 export async function listOrdered ({ cluster, config }: Session, { json }: ClientFlags): Promise<void> {
   const topics = config.topic === ''
@@ -24,17 +24,13 @@ export async function listOrdered ({ cluster, config }: Session, { json }: Clien
 }
 
 function asText (topics: readonly OrderedTopic[]): string {
-  const table = new Table(['topic', 'partitions', 'slots in use', 'fewest in a partition', 'most'])
-  for (const { topic, slots } of topics) {
-    table.push([
-      topic,
-      slots.length,
-      slots.reduce((sum, count) => sum + count, 0),
-      Math.min(...slots),
-      Math.max(...slots)
-    ])
-  }
-  return table.toString()
+  return tableText(topics, {
+    topic: ({ topic }) => topic,
+    partitions: ({ slots }) => slots.length,
+    'slots in use': ({ slots }) => slots.reduce((sum, count) => sum + count, 0),
+    'fewest in a partition': ({ slots }) => Math.min(...slots),
+    most: ({ slots }) => Math.max(...slots)
+  })
 }
 
 export async function describeGroups (

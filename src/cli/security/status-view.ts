@@ -3,7 +3,7 @@ import { printable } from '../../base/text/printable.ts'
 import { levelFor } from '../../protocol/domain/versions.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import type { securityStatus } from '../../protocol/apis/security-status.ts'
-import { plural, Table } from '../terminal/table.ts'
+import { plural, Table, tableText } from '../terminal/table.ts'
 import { dayOf, spanAsText } from '../terminal/times.ts'
 
 interface Named {
@@ -96,28 +96,16 @@ function secretMismatch (brokers: readonly Responded[]): string[] {
 }
 
 function brokerTable (brokers: readonly Responded[]): string {
-  const table = new Table([
-    'broker',
-    'security',
-    'metadata offset',
-    'certificate serial',
-    'first expiry',
-    'cluster secrets',
-    'CAs'
-  ])
-  for (const { name, mode, appliedOffset, certificates, secrets } of brokers) {
-    const expiry = certificates.length === 0 ? '' : dayOf(Math.min(...certificates.map(({ expiresMs }) => expiresMs)))
-    table.push([
-      name,
-      mode,
-      appliedOffset < 0 ? '' : appliedOffset,
-      certificates[0]?.serial ?? '',
-      expiry,
-      secrets.join(', '),
-      certificates.filter(({ file }) => file === 'ca.pem').length
-    ])
-  }
-  return table.toString()
+  return tableText(brokers, {
+    broker: broker => broker.name,
+    security: broker => broker.mode,
+    'metadata offset': broker => broker.appliedOffset < 0 ? '' : broker.appliedOffset,
+    'certificate serial': broker => broker.certificates[0]?.serial ?? '',
+    'first expiry': ({ certificates }) =>
+      certificates.length === 0 ? '' : dayOf(Math.min(...certificates.map(({ expiresMs }) => expiresMs))),
+    'cluster secrets': broker => broker.secrets.join(', '),
+    CAs: broker => broker.certificates.filter(({ file }) => file === 'ca.pem').length
+  })
 }
 
 function loginTable (brokers: readonly Responded[]): string[] {

@@ -27,6 +27,16 @@ export class Table {
   }
 }
 
+/** Formats rows as a table. `columns` maps the heading of each column to the function that returns its cell. */
+export function tableText<Row> (
+  rows: readonly Row[],
+  columns: Readonly<Record<string, (row: Row) => string | number>>
+): string {
+  const table = new Table(Object.keys(columns))
+  for (const row of rows) table.push(Object.values(columns).map(cellOf => cellOf(row)))
+  return table.toString()
+}
+
 const padded = (text: string, width: number): string => text + ' '.repeat(width - widthOf(text))
 
 /** The library knows which characters are wide. It draws only single cells, because its layout takes quadratic time. */

@@ -7,7 +7,7 @@ import { topicSettings } from '../../config/topic-config.ts'
 import { BrokerError, ignoreDenial } from '../../client/errors/broker-error.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
-import { plural, Table } from '../terminal/table.ts'
+import { plural, Table, tableText } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import { partitionSizes, sizeAsText, topicSize } from '../disk-sizes.ts'
 import { hasPolicy, warnOfExposedKeys } from './exposed-keys.ts'
@@ -187,31 +187,16 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     }`
   )
   for (const { name, value } of settings ?? []) printLine(`  ${name} = ${value}`)
-  const table = new Table([
-    'partition',
-    'leader',
-    'epoch',
-    'replicas',
-    'in sync',
-    'first offset',
-    'end offset',
-    'offsets'
-  ])
-  for (const { index, leader, leaderEpoch, replicas, inSync, offline } of topic.partitions) {
-    const range = offsets.get(index)
-    const shown = replicas.map(id => offline.includes(id) ? `${id} (down)` : String(id)).join(' ')
-    table.push([
-      index,
-      leader < 0 ? 'none' : leadingBroker({ leader, replicas }),
-      leaderEpoch < 0 ? '' : leaderEpoch,
-      shown,
-      inSync.join(' '),
-      range?.start ?? '',
-      range?.end ?? '',
-      range === undefined ? '' : range.end - range.start
-    ])
-  }
-  console.log(table.toString())
+  console.log(tableText(topic.partitions.map(row => ({ ...row, range: offsets.get(row.index) })), {
+    partition: row => row.index,
+    leader: row => row.leader < 0 ? 'none' : leadingBroker(row),
+    epoch: row => row.leaderEpoch < 0 ? '' : row.leaderEpoch,
+    replicas: ({ replicas, offline }) => replicas.map(id => offline.includes(id) ? `${id} (down)` : id).join(' '),
+    'in sync': row => row.inSync.join(' '),
+    'first offset': ({ range }) => range?.start ?? '',
+    'end offset': ({ range }) => range?.end ?? '',
+    offsets: ({ range }) => range === undefined ? '' : range.end - range.start
+  }))
   if (storage.length > 0) printStorage(storage)
   else if (localBytes !== null) {
     const [index, bytes] = local.entries().reduce((largest, one) => one[1] > largest[1] ? one : largest)

@@ -3,7 +3,7 @@ import { printable } from '../../base/text/printable.ts'
 import type { AssignedTopic } from '../../client/consumer/assignment.ts'
 import { type HeldPartition, isOpen, type TransactionInfo } from '../../client/admin/transaction-admin.ts'
 import { brokerAsText, topicAsText } from '../group/group-view.ts'
-import { plural, Table } from '../terminal/table.ts'
+import { plural, tableText } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
 
 const unknown = '-'
@@ -33,20 +33,15 @@ export function transactionsAsText (
   deleted: ReadonlySet<string>,
   nowMs: number
 ): string {
-  const table = new Table(['transactional id', 'state', 'open for', 'time-out', 'partitions', 'coordinator'])
-  for (const transaction of transactions) {
-    const { id, state, timeoutMs, topics, coordinator } = transaction
-    const where = topics.map(({ topic, partitions }) => topicAsText({ topic: topicName(topic, deleted), partitions }))
-    table.push([
-      shortId(id),
-      state,
-      ageOf(transaction, nowMs),
-      spanAsText(timeoutMs),
-      where.join(', '),
-      brokerAsText(coordinator)
-    ])
-  }
-  return table.toString()
+  return tableText(transactions, {
+    'transactional id': row => shortId(row.id),
+    state: row => row.state,
+    'open for': row => ageOf(row, nowMs),
+    'time-out': row => spanAsText(row.timeoutMs),
+    partitions: ({ topics }) =>
+      topics.map(({ topic, partitions }) => topicAsText({ topic: topicName(topic, deleted), partitions })).join(', '),
+    coordinator: row => brokerAsText(row.coordinator)
+  })
 }
 
 export function transactionAsText (
@@ -65,18 +60,14 @@ export function transactionAsText (
     )
   ]
   if (held.length > 0) {
-    const table = new Table(['topic', 'partition', 'its first offset', 'consumers stop at', 'end offset', 'held up'])
-    for (const { topic, partition, firstOffset, stableEnd, end } of held) {
-      table.push([
-        topicName(topic, deleted),
-        partition,
-        firstOffset ?? unknown,
-        stableEnd ?? unknown,
-        end ?? unknown,
-        heldCount({ firstOffset, stableEnd, end }) ?? unknown
-      ])
-    }
-    lines.push(table.toString())
+    lines.push(tableText(held, {
+      topic: row => topicName(row.topic, deleted),
+      partition: row => row.partition,
+      'its first offset': row => row.firstOffset ?? unknown,
+      'consumers stop at': row => row.stableEnd ?? unknown,
+      'end offset': row => row.end ?? unknown,
+      'held up': row => heldCount(row) ?? unknown
+    }))
     const counts = held.map(heldCount).filter(count => count !== null)
     const offsets = counts.reduce((sum, count) => sum + count, 0)
     const behind =
@@ -103,9 +94,7 @@ export function transactionAsText (
  * Returns how many offsets read-committed consumers cannot read because of this transaction, or null if unknown. They
  * stop at the partition's oldest open transaction, so the result is 0 for any other.
  */
-function heldCount (
-  { firstOffset, stableEnd, end }: Pick<HeldPartition, 'firstOffset' | 'stableEnd' | 'end'>
-): number | null {
+function heldCount ({ firstOffset, stableEnd, end }: HeldPartition): number | null {
   if (stableEnd === null || end === null) return null
   return firstOffset === stableEnd ? end - stableEnd : 0
 }

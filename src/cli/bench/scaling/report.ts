@@ -2,7 +2,7 @@
 import { cpus } from 'node:os'
 import { version } from '../../../base/package-version.ts'
 import { formatBytes } from '../../../base/text/units.ts'
-import { plural, Table } from '../../terminal/table.ts'
+import { plural, tableText } from '../../terminal/table.ts'
 import type { BrokerFacts } from '../broker-facts.ts'
 import type { Measured } from '../round.ts'
 import { rangeOf, ratiosOf } from '../summary.ts'
@@ -74,19 +74,15 @@ const known = (value: number | null, format: (value: number) => string): string 
   value === null ? 'unknown' : format(value)
 
 export function tableOf (results: readonly Result[]): string {
-  const table = new Table(['broker', 'messages/s', 'bytes/s', 'cores busy', 'per core', 'p99 ms', 'limit'])
-  for (const result of results) {
-    table.push([
-      labelOf(result),
-      whole(result.messagesPerSecond),
-      formatBytes(Math.round(result.bytesPerSecond)),
-      known(result.cores, cores => cores.toFixed(2)),
-      known(result.messagesPerCore, whole),
-      short(result.p99Ms),
-      result.limit
-    ])
-  }
-  return table.toString()
+  return tableText(results, {
+    broker: labelOf,
+    'messages/s': result => whole(result.messagesPerSecond),
+    'bytes/s': result => formatBytes(Math.round(result.bytesPerSecond)),
+    'cores busy': result => known(result.cores, cores => cores.toFixed(2)),
+    'per core': result => known(result.messagesPerCore, whole),
+    'p99 ms': result => short(result.p99Ms),
+    limit: result => result.limit
+  })
 }
 
 export function panelsOf (results: readonly Result[]): Panel[] {
