@@ -8,6 +8,7 @@ import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { retrying } from '../../client/deadlines.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
+import { reject } from '../terminal/times.ts'
 import {
   type Move,
   nameOf,
@@ -374,21 +375,13 @@ function parseBrokers (text: string, status: ClusterStatus, flags: ClusterFlags)
     findBroker(status, part, flags).nodeId
   )
   if (ids.length === 0 || new Set(ids).size < ids.length) {
-    throw new CliError(
-      `--to: ${
-        JSON.stringify(text)
-      } is not allowed; allowed: a comma-separated list of distinct brokers, the preferred leader first`,
-      exitCode.usage
-    )
+    reject('--to', text, 'a comma-separated list of distinct brokers, the preferred leader first')
   }
   return ids
 }
 
 function parsePartition (text: string): number {
-  if (!/^\d{1,9}$/.test(text)) {
-    throw new CliError(`partition: ${JSON.stringify(text)} is not allowed; allowed: a number from 0`, exitCode.usage)
-  }
-  return Number(text)
+  return /^\d{1,9}$/.test(text) ? Number(text) : reject('partition', text, 'a number from 0')
 }
 
 function findPlace ({ partitions }: PlacementView, topic: string, partition: number): PartitionView {

@@ -8,6 +8,7 @@ import { commandLine } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printNote, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
+import { reject } from '../terminal/times.ts'
 import { planAsText, progressLines, waitLines } from './cluster-view.ts'
 import { reportCoverage, Wait, type WaitFlags } from './wait.ts'
 
@@ -82,8 +83,6 @@ const fullLines = ({ brokers }: ClusterStatus): string[] =>
   brokers.filter(({ isFull }) => isFull).map(({ nodeId }) => `broker ${nodeId} is full, and gets new replicas last`)
 
 function parse (flags: RebalanceFlags): { replicas: number | undefined, bytesPerSecond: number | undefined } {
-  const invalid = (flag: 'replicas' | 'throttle', allowed: string): CliError =>
-    new CliError(`--${flag}: ${JSON.stringify(flags[flag])} is not allowed; allowed: ${allowed}`, exitCode.usage)
   if (flags.cancel === true && (flags.execute ?? flags.dryRun ?? flags.replicas ?? flags.throttle) !== undefined) {
     throw new CliError('--cancel excludes --execute, --dry-run, --replicas and --throttle', exitCode.usage)
   }
@@ -92,11 +91,11 @@ function parse (flags: RebalanceFlags): { replicas: number | undefined, bytesPer
   }
   const replicas = flags.replicas === undefined ? undefined : Number(flags.replicas)
   if (replicas !== undefined && !(Number.isInteger(replicas) && replicas >= 1 && replicas <= replicasMax)) {
-    throw invalid('replicas', `a whole number from 1 to ${replicasMax}`)
+    reject('--replicas', flags.replicas!, `a whole number from 1 to ${replicasMax}`)
   }
   const bytesPerSecond = parseSize(flags.throttle)
   if (flags.throttle !== undefined && !Number.isSafeInteger(bytesPerSecond)) {
-    throw invalid('throttle', 'bytes per second, such as 50MB, or 0 for no limit')
+    reject('--throttle', flags.throttle, 'bytes per second, such as 50MB, or 0 for no limit')
   }
   return { replicas, bytesPerSecond }
 }

@@ -18,6 +18,7 @@ import { printNote } from '../terminal/output.ts'
 import { type Progress, showProgress, warnOverProgress } from '../terminal/progress.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
+import { reject } from '../terminal/times.ts'
 import { reasonText } from './cluster-view.ts'
 
 const pollMs = 500
@@ -61,12 +62,7 @@ export class Wait {
   /** @throws CliError  --wait-timeout is invalid, so create this before the command changes anything */
   constructor (session: Session, { wait, waitTimeout }: WaitFlags, status: ClusterStatus) {
     const timeoutMs = wait === true ? parseDuration(waitTimeout) : 0
-    if (timeoutMs === undefined) {
-      throw new CliError(
-        `--wait-timeout: ${JSON.stringify(waitTimeout)} is not allowed; allowed: a duration such as 30s, 10m or 1h`,
-        exitCode.usage
-      )
-    }
+    if (timeoutMs === undefined) reject('--wait-timeout', waitTimeout, 'a duration such as 30s, 10m or 1h')
     this.reader = new PlacementReader(session.cluster, status)
     this.#session = session
     this.#timeout = waitTimeout

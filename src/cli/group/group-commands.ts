@@ -8,6 +8,7 @@ import { positionsOf, readLag } from '../../client/admin/group-lag.ts'
 import { readRetries } from '../../client/admin/group-retries.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
+import { reject } from '../terminal/times.ts'
 import { changesAsText, groupAsJson, groupAsText, groupsAsJson, groupsAsText } from './group-view.ts'
 import { planReset, type ResetPartition, resetPartitionsOf, type Target } from '../../client/admin/offset-reset.ts'
 import { parseTarget, parseTopic, type TargetFlags, type TopicChoice } from './offset-reset.ts'
@@ -32,12 +33,7 @@ const states = ['Empty', 'Stable', 'PreparingRebalance', 'CompletingRebalance', 
 export async function listGroups ({ config, cluster }: Session, { state = [], json }: GroupFlags): Promise<void> {
   const wanted = state.flatMap(text => text.split(',')).map(text => text.trim().toLowerCase())
   const wrong = wanted.find(text => !states.some(known => known.toLowerCase() === text))
-  if (wrong !== undefined) {
-    throw new CliError(
-      `--state: ${JSON.stringify(wrong)} is not allowed; allowed: ${states.join(', ')}`,
-      exitCode.usage
-    )
-  }
+  if (wrong !== undefined) reject('--state', wrong, states.join(', '))
   const groups = (await new GroupAdmin(cluster).list()).filter(({ state }) =>
     wanted.length === 0 || wanted.includes(state.toLowerCase())
   )

@@ -2,31 +2,20 @@
 import type { Compression } from '../../client/producer/producer-options.ts'
 import type { TopicWriterOptions } from '../../client/producer/topic-writer.ts'
 import { Codec, zlib } from '../../protocol/record/compression.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { reject } from '../terminal/times.ts'
 
 export function parseCompression (name: string): Compression {
-  if (!Object.hasOwn(Codec, name)) {
-    throw new CliError(
-      `--compression: ${JSON.stringify(name)} is not allowed; allowed: ${Object.keys(Codec).join(', ')}`,
-      exitCode.usage
-    )
-  }
+  if (!Object.hasOwn(Codec, name)) reject('--compression', name, Object.keys(Codec).join(', '))
   return name as Compression
 }
 
 export function parseAcks (text: string): -1 | 0 | 1 {
-  const acks = ({ all: -1, '-1': -1, 1: 1, 0: 0 } as const)[text]
-  if (acks === undefined) {
-    throw new CliError(`--acks: ${JSON.stringify(text)} is not allowed; allowed: all, 1, 0`, exitCode.usage)
-  }
-  return acks
+  return ({ all: -1, '-1': -1, 1: 1, 0: 0 } as const)[text] ?? reject('--acks', text, 'all, 1, 0')
 }
 
 export function parseKeyHash (text: string): TopicWriterOptions['placeKey'] {
   if (text === 'murmur2') return undefined
-  if (text !== 'crc32') {
-    throw new CliError(`--key-hash: ${JSON.stringify(text)} is not allowed; allowed: murmur2, crc32`, exitCode.usage)
-  }
+  if (text !== 'crc32') reject('--key-hash', text, 'murmur2, crc32')
   const { crc32 } = zlib()
   return (key, count) => crc32(key) % count
 }
