@@ -48,6 +48,9 @@ export class CliError extends Error {
   }
 }
 
+export const noSuchPartition = (topic: string, partition: number, partitionCount: number): CliError =>
+  new CliError(`topic ${topic} has partitions 0 to ${partitionCount - 1}, not ${partition}`, exitCode.notFound)
+
 export interface FailurePlace extends TargetFlags {
   /** Names the command's profile, if it has one. */
   readonly profile?: string | undefined

@@ -19,7 +19,7 @@ import {
   statusAsText
 } from './cluster-view.ts'
 import { disksOf } from '../disk-sizes.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, noSuchPartition } from '../failure.ts'
 import { printLine, printNote, printResult } from '../terminal/output.ts'
 import { type Coverage, Rebalancer } from '../../client/admin/rebalancer.ts'
 import { plural } from '../terminal/table.ts'
@@ -390,8 +390,6 @@ function findPlace ({ partitions }: PlacementView, topic: string, partition: num
     throw new CliError(`there is no topic ${topic}; see ${commandLine('topic list')}`, exitCode.notFound)
   }
   const place = ofTopic.find(place => place.partition === partition)
-  if (place === undefined) {
-    throw new CliError(`topic ${topic} has partitions 0 to ${ofTopic.length - 1}, not ${partition}`, exitCode.notFound)
-  }
+  if (place === undefined) throw noSuchPartition(topic, partition, ofTopic.length)
   return place
 }

@@ -271,8 +271,7 @@ function showChanged (
 ): void {
   const wanted = change === 'cancelled' ? change : 'waiting'
   const done = messages.filter(({ state }) => state === wanted)
-  if (json === true) show(messages, json)
-  else show(done, json)
+  show(json === true ? messages : done, json)
   const left = messages.filter(({ state }) => state !== wanted)
   if (left.length > 0) {
     throw new CliError(

@@ -7,7 +7,7 @@ import { byPartition, type Group, GroupAdmin, type GroupOffset, memberErrors } f
 import { positionsOf, readLag } from '../../client/admin/group-lag.ts'
 import { readRetries } from '../../client/admin/group-retries.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, noSuchPartition } from '../failure.ts'
 import { reject } from '../terminal/times.ts'
 import { changesAsText, groupAsJson, groupAsText, groupsAsJson, groupsAsText } from './group-view.ts'
 import { planReset, type ResetPartition, resetPartitionsOf, type Target } from '../../client/admin/offset-reset.ts'
@@ -144,12 +144,7 @@ async function partitionsToReset (
       )
     }
     const missing = partitions?.find(index => topic.partitions[index] === undefined)
-    if (missing !== undefined && !skipsGone) {
-      throw new CliError(
-        `topic ${name} has partitions 0 to ${topic.partitions.length - 1}, not ${missing}`,
-        exitCode.notFound
-      )
-    }
+    if (missing !== undefined && !skipsGone) throw noSuchPartition(name, missing, topic.partitions.length)
     const plan = async (info: typeof topic) => await resetPartitionsOf(cluster, info, partitions, committed, target)
     // A broker asks for a retry while it downloads the archived messages of that time.
     return await (target.kind === 'time' ? cluster.askLeaders(name, plan) : plan(topic))

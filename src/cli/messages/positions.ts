@@ -1,6 +1,6 @@
 /** Parses the positions that users give in flags: partitions, offsets, times, and message counts before the end. */
 import type { TopicInfo } from '../../client/cluster/cluster.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { noSuchPartition } from '../failure.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
 
 export type Place =
@@ -35,11 +35,6 @@ export function parsePlace (flag: string, text: string, allowed = anyPlace): Pla
  */
 export function chosenPartitions (topic: TopicInfo, partition: number): number[] {
   if (partition < 0) return topic.partitions.map(({ index }) => index)
-  if (partition >= topic.partitions.length) {
-    throw new CliError(
-      `topic ${topic.name} has partitions 0 to ${topic.partitions.length - 1}, not ${partition}`,
-      exitCode.notFound
-    )
-  }
+  if (partition >= topic.partitions.length) throw noSuchPartition(topic.name, partition, topic.partitions.length)
   return [partition]
 }

@@ -12,6 +12,7 @@ import { type InputFile, noteEncoding, openFile, readBytes } from '../terminal/i
 import { LineSplitter } from '../terminal/lines.ts'
 import { printNote, printResult } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
+import { plural } from '../terminal/table.ts'
 import { parseAcks, parseCompression, parseKeyHash } from './produce-arguments.ts'
 import { type Envelope, envelopeOf, jsonLineParser, type ParseLine, type ProduceFlags } from './produce-input.ts'
 import type { ProducerSink, SinkOptions } from './producer-sink.ts'
@@ -90,9 +91,7 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   const duplicates = writer instanceof TopicWriter ? writer.duplicates : 0
   printResult(
     flags,
-    `produced ${messages} ${messages === 1 ? 'message' : 'messages'} (${formatBytes(bytes)}) to ${topic} in ${
-      seconds.toFixed(2)
-    } s: ` +
+    `produced ${plural(messages, 'message')} (${formatBytes(bytes)}) to ${topic} in ${seconds.toFixed(2)} s: ` +
       `${Math.round(messages / seconds)} messages/s, ${formatBytes(Math.round(bytes / seconds))}/s` +
       (offsets.length === 0
         ? ''

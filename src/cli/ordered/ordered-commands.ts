@@ -1,10 +1,8 @@
 /** Implements the `ordered` commands, which show and reset the mapping of ordered message groups to partitions. */
-import { printable } from '../../base/text/printable.ts'
 import { TopicRouter } from '../../client/cluster/topic-router.ts'
 import { type OrderedTopic, orderedTopic, placedGroups } from '../../client/ordered/slot-list.ts'
 import { releaseSlots, type ReleaseSlotsOptions } from '../../client/ordered/slot-release.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine } from '../terminal/output.ts'
 import { plural, tableText } from '../terminal/table.ts'
 
@@ -38,17 +36,10 @@ export async function describeGroups (
   { json }: ClientFlags,
   messageGroups: readonly string[]
 ): Promise<void> {
-  if (config.topic === '') throw new CliError('no topic named; use --help for examples', exitCode.usage)
-  const groups = await placedGroups(cluster, config.topic, messageGroups)
+  const groups = await placedGroups(cluster, requireTopic(config), messageGroups)
   if (json === true) return printJson(groups)
   for (const { messageGroup, slot, partition } of groups) {
-    printLine(
-      printable(
-        partition === null
-          ? `${messageGroup}: no message so far (slot ${slot})`
-          : `${messageGroup}: partition ${partition} (slot ${slot})`
-      )
-    )
+    printLine(`${messageGroup}: ${partition === null ? 'no message so far' : `partition ${partition}`} (slot ${slot})`)
   }
 }
 

@@ -1,7 +1,7 @@
 /** Implements `top`: reads fresh samples from all brokers, and redraws the terminal. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MonitorAdmin } from '../../client/admin/monitor-admin.ts'
-import { isDenial } from '../../client/errors/broker-error.ts'
+import { ignoreDenial, isDenial } from '../../client/errors/broker-error.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { mergeTraffic } from '../../protocol/domain/traffic.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
@@ -27,16 +27,12 @@ const quitKeys = ['q', '\x03', '\x04']
 /** Escape codes that enter and leave the terminal's alternate screen, with the cursor and line wrapping off. */
 const [enter, leave] = ['\x1b[?1049h\x1b[?25l\x1b[?7l', '\x1b[?7h\x1b[?25h\x1b[?1049l']
 
-/** Alerts, threads and clients need the right to describe the cluster. Users without it still see their own topics. */
-function ignoreDenial (error: unknown): undefined {
-  if (!isDenial(error)) throw error
-}
-
 export async function top ({ cluster }: Session, { interval = '2s', once, json }: TopFlags): Promise<void> {
   const intervalMs = parseSpan('--interval', interval)
   if (intervalMs < 100 || intervalMs > 3_600_000) reject('--interval', interval, 'from 100ms to 1h')
   const admin = new MonitorAdmin(cluster)
   const read = async (): Promise<Snapshot> => {
+    // Alerts, threads and clients need the right to describe the cluster. Users without it still see their own topics.
     const [{ series, incomplete }, alerts, threads, traffic] = await Promise.all([
       admin.history({ names: shownSeries, range: 'now' }),
       admin.alerts().catch(ignoreDenial),
