@@ -5,7 +5,7 @@ import { useLayoutEffect, useMemo, useReducer, useRef, useState } from 'preact/h
 import { useAddress } from '../state/address.ts'
 import { fairWidths, flexiblePixelsMin } from '../text/column-widths.ts'
 import { count, type Known } from '../text/format.ts'
-import { Empty } from './basics.tsx'
+import { Empty, Time } from './basics.tsx'
 import { Icon } from './icon.tsx'
 
 export interface Column<Row> {
@@ -28,6 +28,20 @@ export function numberColumn<Row> (
   { format = count, ...rest }: Partial<Column<Row>> & { format?: (value: Known) => string } = {}
 ): Column<Row> {
   return { title, value, cell: row => format(value(row)), width: 112, isNumber: true, ...rest }
+}
+
+export function linkColumn<Row> (
+  title: string,
+  value: (row: Row) => string | number,
+  hrefOf: (row: Row) => string,
+  rest: Partial<Column<Row>> = {}
+): Column<Row> {
+  return { title, value, cell: row => <a href={hrefOf(row)}>{value(row)}</a>, ...rest }
+}
+
+/** A column that shows a time as its distance from now. */
+export function timeColumn<Row> (title: string, value: (row: Row) => Known, rest: Partial<Column<Row>>): Column<Row> {
+  return { title, value, cell: row => <Time ms={value(row)} />, ...rest }
 }
 
 export function actionsColumn<Row> (width: number, cell: (row: Row) => ComponentChildren): Column<Row> {

@@ -6,7 +6,7 @@ import { Badge, Card, Empty, Time } from '../components/basics.tsx'
 import { Input, Row, Select } from '../components/fields.tsx'
 import { Icon } from '../components/icon.tsx'
 import { Loaded, Page, Tabs } from '../components/page.tsx'
-import { actionsColumn, numberColumn, Table } from '../components/table.tsx'
+import { actionsColumn, numberColumn, Table, timeColumn } from '../components/table.tsx'
 import { api, type Body, link } from '../state/api.ts'
 import { usePolled } from '../state/polling.ts'
 import { dateTime, duration, plural, sentence } from '../text/format.ts'
@@ -138,12 +138,7 @@ function Silences ({ silences }: { silences: readonly Silence[] }): VNode {
       { title: 'Subject', isMinor: true, value: silence => silence.subject || 'All' },
       { title: 'Comment', isMinor: true, value: silence => silence.comment },
       { title: 'Author', isMinor: true, value: silence => silence.author },
-      {
-        title: 'Ends',
-        width: 140,
-        value: silence => silence.endsAtMs,
-        cell: silence => <Time ms={silence.endsAtMs} />
-      },
+      timeColumn('Ends', silence => silence.endsAtMs, { width: 140 }),
       actionsColumn(80, silence => <Opener label={`End silence ${silence.id}`} dialog={end(silence)}>End</Opener>)
     ]} />
 }

@@ -8,7 +8,7 @@ import { Code } from '../components/code.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
-import { numberColumn, noMatch, Filter, Table } from '../components/table.tsx'
+import { Filter, noMatch, numberColumn, Table, timeColumn } from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
 import { api, type Body, link } from '../state/api.ts'
 import { usePolled } from '../state/polling.ts'
@@ -117,11 +117,7 @@ function Letters ({ box: { topic, group } }: { box: DeadLetterBox }): VNode {
               { title: 'Key', width: 140, isMinor: true, cell: letter => <Excerpt bytes={letter.key} /> },
               { title: 'Value', isMinor: true, cell: letter => <Excerpt bytes={letter.value} /> },
               numberColumn('Attempts', letter => letter.attempts, { width: 88, isMinor: true }),
-              numberColumn('Failed', letter => letter.lastFailureMs, {
-                width: 150,
-                isMinor: true,
-                cell: letter => <Time ms={letter.lastFailureMs} />
-              })
+              timeColumn('Failed', letter => letter.lastFailureMs, { width: 150, isNumber: true, isMinor: true })
             ]} />
           <Pager cursor={cursor} />
         </>}

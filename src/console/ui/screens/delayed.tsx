@@ -9,7 +9,7 @@ import { AddressForm, Input, momentOf, Row, Select } from '../components/fields.
 import { History } from '../components/history.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
-import { actionsColumn, numberColumn, Filter, Table } from '../components/table.tsx'
+import { actionsColumn, Filter, linkColumn, numberColumn, Table, timeColumn } from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
 import { api, link } from '../state/api.ts'
 import { usePolled } from '../state/polling.ts'
@@ -44,20 +44,12 @@ export function DelayedTopics (): VNode {
             sort='Topic'
             empty={noneWaiting}
             columns={[
-              {
-                title: 'Topic',
-                value: row => row.topic,
-                cell: ({ topic }) => <a href={link('topics', topic, 'delayed')}>{topic}</a>
-              },
+              linkColumn('Topic', row => row.topic, row => link('topics', row.topic, 'delayed')),
               numberColumn('Waiting', row => row.pending, { width: 92 }),
               numberColumn('Size', row => row.pendingBytes, { format: bytes, isMinor: true }),
               numberColumn('Delivered', row => row.delivered, { isMinor: true }),
               numberColumn('Cancelled', row => row.cancelled, { isMinor: true }),
-              numberColumn('Next due', row => row.nextDueMs, {
-                width: 140,
-                isMinor: true,
-                cell: row => <Time ms={row.nextDueMs} />
-              }),
+              timeColumn('Next due', row => row.nextDueMs, { width: 140, isNumber: true, isMinor: true }),
               numberColumn('Lateness', row => row.lateMs, {
                 width: 120,
                 cell: ({ lateMs }) =>

@@ -8,7 +8,7 @@ import { History } from '../components/history.tsx'
 import { Lag, lagColumns } from '../components/lag.tsx'
 import { Count, totalOf } from '../components/message-count.tsx'
 import { Loaded, Page } from '../components/page.tsx'
-import { numberColumn, Table } from '../components/table.tsx'
+import { linkColumn, numberColumn, Table } from '../components/table.tsx'
 import { api, link } from '../state/api.ts'
 import { nowMs } from '../state/clock.ts'
 import { maySeeCluster, useMe } from '../state/me.ts'
@@ -128,11 +128,7 @@ export function Overview (): VNode {
                 <Empty icon='topics' title='No topics yet'>The topics with the most traffic will be listed here.</Empty>
               }
               columns={[
-                {
-                  title: 'Topic',
-                  value: topic => topic.name,
-                  cell: ({ name }) => <a href={link('topics', name)}>{name}</a>
-                },
+                linkColumn('Topic', topic => topic.name, topic => link('topics', topic.name)),
                 numberColumn('In', topic => topic.inRate, { width: 100, format: rate }),
                 numberColumn('Size', topic => topic.totalBytes, { format: bytes })
               ]} />}

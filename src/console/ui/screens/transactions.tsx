@@ -2,11 +2,11 @@
 import type { VNode } from 'preact'
 import type { HalfMessage, Transaction } from '../../api/schemas/pending.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'
-import { Badge, Card, Empty, Facts, Segments, Time } from '../components/basics.tsx'
+import { Badge, Card, Empty, Facts, Segments } from '../components/basics.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
-import { actionsColumn, numberColumn, Filter, Table } from '../components/table.tsx'
+import { actionsColumn, Filter, linkColumn, numberColumn, Table, timeColumn } from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
 import { api, link, type Result } from '../state/api.ts'
 import { usePolled } from '../state/polling.ts'
@@ -36,20 +36,10 @@ export function Transactions (): VNode {
               </Empty>
             }
             columns={[
-              {
-                title: 'Transactional id',
-                value: row => row.id,
-                cell: ({ id }) => <a href={hrefWith({ id })}>{id}</a>
-              },
+              linkColumn('Transactional id', row => row.id, ({ id }) => hrefWith({ id })),
               { title: 'State', width: 120, cell: row => <State transaction={row} /> },
               { title: 'Topics', isMinor: true, value: row => row.topics.map(({ topic }) => topic).join(', ') },
-              {
-                title: 'Started',
-                width: 150,
-                isMinor: true,
-                value: row => row.startedMs,
-                cell: row => <Time ms={row.startedMs} />
-              },
+              timeColumn('Started', row => row.startedMs, { width: 150, isMinor: true }),
               numberColumn('Timeout', row => row.timeoutMs, { format: duration, isMinor: true }),
               actionsColumn(88, ({ id }) => <Abort id={id} />)
             ]} />}
@@ -149,12 +139,7 @@ function Halves (): VNode {
             }
             columns={[
               { title: 'Transaction', value: half => half.transactionId },
-              {
-                title: 'Topic',
-                isMinor: true,
-                value: half => half.topic,
-                cell: ({ topic }) => <a href={link('topics', topic)}>{topic}</a>
-              },
+              linkColumn('Topic', half => half.topic, half => link('topics', half.topic), { isMinor: true }),
               { title: 'Producer group', isMinor: true, value: half => half.group },
               {
                 title: 'State',

@@ -5,11 +5,13 @@ import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Notice } from '../../components/basics.tsx'
 import { Checkbox, Input } from '../../components/fields.tsx'
 import { Loaded } from '../../components/page.tsx'
-import { actionsColumn, Filter, Table } from '../../components/table.tsx'
+import { actionsColumn, Filter, linkColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { useSearchedList } from '../../state/search.ts'
 import { queryString } from '../../text/command.ts'
 import { AclTable, AddAcl } from './acls.tsx'
+
+const aclsLink = ({ name }: User): string => link('access', 'acls') + queryString({ filter: `User:${name}` })
 
 export function Users (): VNode {
   const users = useSearchedList(api('GET /users'))
@@ -33,11 +35,7 @@ export function Users (): VNode {
             </Empty>
           }
           columns={[
-            {
-              title: 'User',
-              value: user => user.name,
-              cell: ({ name }) => <a href={link('access', 'acls') + queryString({ filter: `User:${name}` })}>{name}</a>
-            },
+            linkColumn('User', user => user.name, aclsLink),
             {
               title: 'Mechanisms',
               isMinor: true,

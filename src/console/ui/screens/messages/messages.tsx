@@ -10,7 +10,7 @@ import { Command } from '../../components/code.tsx'
 import { AddressForm, Checkbox, Input, momentOf, Row, Select, type Values } from '../../components/fields.tsx'
 import { Icon } from '../../components/icon.tsx'
 import { Failure, Gaps, viewCalls } from '../../components/page.tsx'
-import { numberColumn, Table } from '../../components/table.tsx'
+import { linkColumn, numberColumn, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, type QueryFor } from '../../state/api.ts'
 import { actionsDone, isSelecting } from '../../state/polling.ts'
@@ -185,12 +185,7 @@ function MessageTable ({ messages }: { messages: readonly Message[] }): VNode {
     rows={messages}
     keyOf={positionOf}
     columns={[
-      {
-        title: 'Offset',
-        width: 100,
-        value: message => message.offset,
-        cell: message => <a href={hrefOf(message)}>{message.offset}</a>
-      },
+      linkColumn('Offset', message => message.offset, hrefOf, { width: 100 }),
       { title: 'Partition', width: 84, isMinor: true, value: message => message.partition },
       {
         title: 'Time',

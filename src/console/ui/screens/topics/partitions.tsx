@@ -6,7 +6,7 @@ import { Badge, Card, Meter, Notice } from '../../components/basics.tsx'
 import { AddressForm, Input, Row } from '../../components/fields.tsx'
 import { Count } from '../../components/message-count.tsx'
 import { Loaded } from '../../components/page.tsx'
-import { actionsColumn, numberColumn, Table } from '../../components/table.tsx'
+import { actionsColumn, linkColumn, numberColumn, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
@@ -21,6 +21,7 @@ const messagesOf = ({ stored }: Partition): number => stored?.count ?? 0
 export function Partitions ({ topic }: { topic: TopicDetails }): VNode {
   const { name, partitions, skew } = topic
   const fullest = partitions.reduce((most, partition) => Math.max(most, messagesOf(partition)), 0)
+  const partitionLink = ({ partition }: Partition): string => `${link('topics', name)}?partition=${partition}`
   const hasSlots = partitions.some(partition => Boolean(partition.slots))
   return <>
     {skew !== null && skew >= 2 && fullest >= 1000 && <Notice tone='warning' title='The partitions are skewed.'>
@@ -37,12 +38,7 @@ export function Partitions ({ topic }: { topic: TopicDetails }): VNode {
         keyOf={row => row.partition}
         sort='Partition'
         columns={[
-          {
-            title: 'Partition',
-            width: 96,
-            value: row => row.partition,
-            cell: ({ partition }) => <a href={`${link('topics', name)}?partition=${partition}`}>{partition}</a>
-          },
+          linkColumn('Partition', row => row.partition, partitionLink, { width: 96 }),
           {
             title: 'Leader and replicas',
             width: 170,
