@@ -25,26 +25,13 @@ export interface Codec {
   /** The full name of the record or message, or the name of a type such as `string`. */
   readonly name: string
   /**
-   * Returns JSON on one line, which `encode` accepts. Avro's longs are numbers with all their digits, so `JSON.parse`
+   * Its JSON is one line, which `encode` accepts. Avro's longs are numbers with all their digits, so `JSON.parse`
    * would round them. Protobuf's are strings. So are decimals, such as "20.50", which a search must compare as numbers.
+   * It accepts a message with unreadable parts, or with further bytes after its end.
    */
-  decode(bytes: Uint8Array): string
-  /** Unlike `decode`, it accepts a message with unreadable parts, or with further bytes after its end. */
   read(bytes: Uint8Array): Reading
   encode(json: string): Uint8Array
 }
-
-export const readers = (read: Codec['read']): Pick<Codec, 'read' | 'decode'> => ({
-  read,
-  decode (bytes) {
-    const { json, flaw, restBytes } = read(bytes)
-    if (flaw === undefined && restBytes === 0) return json
-    throw new CodecError(flaw ?? describesOnly(bytes.length, restBytes))
-  }
-})
-
-export const describesOnly = (bytes: number, restBytes: number): string =>
-  `the schema describes only ${bytes - restBytes} of ${bytes} bytes`
 
 export interface ProtobufCodec extends Codec {
   /** The position of the message in its file, followed by its position in each enclosing message. */

@@ -2,12 +2,12 @@
 import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
 import { JsonText } from '../../base/text/json-text.ts'
-import { type Codec, CodecError, codecLimits, readers } from './codec.ts'
+import { type Codec, CodecError, codecLimits } from './codec.ts'
 import { repaired } from './repaired-json.ts'
 
 export const jsonCodec: Codec = {
   name: '',
-  ...readers(bytes => {
+  read (bytes) {
     // JSON has no zero byte, and a window begins with one.
     const end = bytes.indexOf(0)
     const own = bufferOf(end < 0 ? bytes : bytes.subarray(0, end))
@@ -17,7 +17,7 @@ export const jsonCodec: Codec = {
       flaw: isUtf8(own) ? undefined : 'a string is not valid UTF-8, and has \uFFFD in place of some bytes',
       restBytes: bytes.length - own.length
     }
-  }),
+  },
   encode: json => Buffer.from(oneLine(json) ?? notJson())
 }
 

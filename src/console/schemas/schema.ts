@@ -4,11 +4,9 @@ import {
   type Codec,
   CodecError,
   codecLimits,
-  describesOnly,
   FirstMessageError,
   type Ignored,
   type ProtobufSchema,
-  readers,
   type SchemaSource
 } from './codec.ts'
 import { jsonCodec } from './json-schema.ts'
@@ -108,7 +106,7 @@ function bareBytes (codec: Codec): Codec {
   const withoutLength = (bytes: Uint8Array): Uint8Array => bytes.subarray(bytes.findIndex(byte => byte < 0x80) + 1)
   return {
     name: codec.name,
-    ...readers(bytes => codec.read(Buffer.concat([Uint8Array.from(varint(2 * bytes.length)), bytes]))),
+    read: bytes => codec.read(Buffer.concat([Uint8Array.from(varint(2 * bytes.length)), bytes])),
     encode: json => withoutLength(codec.encode(json))
   }
 }
@@ -139,7 +137,7 @@ export function decodeWith (codec: Codec, bytes: Uint8Array, part: Part, schema:
   let [rest, warning]: Array<string | undefined> = [undefined, flaw]
   if (part === 'key' && isWindowAt(bytes, end)) rest = windowText(bytes.subarray(end))
   else if (restBytes > 0) {
-    warning ??= describesOnly(bytes.length, restBytes)
+    warning ??= `the schema describes only ${bytes.length - restBytes} of ${bytes.length} bytes`
     if (end === 0) throw new CodecError(warning)
     rest = `0x${bufferOf(bytes).toString('hex', end, end + restBytesShown)}${restBytes > restBytesShown ? '…' : ''}`
   }

@@ -7,7 +7,7 @@ import { protobufSchema } from '../../../src/console/schemas/protobuf/protobuf-s
 import { decodeWith } from '../../../src/console/schemas/schema.ts'
 import { TypedKey, type Verdict } from '../../../src/console/schemas/typed-key.ts'
 import { frameOf } from '../../../src/console/schemas/wire.ts'
-import { avro, hex, proto3, record, refusal, sentAndShown } from './codecs/kit.ts'
+import { avro, decode, hex, proto3, record, refusal, sentAndShown } from './codecs/kit.ts'
 
 const logical = (type: string, logicalType: string, more = {}) => ({ type, logicalType, ...more })
 const debezium = (type: string, name: string) => ({ type, 'connect.name': `io.debezium.${name}` })
@@ -166,7 +166,7 @@ t.test('a uuid is sent only in the form that all readers accept', async t => {
   for (const codec of [logical('string', 'uuid'), debezium('string', 'data.Uuid')].map(avro)) {
     t.match(refusal(() => codec.encode('"order-17"')), 'expected a UUID')
     t.equal(sentAndShown(codec, `"${bareUuid}"`), `"${uuid.toUpperCase()}"`)
-    t.equal(codec.decode(hex('0261')), '"a"', 'what is stored is still shown')
+    t.equal(decode(codec, hex('0261')), '"a"', 'what is stored is still shown')
   }
 })
 

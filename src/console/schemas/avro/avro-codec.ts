@@ -1,5 +1,5 @@
 /** Avro, by an interpreter of our own, because avsc and Apache's avro-js compile schemas to JavaScript. */
-import { checkSchemaLength, type Codec, type Ignored, readers, type SchemaSource } from '../codec.ts'
+import { checkSchemaLength, type Codec, type Ignored, type SchemaSource } from '../codec.ts'
 import { typeNamed } from '../type-choice.ts'
 import { decoding, encoding } from '../values/walk.ts'
 import { Cursor } from './binary.ts'
@@ -33,14 +33,13 @@ export function avroCodec (source: SchemaSource): AvroCodec {
 function codecOf (type: AvroType): Codec {
   return {
     name: type.name,
-    ...readers(bytes =>
+    read: bytes =>
       decoding(walk => {
         const cursor = new Cursor(bytes, walk)
         const value = read(type, cursor, walk)
         walk.restBytes = cursor.restBytes
         return value
-      })
-    ),
+      }),
     encode: json =>
       encoding(json, (value, walk) => {
         const writer = new Writer(walk)

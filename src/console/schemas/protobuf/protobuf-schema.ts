@@ -1,14 +1,7 @@
 /** A Protobuf schema, and the choice of one of its messages. */
 import type { DescFile, Registry } from '@bufbuild/protobuf'
 import type { DescriptorProto } from '@bufbuild/protobuf/wkt'
-import {
-  checkSchemaLength,
-  CodecError,
-  type ProtobufCodec,
-  type ProtobufSchema,
-  readers,
-  type SchemaSource
-} from '../codec.ts'
+import { checkSchemaLength, CodecError, type ProtobufCodec, type ProtobufSchema, type SchemaSource } from '../codec.ts'
 import { typeNamed } from '../type-choice.ts'
 import { decoding, encoding, shortened } from '../values/walk.ts'
 import { impliedEntries } from './descriptor.ts'
@@ -38,7 +31,7 @@ export function protobufSchema (source: SchemaSource): ProtobufSchema {
     if (type === undefined) throw new CodecError(`the Protobuf schema defines ${position.name} twice`)
     return {
       ...position,
-      ...readers(bytes => decoding(walk => new Reader(types, walk).message(type, [bytes]))),
+      read: (bytes: Uint8Array) => decoding(walk => new Reader(types, walk).message(type, [bytes])),
       encode: (json: string) => encoding(json, (value, walk) => new Writer(types, walk).encode(type, value))
     }
   })

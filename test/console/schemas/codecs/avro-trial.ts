@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { digitsOf, parseExactly } from '../../../../src/base/text/exact-json.ts'
 import { avroCodec } from '../../../../src/console/schemas/avro/avro-codec.ts'
 import { Chance } from './chance.ts'
+import { decode } from './kit.ts'
 
 interface Sample {
   /** The value as avsc takes it. */
@@ -186,7 +187,7 @@ export function compareWithAvsc (seeds: readonly number[]): string[] {
     try {
       const codec = avroCodec({ text })
       for (const { bytes, is } of samples) {
-        const json = codec.decode(bytes)
+        const json = decode(codec, bytes)
         assert.ok(is(parseExactly(json)), `${json} is another value`)
         assert.ok(bytes.equals(codec.encode(json)), `${json} gives other bytes`)
       }

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { avroCodec } from '../../../../src/console/schemas/avro/avro-codec.ts'
-import { avro, hex, record, refusal, sentAndShown } from './kit.ts'
+import { decodeWith } from '../../../../src/console/schemas/schema.ts'
+import { avro, decode, hex, record, refusal, sentAndShown } from './kit.ts'
 
 const logical = (type: string, logicalType: string, rest = {}): object => ({ type, logicalType, ...rest })
 const price = logical('bytes', 'decimal', { precision: 6, scale: 2 })
@@ -46,10 +47,10 @@ t.test('values are printed exactly, and give the same bytes again', async t => {
     [record('io.debezium.data.VariableScaleDecimal', { scale: 'int', value: 'bytes' }), '04 0232', '"0.50"']
   ]
   for (const [schema, bytes, json] of cases) {
-    t.equal(avro(schema).decode(hex(bytes)), json)
+    t.equal(decode(avro(schema), hex(bytes)), json)
     t.same(avro(schema).encode(json), hex(bytes), json)
   }
-  t.equal(avro({ type: 'array', items: 'int' }).decode(hex('03 04 0204 02 06 00')), '[1,2,3]', 'blocks with sizes')
+  t.equal(decode(avro({ type: 'array', items: 'int' }), hex('03 04 0204 02 06 00')), '[1,2,3]', 'blocks with sizes')
 })
 
 t.test('values are accepted as people type them', async t => {
@@ -78,7 +79,7 @@ t.test('values are accepted as people type them', async t => {
 
 t.test('errors name the field, and nothing is rounded or dropped', async t => {
   const line = record('Line', { price, at: ['null', micros], count: ['null', 'int'], data: ['null', 'bytes'] })
-  const { encode, decode } = avro(record('Order', { lines: { type: 'array', items: ['null', line] } }))
+  const order = avro(record('Order', { lines: { type: 'array', items: ['null', line] } }))
   const cases = {
     '': 'lines[0].price: the field is missing, and it has no default',
     '"prise":1': 'lines[0]: Line has no field "prise"; did you mean price?',
@@ -92,10 +93,10 @@ t.test('errors name the field, and nothing is rounded or dropped', async t => {
     price: 'the value is not JSON'
   }
   for (const [fields, reason] of Object.entries(cases)) {
-    t.match(refusal(() => encode(`{"lines":[{${fields}}]}`)), reason)
+    t.match(refusal(() => order.encode(`{"lines":[{${fields}}]}`)), reason)
   }
-  t.equal(refusal(() => decode(hex('02 02 08 00'))), 'lines[0].price: the message ends too early')
-  t.equal(refusal(() => decode(hex('00 00'))), 'the schema describes only 1 of 2 bytes')
+  t.equal(refusal(() => decode(order, hex('02 02 08 00'))), 'lines[0].price: the message ends too early')
+  t.equal(decodeWith(order, hex('00 00'), 'value', {}).warning, 'the schema describes only 1 of 2 bytes')
   t.match(refusal(() => avro(record('R', { a: 'int' }, { a: null })).encode('{}')), 'its default does not fit')
 })
 
@@ -106,7 +107,7 @@ t.test('references come in any order, and a file may have comments', async t => 
     ['value.avsc', JSON.stringify(record('db.Value', { state: 'State' }))],
     ['State', '{"type": "enum", "name": "State", "symbols": ["NEW"]}']
   ])
-  t.equal(avroCodec({ text, references }).decode(hex('0000')), '{"before":null,"after":{"state":"NEW"}}')
+  t.equal(decode(avroCodec({ text, references }), hex('0000')), '{"before":null,"after":{"state":"NEW"}}')
   t.equal(
     refusal(() => avroCodec({ text })),
     'the field db.Envelope.before is invalid: the type "Value" is not defined'

@@ -6,7 +6,7 @@ import { frameOf, prefixOf } from '../../../../src/console/schemas/wire.ts'
 import { firstSeed, testSeeds } from '../../../support/seeds.ts'
 import { randomAvro } from './avro-trial.ts'
 import { Chance } from './chance.ts'
-import { protoText } from './kit.ts'
+import { decode, protoText } from './kit.ts'
 
 export const formats = ['avro', 'protobuf', 'json'] as const
 
@@ -74,9 +74,9 @@ export async function damageMessages (format: Format, count: number) {
     report[error !== undefined ? 'refused' : 'stillValid']++
     if (error !== undefined) assert.ok(error.length < 1000)
     else {
-      const { decode, encode } = schema.message(name)
+      const codec = schema.message(name)
       try {
-        assert.deepEqual(JSON.parse(decode(encode(json!))), JSON.parse(json!))
+        assert.deepEqual(JSON.parse(decode(codec, codec.encode(json!))), JSON.parse(json!))
       } catch (error) {
         // A decimal beyond its precision is shown, but never written.
         if (!/digits before the point/.test(String(error))) throw new Error(`cannot send ${json}`, { cause: error })
@@ -94,8 +94,8 @@ export async function damageSchemas (format: Format, count: number): Promise<num
   for (let left = count; left > 0; left--) {
     const { text, value } = chance.pick(examples)
     try {
-      const { decode, encode } = (await compile(format, { text: String(damaged(Buffer.from(text), chance)) })).message()
-      encode(decode(typeof value === 'string' ? encode(value) : value))
+      const codec = (await compile(format, { text: String(damaged(Buffer.from(text), chance)) })).message()
+      codec.encode(decode(codec, typeof value === 'string' ? codec.encode(value) : value))
     } catch (error) {
       if (!(error instanceof CodecError)) throw error
       refused++

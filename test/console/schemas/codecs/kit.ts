@@ -21,7 +21,14 @@ export const protoText = (name: string): string =>
 
 export const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex')
 
-export const sentAndShown = ({ decode, encode }: Codec, json: string): string => decode(encode(json))
+/** Returns a message as JSON. @throws CodecError  also if a part is unreadable, or further bytes follow */
+export function decode (codec: Codec, bytes: Uint8Array): string {
+  const { json, flaw, restBytes } = codec.read(bytes)
+  if (flaw === undefined && restBytes === 0) return json
+  throw new CodecError(flaw ?? `${restBytes} bytes follow the message`)
+}
+
+export const sentAndShown = (codec: Codec, json: string): string => decode(codec, codec.encode(json))
 
 /** Returns the text of the CodecError that `work` throws. */
 export function refusal (work: () => unknown): string {

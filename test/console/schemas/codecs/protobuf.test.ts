@@ -3,7 +3,7 @@ import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import t from 'tap'
 import { protobufSchema } from '../../../../src/console/schemas/protobuf/protobuf-schema.ts'
 import { compile, decodeFrame } from '../../../../src/console/schemas/schema.ts'
-import { hex, proto3, protoText, refusal, sentAndShown } from './kit.ts'
+import { decode, hex, proto3, protoText, refusal, sentAndShown } from './kit.ts'
 
 const shop = protobufSchema({ text: protoText('order') })
 const [order, known] = [shop.message(), shop.message('Known')]
@@ -34,8 +34,8 @@ t.test('what is printed can be sent again', async t => {
 })
 
 t.test('fields that occur again are merged as the specification says', async t => {
-  const { decode } = proto3('message A { repeated int32 n = 1; oneof o { int32 x = 2; A a = 3; } }').message()
-  t.equal(decode(hex('0801 0a020203 1001 1a020804 1a020805')), '{"n":[1,2,3],"a":{"n":[4,5]}}')
+  const codec = proto3('message A { repeated int32 n = 1; oneof o { int32 x = 2; A a = 3; } }').message()
+  t.equal(decode(codec, hex('0801 0a020203 1001 1a020804 1a020805')), '{"n":[1,2,3],"a":{"n":[4,5]}}')
 })
 
 t.test('errors name the field', async t => {
@@ -49,8 +49,8 @@ t.test('errors name the field', async t => {
     null: 'expected an object, but found null'
   }
   for (const [json, reason] of Object.entries(cases)) t.equal(refusal(() => order.encode(json)), reason)
-  t.equal(refusal(() => order.decode(hex('1a02 0a05'))), 'lines[0].sku: the message ends too early')
-  t.match(refusal(() => order.decode(hex('1200'))), 'order_id: the schema expects the wire type Varint')
+  t.equal(refusal(() => decode(order, hex('1a02 0a05'))), 'lines[0].sku: the message ends too early')
+  t.match(refusal(() => decode(order, hex('1200'))), 'order_id: the schema expects the wire type Varint')
   t.equal(
     refusal(() => protobufSchema({ text: protoText('legacy') }).message().encode('{}')),
     'id: the required field is missing'
@@ -82,7 +82,7 @@ t.test("schemas are read as Confluent's registry returns them", async t => {
   )
   const bytes = hex('0a08 0a020802 1004 1802 12021801 1a05 0a0161 1000')
   const json = '{"price":"20.50","day":{"year":0,"month":0,"day":1},"tags":{"a":0}}'
-  t.equal(schema.message().decode(bytes), json)
+  t.equal(decode(schema.message(), bytes), json)
   t.same(Buffer.from(schema.message().encode(json)), bytes)
   t.same(schema.message('Inner').indexes, [0, 1])
   const unresolved = create(FileDescriptorProtoSchema, {

@@ -26,6 +26,7 @@ import { link } from '../../../../src/console/schemas/protobuf/link.ts'
 import { protobufSchema } from '../../../../src/console/schemas/protobuf/protobuf-schema.ts'
 import { firstSeed } from '../../../support/seeds.ts'
 import { Chance } from './chance.ts'
+import { decode } from './kit.ts'
 
 const installed = join(import.meta.dirname, '../../../../.peers/protoc')
 export const protoc = join(installed, 'bin/protoc')
@@ -73,7 +74,7 @@ export function compareWithProtoc (
           const type = messages[index % messages.length]!
           const bytes = run([`--descriptor_set_in=${set}`, `--encode=${type.typeName}`, path], randomText(type, chance))
           const codec = schema.message(type.typeName)
-          const json = codec.decode(bytes)
+          const json = decode(codec, bytes)
           assert.ok(bytes.equals(codec.encode(json)), `${type.typeName} ${json} gives other bytes`)
           // Another implementation checks the meaning of the JSON. It does not know Confluent's decimals, and
           // confuses fields whose names are equal in camel case.
