@@ -6,7 +6,7 @@ import { systemClock } from '../../../base/clock.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { BrokerInfo, TopicInfo } from '../../../client/cluster/cluster.ts'
 import { beforeDeadline } from '../../../client/deadlines.ts'
-import { BrokerError, isDenial } from '../../../client/errors/broker-error.ts'
+import { BrokerError, ignoreDenial, isDenial } from '../../../client/errors/broker-error.ts'
 import { ConnectionError } from '../../../client/errors/connection-error.ts'
 import { RingMQError } from '../../../client/errors/error.ts'
 import type { RouteContext } from '../../route-context.ts'
@@ -71,9 +71,7 @@ export class Survey {
    * create the topic. If one of its partitions has no leader, the response will say that some `things` are missing.
    */
   async mayHave (things: string, { name }: { readonly name: string }): Promise<boolean> {
-    const topics = await this.context.cluster.existingTopics([name]).catch((error: unknown) => {
-      if (!isDenial(error)) throw error
-    })
+    const topics = await this.context.cluster.existingTopics([name]).catch(ignoreDenial)
     if (topics?.[0]?.partitions.some(({ leader }) => leader < 0) === true) {
       this.note('COORDINATOR_NOT_AVAILABLE', `some ${things} are missing, because a part of ${name} has no leader`)
     }
