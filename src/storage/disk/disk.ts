@@ -141,4 +141,9 @@ export function isMissing (error: unknown): boolean {
   return errorCode(error) === 'ENOENT'
 }
 
+/** Swallows the error of a missing file or folder, and rethrows any other. */
+export function ignoreMissing (error: unknown): undefined {
+  if (!isMissing(error)) throw error
+}
+
 export const privateModes = { file: 0o600, folder: 0o700 }

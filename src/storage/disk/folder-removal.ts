@@ -4,7 +4,7 @@
  * assigned to this broker again.
  */
 import { dirname, join } from 'node:path'
-import { type Disk, isMissing } from './disk.ts'
+import { type Disk, ignoreMissing } from './disk.ts'
 
 const ending = '.gone'
 
@@ -13,11 +13,7 @@ export async function removeLogFolder (disk: Disk, directory: string): Promise<v
   const gone = `${directory}${ending}`
   // First delete any folder that an interrupted removal has left at this name, because it would block the rename.
   await disk.removeFolder(gone)
-  try {
-    await disk.rename(directory, gone)
-  } catch (error) {
-    if (!isMissing(error)) throw error
-  }
+  await disk.rename(directory, gone).catch(ignoreMissing)
   await disk.syncFolder(dirname(directory))
   await disk.removeFolder(gone)
 }

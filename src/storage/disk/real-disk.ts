@@ -16,6 +16,7 @@ import {
   type DiskFile,
   type DiskUsage,
   type FileStat,
+  ignoreMissing,
   ignoreUnreadable,
   isMissing,
   isOutOfDescriptors,
@@ -176,22 +177,14 @@ export class RealDisk implements Disk {
   }
 
   async list (path: string): Promise<string[]> {
-    try {
-      return (await this.#rest<string[]>(done => fs.readdir(path, done))).sort()
-    } catch (error) {
-      if (isMissing(error)) return []
-      throw error
-    }
+    const names = await this.#rest<string[]>(done => fs.readdir(path, done)).catch(ignoreMissing)
+    return names?.sort() ?? []
   }
 
   async stat (path: string): Promise<FileStat | undefined> {
-    try {
-      const stats = await this.#lookUp<fs.BigIntStats | undefined>(path, done => fs.stat(path, ifExists, done))
-      return stats && statOf(stats)
-    } catch (error) {
-      if (isMissing(error)) return undefined
-      throw error
-    }
+    const stats = await this.#lookUp<fs.BigIntStats | undefined>(path, done => fs.stat(path, ifExists, done))
+      .catch(ignoreMissing)
+    return stats && statOf(stats)
   }
 
   async rename (from: string, to: string): Promise<void> {

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import { realDelay } from '../../base/host/real-timers.ts'
 import { cryptoRandom } from '../../base/prng.ts'
 import { whenFree } from '../disk/busy-paths.ts'
-import { errorCode, isDiskFull, isMissing, privateModes } from '../disk/disk.ts'
+import { errorCode, ignoreMissing, isDiskFull, isMissing, privateModes } from '../disk/disk.ts'
 import { hasFileModes, ifFoldersSync } from '../disk/systems.ts'
 import { BackupError, StoreFull } from './backup-error.ts'
 import { DirectWrites } from './direct-writes.ts'
@@ -201,9 +201,4 @@ async function syncFolders (folder: string, top: string): Promise<void> {
   if (folder !== top) await syncFolders(dirname(folder), top)
 }
 
-async function orAbsent<Result> (work: Promise<Result>): Promise<Result | undefined> {
-  return await work.catch((error: unknown) => {
-    if (!isMissing(error)) throw error
-    return undefined
-  })
-}
+const orAbsent = <Result>(work: Promise<Result>): Promise<Result | undefined> => work.catch(ignoreMissing)

@@ -6,7 +6,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { type Disk, isDiskFull, isMissing } from '../../disk/disk.ts'
+import { type Disk, ignoreMissing, isDiskFull } from '../../disk/disk.ts'
 import { KeyedRecords } from '../../../protocol/record/keyed-records.ts'
 import { baseOffsetOf, isControl, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
 import { readAborted } from '../segments/aborted-files.ts'
@@ -76,6 +76,7 @@ export class Cleaning implements CleanerTurn {
     try {
       for (const input of request.inputs) {
         if (input.base >= end) break
+        // Retention may have deleted the file, so skip it. If it is missing for another reason, `copy` will fail.
         await this.#abortedIn(request, input).then(aborted =>
           batches.walk(input, {
             visit: batch => {
@@ -83,10 +84,7 @@ export class Cleaning implements CleanerTurn {
               return nextOffsetOf(batch, 0) < end
             }
           })
-        ).catch((error: unknown) => {
-          // Retention may have deleted the file, so skip it. If it is missing for another reason, `copy` will fail.
-          if (!isMissing(error)) throw error
-        })
+        ).catch(ignoreMissing)
       }
     } catch (error) {
       return interruptionOf(error)

@@ -9,7 +9,7 @@
  * recovery scans it. If that segment ends exactly where a later one begins, recovery deletes the segments in between.
  */
 import type { Offset } from '../../../base/ids.ts'
-import { type Disk, isDiskFull } from '../../disk/disk.ts'
+import { type Disk, ignoreDiskFull } from '../../disk/disk.ts'
 import type { Scan, ScannedIndex } from '../recovery/scan.ts'
 import { removeSegments, saveIndexes } from '../segments/segment-files.ts'
 import { copyPath, offsetOfName, Segment, segmentPath } from '../segments/segment.ts'
@@ -60,10 +60,8 @@ export async function swapSegments (
     await disk.syncFolder(directory)
     if (!output.hasAborted) await disk.remove(segmentPath(directory, base, 'aborted'))
     await removeSegments(disk, directory, inputs.slice(1))
-    await saveIndexes(disk, directory, segment).then(() => segment.close(segment.size), (error: unknown) => {
-      // On a full disk the indexes stay in memory, and the next start writes them.
-      if (!isDiskFull(error)) throw error
-    })
+    // On a full disk the indexes stay in memory, and the next start writes them.
+    await saveIndexes(disk, directory, segment).then(() => segment.close(segment.size), ignoreDiskFull)
   } catch (cause) {
     throw new SwapError(`cannot replace segment ${base} by its compacted copy: ${String(cause)}`, { cause })
   }

@@ -3,7 +3,7 @@
  * because recovery reports a missing journal as damage.
  */
 import { join } from 'node:path'
-import { type Disk, isMissing } from '../../disk/disk.ts'
+import { type Disk, ignoreMissing } from '../../disk/disk.ts'
 import { journalPath, listJournals, dirtyMarkersOf } from './journal-format.ts'
 
 /** Deletes a journal's files. The `.ticket` files by which logs refer to it must already be durably removed. */
@@ -27,9 +27,7 @@ export async function unnamedJournals (disk: Disk, topicsFolder: string, ids: re
   }
   // Logs release a journal by deleting their `.ticket` file. Sync the folders, so a power loss cannot undo that.
   for (const log of logs) {
-    await disk.syncFolder(join(topicsFolder, log)).catch((error: unknown) => {
-      if (!isMissing(error)) throw error
-    })
+    await disk.syncFolder(join(topicsFolder, log)).catch(ignoreMissing)
   }
   await disk.syncFolder(topicsFolder)
   return [...unnamed]

@@ -1,7 +1,7 @@
 /** Consecutive entries of a closed segment's offset index. A sequential reader needs only those just ahead of it. */
 import type { Offset } from '../../../base/ids.ts'
 import { readAt } from '../../disk/checked-file.ts'
-import { briefly, type Disk, isMissing } from '../../disk/disk.ts'
+import { briefly, type Disk, ignoreMissing } from '../../disk/disk.ts'
 import { offsetEntryBytes, OffsetIndex, segmentSpanMax } from '../segments/offset-index.ts'
 
 /** A search that its first read does not end goes on in steps of at least this size. */
@@ -59,13 +59,8 @@ export async function readWindow (
   from: IndexPlace,
   windowBytes: number
 ): Promise<IndexWindow> {
-  let file
-  try {
-    file = await disk.open(path, 'read', briefly)
-  } catch (error) {
-    if (isMissing(error)) return new IndexWindow(new OffsetIndex(segmentBase), 0, true, offset)
-    throw error
-  }
+  const file = await disk.open(path, 'read', briefly).catch(ignoreMissing)
+  if (file === undefined) return new IndexWindow(new OffsetIndex(segmentBase), 0, true, offset)
   try {
     const { size } = await file.stat()
     const index = new OffsetIndex(segmentBase)

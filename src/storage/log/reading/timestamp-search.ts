@@ -14,7 +14,7 @@ import {
   recordCountOf
 } from '../../../protocol/record/record-batch.ts'
 import { readRecords, RecordError, timestampOf } from '../../../protocol/record/records.ts'
-import { type Disk, isMissing } from '../../disk/disk.ts'
+import { type Disk, ignoreMissing } from '../../disk/disk.ts'
 import { segmentSpanMax } from '../segments/offset-index.ts'
 import { walkBatches } from '../recovery/scan.ts'
 import { offsetOfName, type Segment, segmentPath } from '../segments/segment.ts'
@@ -101,10 +101,7 @@ export async function findTimestamp (
 ): Promise<TimestampFound | undefined> {
   for (let attempt = 1, { segments } = plan; attempt <= attemptsMax; attempt++) {
     const searching = findAsPlanned(disk, { ...plan, segments }, decompress)
-    const found = await searching.catch((error: unknown) => {
-      if (!isMissing(error)) throw error
-      return undefined
-    })
+    const found = await searching.catch(ignoreMissing)
     // Compaction may have replaced a segment file during the search. Accept the result only if no searched file
     // changed.
     const searched = plan.timestamp === Infinity

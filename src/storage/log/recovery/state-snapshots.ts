@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import type { Offset } from '../../../base/ids.ts'
 import { checkedParts, createWhole, readChecked, writeChecked } from '../../disk/checked-file.ts'
-import { type Disk, isMissing } from '../../disk/disk.ts'
+import { type Disk, ignoreMissing } from '../../disk/disk.ts'
 import { type ReadPart, readPart, writePart } from '../../disk/parted-file.ts'
 import { offsetName, offsetOfName } from '../segments/segment.ts'
 
@@ -75,9 +75,7 @@ export class StateSnapshots {
   /** Like {@link newest}, but reads and checks only the first part. */
   async newestInParts (): Promise<SavedStore | undefined> {
     for (const offset of this.#offsets.toReversed()) {
-      const part = await readPart(this.#disk, this.#path(offset)).catch((error: unknown) => {
-        if (!isMissing(error)) throw error
-      })
+      const part = await readPart(this.#disk, this.#path(offset)).catch(ignoreMissing)
       if (part) return { ...part, offset }
     }
     return undefined
