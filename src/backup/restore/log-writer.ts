@@ -5,7 +5,7 @@
 import type { LogBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'
 import { writeAt } from '../../storage/disk/checked-file.ts'
-import type { Disk } from '../../storage/disk/disk.ts'
+import { type Disk, withFile } from '../../storage/disk/disk.ts'
 import { LeaderEpochs } from '../../storage/log/leader-epochs.ts'
 import type { LogConfig } from '../../storage/log/log-config.ts'
 import { Checkpointer } from '../../storage/log/recovery/checkpointer.ts'
@@ -132,12 +132,9 @@ export class LogWriter {
   /** Creates the segment's file if it is missing, and durably writes the queued batches. */
   async #write (): Promise<void> {
     const segment = this.#segment
-    const file = await this.#disk.open(segmentPath(this.#directory, segment.base, 'log'), 'write')
-    try {
+    await withFile(await this.#disk.open(segmentPath(this.#directory, segment.base, 'log'), 'write'), async file => {
       if (this.#unwritten.length > 0) await writeAt(file, this.#unwritten.splice(0), segment.writtenSize, true)
       segment.writtenSize = segment.size
-    } finally {
-      await file.close()
-    }
+    })
   }
 }

@@ -7,7 +7,7 @@
  * ```
  */
 import { crc32c } from '../../base/encoding/crc32c.ts'
-import { briefly, type Disk, type DiskFile, ignoreMissing } from './disk.ts'
+import { briefly, type Disk, type DiskFile, ignoreMissing, withFile } from './disk.ts'
 import { dirname } from 'node:path'
 
 const magic = 0x524d5166
@@ -55,12 +55,10 @@ export function isFailedRead (error: unknown): boolean {
 export async function readWhole (disk: Disk, path: string, bytesMin = 0): Promise<Uint8Array<ArrayBuffer> | undefined> {
   const file = await disk.open(path, 'read', briefly).catch(ignoreMissing)
   if (file === undefined) return undefined
-  try {
+  return await withFile(file, async () => {
     const bytes = new Uint8Array(Math.max(bytesMin, (await file.stat()).size))
     return bytes.subarray(0, await readAt(file, bytes, 0))
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 /**

@@ -115,6 +115,15 @@ export interface DiskUsage {
 
 export { errorCode }
 
+/** Lends an open file to `use`, and closes it afterwards, also if `use` fails. */
+export async function withFile<Result> (file: DiskFile, use: (file: DiskFile) => Promise<Result>): Promise<Result> {
+  try {
+    return await use(file)
+  } finally {
+    await file.close()
+  }
+}
+
 /** Returns whether the error means a lack of space or quota, which ends when space is freed. */
 export function isDiskFull (error: unknown): boolean {
   const code = errorCode(error)

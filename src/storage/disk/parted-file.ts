@@ -3,7 +3,7 @@
  * and end with an empty part. The file is open only for one part at a time, because brief descriptors are few.
  */
 import { checkedContent, checkedParts, headerBytes, readAt, syncFile, writeAt } from './checked-file.ts'
-import { briefly, type Disk } from './disk.ts'
+import { briefly, type Disk, withFile } from './disk.ts'
 
 /** The format version of each part. A file of a lower version is an ordinary checked file, and so a single part. */
 const partedVersion = 2
@@ -22,21 +22,17 @@ export async function writePart (
   bytes: Uint8Array,
   isLast: boolean
 ): Promise<number> {
-  const file = await disk.open(path, 'write', briefly)
-  try {
+  return await withFile(await disk.open(path, 'write', briefly), async file => {
     const contents = isLast ? [bytes, new Uint8Array(0)] : [bytes]
     await writeAt(file, contents.flatMap(content => checkedParts(partedVersion, content)), position, false)
     if (isLast) await syncFile(file)
     return position + headerBytes + bytes.length
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 /** Returns undefined if the part is damaged. @throws ENOENT */
 export async function readPart (disk: Disk, path: string, position = 0): Promise<ReadPart | undefined> {
-  const file = await disk.open(path, 'read', briefly)
-  try {
+  return await withFile(await disk.open(path, 'read', briefly), async file => {
     const header = Buffer.alloc(headerBytes)
     await readAt(file, header, position)
     const [isParted, length] = [header.readUInt32BE(4) === partedVersion, headerBytes + header.readUInt32BE(8)]
@@ -49,7 +45,5 @@ export async function readPart (disk: Disk, path: string, position = 0): Promise
     if (bytes === undefined) return undefined
     if (!isParted || checkedContent(frames.subarray(length), partedVersion) !== undefined) return { bytes }
     return { bytes, next: async () => await readPart(disk, path, position + length) }
-  } finally {
-    await file.close()
-  }
+  })
 }

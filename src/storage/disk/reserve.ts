@@ -8,7 +8,7 @@
 import { join } from 'node:path'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { syncFile, writeAt } from './checked-file.ts'
-import { type Disk, ignoreDiskFull } from './disk.ts'
+import { type Disk, ignoreDiskFull, withFile } from './disk.ts'
 
 const reserveBytes = 16 << 20
 const pieceBytes = 1 << 20
@@ -67,14 +67,11 @@ export class Reserve {
       if (freeBytes >= bytes && freeBytes < reserveBytes) return true
       this.#hasLent = true
       this.#owe(size)
-      const file = await this.#disk.open(this.#path, 'write')
-      try {
+      await withFile(await this.#disk.open(this.#path, 'write'), async file => {
         await file.truncate(Math.max(0, size - bytes))
         // Some file systems reuse the blocks only once the truncation is durable.
         await syncFile(file)
-      } finally {
-        await file.close()
-      }
+      })
       return true
     })
   }

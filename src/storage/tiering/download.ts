@@ -2,7 +2,7 @@
 import { dirname } from 'node:path'
 import { getByCrc } from '../objects/objects.ts'
 import type { Offset } from '../../base/ids.ts'
-import type { Disk } from '../disk/disk.ts'
+import { type Disk, withFile } from '../disk/disk.ts'
 import type { ArchiveChunk } from '../../protocol/domain/archive.ts'
 import { AbortedRanges } from '../log/aborted-ranges.ts'
 import { segmentSpanMax } from '../log/segments/offset-index.ts'
@@ -40,14 +40,11 @@ async function write (disk: Disk, path: string, bytes: Uint8Array): Promise<Pick
   await disk.makeFolder(dirname(path))
   const freeBytes = await disk.freeBytes(dirname(path)) - bytes.length
   if (freeBytes < bytes.length) throw new Error(`the disk is too full for ${path}`)
-  const file = await disk.open(path, 'write')
-  try {
+  return await withFile(await disk.open(path, 'write'), async file => {
     // The threads of libuv's pool have a normal priority, and live partitions need them.
     file.writeNow([bytes], 0)
     return { fileId: (await file.stat()).id, freeBytes }
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 /** Reads only the headers. The upload has checked each batch, and the chunk's CRC shows that none has changed. */

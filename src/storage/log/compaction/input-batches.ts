@@ -3,7 +3,7 @@
  * are verified, because compaction would otherwise rewrite a damaged batch with a valid checksum.
  */
 import type { Offset } from '../../../base/ids.ts'
-import type { Disk, DiskFile } from '../../disk/disk.ts'
+import { type Disk, type DiskFile, withFile } from '../../disk/disk.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -47,8 +47,7 @@ export class InputBatches {
 
   /** Passes the batches of a segment to the visitor. @throws Interruption if the segment is damaged */
   async walk (input: Input, visitor: Visitor): Promise<void> {
-    const file = await this.#disk.open(segmentPath(this.#directory, input.base, 'log'), 'read')
-    try {
+    await withFile(await this.#disk.open(segmentPath(this.#directory, input.base, 'log'), 'read'), async file => {
       let position = 0
       let offset: number = input.base
       for (let neededBytes = batchHeaderBytes, isLarge = false; offset < input.end;) {
@@ -77,9 +76,7 @@ export class InputBatches {
         }
         await visitor.drain?.()
       }
-    } finally {
-      await file.close()
-    }
+    })
   }
 
   /**

@@ -7,7 +7,7 @@
  */
 import type { Offset } from '../../../base/ids.ts'
 import { syncFile } from '../../disk/checked-file.ts'
-import type { Disk, DiskFile } from '../../disk/disk.ts'
+import { type Disk, type DiskFile, withFile } from '../../disk/disk.ts'
 import { type Gap, gapBatch, isGap } from '../../../protocol/record/gap-batch.ts'
 import {
   baseOffsetOf,
@@ -157,17 +157,14 @@ export class SegmentCopy {
     await this.#disk.remove(copyPath(directory, base))
     await this.#checkSpace()
     this.#file = await this.#disk.open(copyPath(directory, base), 'write')
-    const input = await this.#disk.open(segmentPath(directory, base, 'log'), 'read')
-    try {
+    await withFile(await this.#disk.open(segmentPath(directory, base, 'log'), 'read'), async input => {
       const buffer = new Uint8Array(Math.min(writeBytes, sameBytes))
       while (this.#written < sameBytes) {
         const piece = buffer.subarray(0, Math.min(buffer.length, sameBytes - this.#written))
         if (input.readNow(piece, this.#written) < piece.length) throw new Error(`${input.path} has become shorter`)
         await this.#write(piece)
       }
-    } finally {
-      await input.close()
-    }
+    })
   }
 
   async #write (bytes: Uint8Array): Promise<void> {

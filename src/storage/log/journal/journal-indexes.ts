@@ -1,6 +1,6 @@
 /** Finds one log's writes in a journal that is no longer written to. Each journal is scanned once for all logs. */
 import { readAt } from '../../disk/checked-file.ts'
-import { briefly, type Disk } from '../../disk/disk.ts'
+import { briefly, type Disk, withFile } from '../../disk/disk.ts'
 import {
   filesMax,
   type FoundRecord,
@@ -98,8 +98,7 @@ async function readRecords (
   index: number,
   visit: (record: FoundRecord, start: number) => void
 ): Promise<void> {
-  const file = await disk.open(path, 'read', briefly)
-  try {
+  await withFile(await disk.open(path, 'read', briefly), async file => {
     const { size } = await file.stat()
     const piece = new Uint8Array(Math.min(size, 2 * recordBytesCeiling))
     for (let start = 0;;) {
@@ -113,7 +112,5 @@ async function readRecords (
       if (start + piece.length >= size) return
       start += scannedBytes
     }
-  } finally {
-    await file.close()
-  }
+  })
 }

@@ -1,7 +1,7 @@
 /** Consecutive entries of a closed segment's offset index. A sequential reader needs only those just ahead of it. */
 import type { Offset } from '../../../base/ids.ts'
 import { readAt } from '../../disk/checked-file.ts'
-import { briefly, type Disk, ignoreMissing } from '../../disk/disk.ts'
+import { briefly, type Disk, ignoreMissing, withFile } from '../../disk/disk.ts'
 import { offsetEntryBytes, OffsetIndex, segmentSpanMax } from '../segments/offset-index.ts'
 
 /** A search that its first read does not end goes on in steps of at least this size. */
@@ -61,7 +61,7 @@ export async function readWindow (
 ): Promise<IndexWindow> {
   const file = await disk.open(path, 'read', briefly).catch(ignoreMissing)
   if (file === undefined) return new IndexWindow(new OffsetIndex(segmentBase), 0, true, offset)
-  try {
+  return await withFile(file, async () => {
     const { size } = await file.stat()
     const index = new OffsetIndex(segmentBase)
     let bytes = new Uint8Array(0)
@@ -75,7 +75,5 @@ export async function readWindow (
       if (offset < window.last.offset) return window
       entry = window.last.entry
     }
-  } finally {
-    await file.close()
-  }
+  })
 }

@@ -23,7 +23,7 @@ import {
   nextOffsetOf
 } from '../../../protocol/record/record-batch.ts'
 import { groupBytesMax } from '../writing/appender.ts'
-import { type Disk, ignoreDiskFull } from '../../disk/disk.ts'
+import { type Disk, ignoreDiskFull, withFile } from '../../disk/disk.ts'
 import { readAt, readChecked } from '../../disk/checked-file.ts'
 import { checkpointPath, type FoundCheckpoint, type LogPoint, readCheckpoint } from './checkpoint.ts'
 import { type Cleaned, cleanedName, neverCleaned, readCleaned } from '../compaction/cleaned-file.ts'
@@ -242,13 +242,10 @@ async function contradicted (
 }
 
 async function firstTerm (disk: Disk, path: string): Promise<Term | undefined> {
-  const file = await disk.open(path, 'read')
-  try {
+  return await withFile(await disk.open(path, 'read'), async file => {
     const header = new Uint8Array(batchHeaderBytes)
     return await readAt(file, header, 0) < batchHeaderBytes ? undefined : leaderEpochOf(header, 0) as Term
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 /**

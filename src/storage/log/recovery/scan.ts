@@ -24,7 +24,7 @@ import {
 } from '../../../protocol/record/record-batch.ts'
 import { RecordScan } from '../../../protocol/record/record-scan.ts'
 import type { LeaderEpoch } from '../leader-epochs.ts'
-import type { Disk, DiskFile } from '../../disk/disk.ts'
+import { type Disk, type DiskFile, withFile } from '../../disk/disk.ts'
 import { readAt } from '../../disk/checked-file.ts'
 
 export interface ScanRequest {
@@ -124,12 +124,9 @@ class Window {
  * @throws if a read fails
  */
 export async function scanFile (disk: Disk, request: ScanRequest): Promise<ScanResult> {
-  const file = await disk.open(request.path, 'read')
-  try {
+  return await withFile(await disk.open(request.path, 'read'), async file => {
     return await scanWindow(new Window(file, request.fromPosition, request.toPosition), request)
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 async function scanWindow (window: Window, request: ScanRequest): Promise<ScanResult> {
@@ -235,8 +232,7 @@ export async function walkValidBatches (
   offset: Offset,
   visit: (batch: Uint8Array, position: number) => Offset
 ): Promise<void> {
-  const file = await disk.open(path, 'read')
-  try {
+  await withFile(await disk.open(path, 'read'), async file => {
     const { size } = await file.stat()
     const window = new Window(file, from, size)
     for (let position = from;;) {
@@ -247,9 +243,7 @@ export async function walkValidBatches (
       offset = visit(batch, position)
       position += batch.length
     }
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 /** Searches from position `from` for a valid batch that could come after `offset`. Returns its position, or -1. */
@@ -295,8 +289,7 @@ export async function walkBatches (
   visit: (bytes: Uint8Array, at: number, position: number) => boolean
 ): Promise<void> {
   if (from >= to) return
-  const file = await disk.open(path, 'read')
-  try {
+  await withFile(await disk.open(path, 'read'), async file => {
     const window = new Window(file, from, to)
     for (let position = from; position < to;) {
       if (await window.need(position, batchHeaderBytes) < batchHeaderBytes) return
@@ -308,7 +301,5 @@ export async function walkBatches (
       if (!visit(window.bytes, at, position)) return
       position += size
     }
-  } finally {
-    await file.close()
-  }
+  })
 }

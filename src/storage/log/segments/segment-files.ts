@@ -6,7 +6,7 @@ import type { Offset } from '../../../base/ids.ts'
 import { baseOffsetOf, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
 import type { FoundCheckpoint } from '../recovery/checkpoint.ts'
 import { readAt, readWhole, replaceWhole, syncFile, writeAt } from '../../disk/checked-file.ts'
-import { briefly, type Disk, type DiskFile } from '../../disk/disk.ts'
+import { briefly, type Disk, type DiskFile, withFile } from '../../disk/disk.ts'
 import { offsetEntryBytes, OffsetIndex, segmentSpanMax } from './offset-index.ts'
 import { walkBatches } from '../recovery/scan.ts'
 import { type Segment, segmentPath } from './segment.ts'
@@ -90,12 +90,9 @@ export async function appendIndexes (disk: Disk, directory: string, segment: Seg
   const from = segment.indexSaved
   const entries = { index: segment.index!.encode(from), timeindex: segment.timeIndex!.encode(from) }
   for (const [kind, entryBytes] of [['timeindex', timeEntryBytes], ['index', offsetEntryBytes]] as const) {
-    const file = await disk.open(segmentPath(directory, segment.base, kind), 'write', briefly)
-    try {
+    await withFile(await disk.open(segmentPath(directory, segment.base, kind), 'write', briefly), async file => {
       await writeAt(file, [entries[kind].subarray(0, (count - from) * entryBytes)], from * entryBytes, false)
-    } finally {
-      await file.close()
-    }
+    })
   }
   segment.indexSaved = count
 }
@@ -152,13 +149,10 @@ export async function findBatch (
 
 /** Durably truncates a file that is not open. */
 export async function cutFile (disk: Disk, path: string, size: number): Promise<void> {
-  const file = await disk.open(path, 'write', briefly)
-  try {
+  await withFile(await disk.open(path, 'write', briefly), async file => {
     await file.truncate(size)
     await syncFile(file)
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 /** Cuts both index files to `count` entries. The rest point at truncated data, which new batches may overwrite. */

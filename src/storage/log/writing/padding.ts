@@ -5,7 +5,7 @@
  * per folio. Appends of a few KiB create a folio per page, whereas a padded write creates one for the whole unit.
  */
 import { readAt, syncFile } from '../../disk/checked-file.ts'
-import type { Disk } from '../../disk/disk.ts'
+import { type Disk, withFile } from '../../disk/disk.ts'
 
 /** The settings for padding writes with zeros. Simulations change them, because their logs are short and slow. */
 export const paddingTuning = {
@@ -42,13 +42,10 @@ export class Padding {
  */
 export async function isPadding (disk: Disk, path: string, size: number, tailBytes: number): Promise<boolean> {
   if (tailBytes === 0 || size <= paddingTuning.unitBytes || size + tailBytes !== roundedUp(size)) return false
-  const file = await disk.open(path, 'write')
-  try {
+  return await withFile(await disk.open(path, 'write'), async file => {
     const tail = new Uint8Array(tailBytes)
     if (await readAt(file, tail, size) < tailBytes || tail.some(byte => byte !== 0)) return false
     await syncFile(file)
     return true
-  } finally {
-    await file.close()
-  }
+  })
 }
