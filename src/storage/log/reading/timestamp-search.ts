@@ -56,6 +56,12 @@ export interface TimestampFound {
 /** Lends a batch's decompressed records to `use`. `codec` is bits 0-2 of the batch's attributes. */
 export type Decompress = <Result>(codec: number, stored: Uint8Array, use: (payload: Uint8Array) => Result) => Result
 
+/** A plan, with the means to carry it out. */
+interface Search extends TimestampPlan {
+  readonly disk: Disk
+  readonly decompress: Decompress | undefined
+}
+
 /** Captures the log's current state, so that the search can run without access to the log. */
 export function planTimestampSearch (
   directory: string,
@@ -121,7 +127,7 @@ export function findAsPlanned (
   plan: TimestampPlan,
   decompress?: Decompress
 ): Promise<TimestampFound | undefined> {
-  return (plan.timestamp === Infinity ? findMaxTimestamp : findFirst)(disk, plan, decompress)
+  return (plan.timestamp === Infinity ? findMaxTimestamp : findFirst)({ ...plan, disk, decompress })
 }
 
 async function areCurrent (disk: Disk, directory: string, views: readonly SegmentView[]): Promise<boolean> {
@@ -150,27 +156,19 @@ async function currentViews (disk: Disk, directory: string, views: readonly Segm
   return current
 }
 
-async function findFirst (
-  disk: Disk,
-  plan: TimestampPlan,
-  decompress?: Decompress
-): Promise<TimestampFound | undefined> {
+async function findFirst (plan: Search): Promise<TimestampFound | undefined> {
   for (const view of plan.segments) {
     if (view.maxTimestamp !== undefined && view.maxTimestamp < plan.timestamp) continue
-    const found = await findIn(disk, plan, view, decompress)
+    const found = await findIn(plan, view)
     if (found !== undefined) return found
   }
   return undefined
 }
 
-async function findMaxTimestamp (
-  disk: Disk,
-  plan: TimestampPlan,
-  decompress?: Decompress
-): Promise<TimestampFound | undefined> {
+async function findMaxTimestamp (plan: Search): Promise<TimestampFound | undefined> {
   const candidates: { view: SegmentView, timestamp: number }[] = []
   for (const view of plan.segments) {
-    candidates.push({ view, timestamp: view.maxTimestamp ?? await loadMaxTimestamp(disk, plan, view) })
+    candidates.push({ view, timestamp: view.maxTimestamp ?? await loadMaxTimestamp(plan, view) })
   }
   // A segment's recorded largest timestamp may be too high after a truncation. If no record has it, read the true one
   // from the segment's batches and choose again.
@@ -180,9 +178,9 @@ async function findMaxTimestamp (
       timestamp: -1
     })
     if (best.view === undefined) return undefined
-    const found = await findIn(disk, { ...plan, timestamp: best.timestamp }, best.view, decompress)
+    const found = await findIn({ ...plan, timestamp: best.timestamp }, best.view)
     if (found !== undefined) return found
-    best.timestamp = await maxTimestampIn(disk, plan, best.view, best.timestamp)
+    best.timestamp = await maxTimestampIn(plan, best.view, best.timestamp)
     best.view = { ...best.view, start: 0 }
   }
   return undefined
@@ -192,15 +190,15 @@ async function findMaxTimestamp (
  * Returns a segment's largest timestamp from its time index. While compaction is replacing the segment it has no time
  * index, so its batches are read instead.
  */
-async function loadMaxTimestamp (disk: Disk, plan: TimestampPlan, view: SegmentView): Promise<number> {
-  const times = await readTimeIndex(disk, plan.directory, view.base)
-  return times.count > 0 ? times.lastTimestamp : await maxTimestampIn(disk, plan, view, Infinity)
+async function loadMaxTimestamp (plan: Search, view: SegmentView): Promise<number> {
+  const times = await readTimeIndex(plan.disk, plan.directory, view.base)
+  return times.count > 0 ? times.lastTimestamp : await maxTimestampIn(plan, view, Infinity)
 }
 
 /** Returns the segment's largest batch timestamp that is less than `below`, within the searched offset range. */
-async function maxTimestampIn (disk: Disk, plan: TimestampPlan, view: SegmentView, below: number): Promise<number> {
+async function maxTimestampIn (plan: Search, view: SegmentView, below: number): Promise<number> {
   let max = -1
-  await walkBatches(disk, segmentPath(plan.directory, view.base, 'log'), 0, view.size, (bytes, at) => {
+  await walkBatches(plan.disk, segmentPath(plan.directory, view.base, 'log'), 0, view.size, (bytes, at) => {
     if (baseOffsetOf(bytes, at) >= plan.endOffset) return false
     const timestamp = maxTimestampOf(bytes, at)
     if (timestamp > max && timestamp < below && nextOffsetOf(bytes, at) > plan.startOffset && !isControl(bytes, at)) {
@@ -211,13 +209,8 @@ async function maxTimestampIn (disk: Disk, plan: TimestampPlan, view: SegmentVie
   return max
 }
 
-async function findIn (
-  disk: Disk,
-  plan: TimestampPlan,
-  view: SegmentView,
-  decompress?: Decompress
-): Promise<TimestampFound | undefined> {
-  const { directory, timestamp } = plan
+async function findIn (plan: Search, view: SegmentView): Promise<TimestampFound | undefined> {
+  const { disk, directory, timestamp } = plan
   let start = view.start
   if (start === undefined) {
     const times = await readTimeIndex(disk, directory, view.base)
@@ -231,18 +224,13 @@ async function findIn (
     if (maxTimestampOf(bytes, at) < timestamp || nextOffsetOf(bytes, at) <= plan.startOffset || isControl(bytes, at)) {
       return true
     }
-    found = findRecord(bytes, at, plan, decompress)
+    found = findRecord(bytes, at, plan)
     return found === undefined
   })
   return found
 }
 
-function findRecord (
-  bytes: Uint8Array,
-  at: number,
-  plan: TimestampPlan,
-  decompress?: Decompress
-): TimestampFound | undefined {
+function findRecord (bytes: Uint8Array, at: number, plan: Search): TimestampFound | undefined {
   const base = baseOffsetOf(bytes, at) as Offset
   const leaderEpoch = leaderEpochOf(bytes, at)
   const whole = {
@@ -268,7 +256,7 @@ function findRecord (
   }
   try {
     if (codec === 0) return search(stored)
-    return decompress === undefined ? whole : decompress(codec, stored, search)
+    return plan.decompress === undefined ? whole : plan.decompress(codec, stored, search)
   } catch (error) {
     if (!(error instanceof CompressionError || error instanceof RecordError)) throw error
     // A producer may have sent records that cannot be decoded. Treat such a batch as one record at its first offset.
