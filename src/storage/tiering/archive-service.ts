@@ -2,7 +2,7 @@
 import { checkExistence } from './comparison.ts'
 import { StorePointer } from './store-pointer.ts'
 import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'
-import { readIndex } from './indexes.ts'
+import { getIndex } from '../objects/archive-index.ts'
 import { ArchiveError, archiveLimits, failureOf, type ArchiveIo } from './archive-io.ts'
 import { Markers } from './markers.ts'
 import { noteGeneration } from './manifests.ts'
@@ -84,7 +84,7 @@ const jobs: Jobs = {
   },
   index: {
     work: async (io, request) => {
-      const chunks = await readIndex(io, request)
+      const { chunks } = await getIndex(io.store, request.folder, request.row.index)
       io.markers.witness = request.folder + request.row.index
       return chunks
     }

@@ -15,7 +15,7 @@ import {
   maxTimestampOf,
   nextOffsetOf
 } from '../../protocol/record/record-batch.ts'
-import { readIndex } from './indexes.ts'
+import { getIndex } from '../objects/archive-index.ts'
 import { ArchiveError, type ArchiveIo } from './archive-io.ts'
 import { withSpare } from './spare-buffers.ts'
 
@@ -154,7 +154,7 @@ export class ExtentWriter {
     }
     await this.#verify(extent.index, [extent.index, ...this.chunks.map(({ name }) => name)], async () => {
       await putDocument(this.#io.store, this.#folder + extent.index, { row: extent, chunks } satisfies ArchiveIndex)
-      return (await readIndex(this.#io, { folder: this.#folder, row: extent })).length === chunks.length
+      return (await getIndex(this.#io.store, this.#folder, extent.index)).chunks.length === chunks.length
     })
     return extent
   }

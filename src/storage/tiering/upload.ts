@@ -12,7 +12,7 @@ import { readAborted } from '../log/segments/aborted-files.ts'
 import { findBatch, readTimeIndex } from '../log/segments/segment-files.ts'
 import { Segment, segmentPath } from '../log/segments/segment.ts'
 import { batchBytesOf, batchHeaderBytes } from '../../protocol/record/record-batch.ts'
-import { readIndex } from './indexes.ts'
+import { getIndex } from '../objects/archive-index.ts'
 import { ArchiveError, archiveLimits, type ArchiveIo } from './archive-io.ts'
 import type { ArchiveRequests, ArchiveResults, LocalSegment } from './requests.ts'
 import { ExtentWriter } from './extent-writer.ts'
@@ -107,6 +107,6 @@ async function extendedIndex (
 ): Promise<ArchiveIndex | undefined> {
   const { folder, extended: extent, spanMs } = request
   if (extent === undefined || writer.newestMs - extent.begunMs > spanMs) return undefined
-  const chunks = await readIndex(io, { folder, row: extent }).catch(() => undefined)
+  const chunks = (await getIndex(io.store, folder, extent.index).catch(() => undefined))?.chunks
   return chunks !== undefined && chunks.length < archiveLimits.extendedChunks ? { row: extent, chunks } : undefined
 }

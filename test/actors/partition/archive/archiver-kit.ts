@@ -9,7 +9,8 @@ import { archiveSpaceLimits } from '../../../../src/actors/partition/archive/fre
 import { retentionTiming } from '../../../../src/actors/partition/maintenance.ts'
 import { offsetQuery, type PartitionConfig } from '../../../../src/actors/partition/messages.ts'
 import { checkExistence } from '../../../../src/storage/tiering/comparison.ts'
-import { readIndex } from '../../../../src/storage/tiering/indexes.ts'
+import { getIndex } from '../../../../src/storage/objects/archive-index.ts'
+import type { ArchiveRequests } from '../../../../src/storage/tiering/requests.ts'
 import { archiveLimits, failureOf } from '../../../../src/storage/tiering/archive-io.ts'
 import { noteGeneration } from '../../../../src/storage/tiering/manifests.ts'
 import { remove } from '../../../../src/storage/tiering/removal.ts'
@@ -30,7 +31,8 @@ export const tiered = { generation: 1, isEnabled: true, isPaused: false, local: 
 export const folder = partitionFolder('000102030405060708090a0b0c0d0e0f', 1, 0)
 const jobs: Record<string, Function> = {
   upload,
-  index: readIndex,
+  index: async ({ store }: { store: MemoryStore }, request: ArchiveRequests['index']) =>
+    (await getIndex(store, request.folder, request.row.index)).chunks,
   existence: checkExistence,
   check,
   note: noteGeneration,
@@ -134,7 +136,7 @@ export async function openSite (t: Test, options: PartitionClusterOptions = {}) 
     archived: async (node: Replying): Promise<number[]> => {
       const offsets = []
       for (const extent of extentsOf(node)) {
-        for (const chunk of await readIndex({ store }, { folder, row: extent })) {
+        for (const chunk of (await getIndex(store, folder, extent.index)).chunks) {
           const bytes = await getObject(store, { ...chunk, name: folder + chunk.name })
           checkChunk(bytes, chunk)
           for (const batch of batchesOf(bytes)) if (!isHidden(batch, 0)) offsets.push(baseOffsetOf(batch, 0))
