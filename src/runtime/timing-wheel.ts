@@ -60,15 +60,6 @@ const ownerMax = 0xffff
 /** Called for each due timer, after it was removed from the wheel. The callback may insert and cancel other timers. */
 export type Visit = (owner: number, item: number) => void
 
-export interface TimingWheelStats {
-  readonly tasks: number
-  readonly slots: number
-  readonly tickMs: number
-  /** The index of the current time slot in the wheel's finest level. */
-  readonly currentSlot: number
-  readonly bytes: number
-}
-
 export class TimingWheel {
   /** Each slot's timers form a circular, doubly linked list. `#next` also chains unused elements into a free list. */
   #next = new Int32Array(0)
@@ -103,14 +94,9 @@ export class TimingWheel {
     return this.#count
   }
 
-  get stats (): TimingWheelStats {
-    return {
-      tasks: this.#count,
-      slots: loose,
-      tickMs: widths[0]!,
-      currentSlot: this.#position & ringMask,
-      bytes: this.#next.length * placeBytes
-    }
+  /** The memory that the arrays take. */
+  get bytes (): number {
+    return this.#next.length * placeBytes
   }
 
   /**

@@ -15,5 +15,4 @@ t.test('runs an export of a module elsewhere, and refuses more than its queue ho
   const many = await Promise.allSettled(Array.from({ length: 6 }, async () => await offload.run(jobs, 'sum', [1])))
   const rejected = many.filter(result => result.status === 'rejected')
   t.ok(rejected.length >= 3 && rejected.length < 6, 'the queue is bounded')
-  t.equal(offload.waiting, 0)
 })

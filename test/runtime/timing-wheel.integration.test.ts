@@ -162,15 +162,15 @@ t.test('a slot with many entries is in place before it begins', async t => {
 
 t.test('memory grows with the entries, and is given back with the last one', async t => {
   const wheel = new TimingWheel(start)
-  const { bytes } = wheel.stats
+  const { bytes } = wheel
   const handles = Array.from({ length: 100_000 }, (_, item) => wheel.insert(65_535, 4_294_967_295 - item, start + item))
-  t.match(wheel.stats, { tasks: 100_000, tickMs: 1, slots: 2560 })
-  t.ok(wheel.stats.bytes > 100_000 * 16)
+  t.equal(wheel.count, 100_000)
+  t.ok(wheel.bytes > 100_000 * 16)
   for (const [item, handle] of handles.entries()) {
     if (item % 2 === 1 && !wheel.cancel(handle, 65_535, 4_294_967_295 - item)) t.fail(`row ${item}`)
   }
   t.equal(advance(wheel, start + day, 10_000).length, 50_000)
-  t.equal(wheel.stats.bytes, bytes)
+  t.equal(wheel.bytes, bytes)
   t.notOk(wheel.cancel(handles.at(-1)!, 65_535, 4_294_867_296), 'a handle from before')
   t.same(advance(wheel, start + day, 1), [])
 })
@@ -197,11 +197,11 @@ t.test('a wheel that gives up its memory with the last entry of an owner works o
 
 t.test('a wheel gives back the memory of a burst while a few entries stay', async t => {
   const wheel = new TimingWheel(0)
-  const { bytes } = wheel.stats
+  const { bytes } = wheel
   for (let item = 0; item < 50_000; item++) wheel.insert(item % 7, item, item % 10_000 === 9999 ? 40 * day - item : 5)
   wheel.advance(5, () => {}, 100_000)
   wheel.shrink(100)
-  t.equal(wheel.stats.bytes, bytes)
+  t.equal(wheel.bytes, bytes)
   const due: number[][] = []
   t.ok(wheel.advance(40 * day, (owner, item) => due.push([owner, item]), 100))
   t.same(due, [49_999, 39_999, 29_999, 19_999, 9999].map(item => [item % 7, item]))

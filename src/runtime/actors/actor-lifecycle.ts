@@ -172,7 +172,6 @@ export class ActorLifecycle {
       const context: ActorContext = {
         self: cell.self,
         incarnation: cell.incarnation,
-        attempt: cell.attempt,
         fresh: version === 1,
         handover,
         wasPostponed: cell.isPostponed,

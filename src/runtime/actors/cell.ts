@@ -12,8 +12,6 @@ export interface ActorContext {
    * of each correlation id, so a reply meant for an earlier instance matches no open request of this one.
    */
   readonly incarnation: number
-  /** The number of crashes and failed starts since the actor last ran stably. */
-  readonly attempt: number
   /** Whether this is the actor's first start in this process, rather than a restart or a move between threads. */
   readonly fresh: boolean
   /**

@@ -65,10 +65,6 @@ export class Placement {
     this.#words = new Int32Array(shared)
   }
 
-  get slots (): number {
-    return this.#words.length
-  }
-
   /** Atomically reads an actor's thread, state and version. An id beyond the table gives `ActorState.free`. */
   lookup (id: ActorId): Place {
     return id < this.#words.length ? Atomics.load(this.#words, id) : ActorState.free

@@ -49,10 +49,6 @@ export class Offload {
     if (onError !== undefined) this.#pool.on('error', onError)
   }
 
-  get waiting (): number {
-    return this.#pool.queueSize
-  }
-
   /**
    * Calls an export of a module with `data` on another thread and returns its result. Both are copied as plain data.
    * @throws the function's error, or an error if too many jobs are waiting
