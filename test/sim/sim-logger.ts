@@ -32,14 +32,12 @@ export function simLogger (world: World, broker: number): LogOutput {
   }
   const nothing = (): void => {}
   const logger: Logger = {
-    trace: nothing,
     debug: nothing,
     info: line('info'),
     warn: line('warn'),
     error: line('error'),
     fatal: line('fatal'),
-    isLevelEnabled: level => level !== 'trace' && level !== 'debug',
-    child: () => logger
+    isLevelEnabled: level => level !== 'trace' && level !== 'debug'
   }
   return { logger, flush: nothing, close: async () => {} }
 }

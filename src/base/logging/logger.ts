@@ -12,15 +12,12 @@ type Fields = Readonly<Record<string, unknown>>
 
 /** A call below the log level is almost free. Check {@link Logger.isLevelEnabled} before building costly fields. */
 export interface Logger {
-  trace(fields: Fields, message: string): void
   debug(fields: Fields, message: string): void
   info(fields: Fields, message: string): void
   warn(fields: Fields, message: string): void
   error(fields: Fields, message: string): void
   fatal(fields: Fields, message: string): void
   isLevelEnabled(level: LogLevel): boolean
-  /** Returns a logger that adds `fields` to each line. */
-  child(fields: Fields): Logger
 }
 
 /** The options are plain data, because the main thread passes them to each worker, which opens its own logger. */
@@ -123,13 +120,11 @@ function following (logger: PinoLogger, shared: SharedLevel): Logger {
     return logger
   }
   return {
-    trace: (fields, message) => current().trace(fields, message),
     debug: (fields, message) => current().debug(fields, message),
     info: (fields, message) => current().info(fields, message),
     warn: (fields, message) => current().warn(fields, message),
     error: (fields, message) => current().error(fields, message),
     fatal: (fields, message) => current().fatal(fields, message),
-    isLevelEnabled: level => current().isLevelEnabled(level),
-    child: fields => following(logger.child(fields), shared)
+    isLevelEnabled: level => current().isLevelEnabled(level)
   }
 }

@@ -25,7 +25,7 @@ t.test('lines are JSON with their level, time, fields and message', async t => {
   const path = join(t.testdir(), 'logs', 'ringmq.log')
   const log = openLog({ level: 'info', file: { ...options, path } }, { thread: 2 })
   log.logger.info({ port: 9092 }, 'listening')
-  log.logger.child({ partition: 'a-0' }).error({ error: new Error('boom') }, 'failed')
+  log.logger.error({ partition: 'a-0', error: new Error('boom') }, 'failed')
   log.logger.debug({}, 'not written')
   t.equal(log.logger.isLevelEnabled('debug'), false)
   await log.close()
