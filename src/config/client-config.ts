@@ -26,10 +26,7 @@ const clientCommands = [
   'consume'
 ] as const
 
-const startOffset = {
-  ...text('a number from 0, earliest, latest, or -1 for unset'),
-  allowed: 'a number from 0, earliest, latest, or -1 for unset'
-}
+const startOffset = text('a number from 0, earliest, latest, or -1 for unset')
 
 export const clientSettings = {
   brokerAddrs: setting('broker_addrs', '127.0.0.1:9092', brokers, 'Bootstrap brokers; the default port is 9092'),
@@ -80,16 +77,6 @@ export interface LoadedClientConfig {
   readonly given: ReadonlyMap<string, string>
   readonly warnings: readonly string[]
 }
-
-/**
- * Returns the client's settings; see {@link loadClient}.
- * @throws ConfigError
- */
-export const loadClientConfig = (
-  flags: ClientFlags,
-  file: ConfigFile | undefined,
-  environment: Environment = {}
-): ClientConfig => loadClient(flags, file, environment).config
 
 /**
  * Reads the client's settings. Precedence: flag, environment, file, default.

@@ -4,8 +4,8 @@ import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import t from 'tap'
 import { pageWithTable } from '../../scripts/configuration-table.ts'
-import { loadClientConfig } from '../../src/config/client-config.ts'
-import { isClientFile } from '../../src/config/config-file.ts'
+import { loadClient } from '../../src/config/client-config.ts'
+import { type ConfigFile, isClientFile } from '../../src/config/config-file.ts'
 import {
   brokerConfig,
   ConfigError,
@@ -30,6 +30,9 @@ function problemsOf (run: () => unknown): readonly string[] {
   }
   throw new Error('no error')
 }
+
+const clientConfig = (flags: Parameters<typeof loadClient>[0], source: ConfigFile | undefined, environment = {}) =>
+  loadClient(flags, source, environment).config
 
 t.test('defaults', async t => {
   const { config, given } = loadConfig({})
@@ -165,7 +168,7 @@ t.test('text in a file stays as it is written', async t => {
     loadConfig({ file: file('{"rack": 12345678901234567890, "node_id": true}') }).config.rack,
     '12345678901234567890'
   )
-  t.equal(loadClientConfig({}, file('command: {topic: 007}')).topic, '007')
+  t.equal(clientConfig({}, file('command: {topic: 007}')).topic, '007')
 })
 
 t.test('an advertised address is one that clients can use', async t => {
@@ -325,7 +328,7 @@ t.test('client configuration', async t => {
   })
   t.ok(isClientFile(file(text)))
   t.notOk(isClientFile(file('bind_port: 1')))
-  const config = loadClientConfig({ topic: 'other', count: undefined }, file(text))
+  const config = clientConfig({ topic: 'other', count: undefined }, file(text))
   t.match(config, {
     brokerAddrs: ['localhost:9092', 'localhost:9093'],
     timeoutMs: 10_000,
@@ -335,26 +338,26 @@ t.test('client configuration', async t => {
     count: 5,
     offset: '0'
   })
-  t.equal(loadClientConfig({ timeoutMs: '30d' }, undefined).timeoutMs, 2 ** 31 - 1, 'the timeout fits a timer')
-  t.match(loadClientConfig({}, undefined), { brokerAddrs: ['127.0.0.1:9092'], partition: -1, count: -1 })
-  t.match(problemsOf(() => loadClientConfig({ partition: 'x' }, undefined)), [/^--partition: "x" is not allowed/])
+  t.equal(clientConfig({ timeoutMs: '30d' }, undefined).timeoutMs, 2 ** 31 - 1, 'the timeout fits a timer')
+  t.match(clientConfig({}, undefined), { brokerAddrs: ['127.0.0.1:9092'], partition: -1, count: -1 })
+  t.match(problemsOf(() => clientConfig({ partition: 'x' }, undefined)), [/^--partition: "x" is not allowed/])
   for (const brokerAddrs of ['a b', 'h:99999', 'h:0', '::1']) {
     t.match(
-      problemsOf(() => loadClientConfig({ brokerAddrs }, undefined)),
+      problemsOf(() => clientConfig({ brokerAddrs }, undefined)),
       [/^--broker: ".*" is not allowed/],
       brokerAddrs
     )
   }
   for (const brokerAddrs of ['h, [::1],[::1]:65535', ['h ', '[::1]', '[::1]:65535']]) {
-    t.same(loadClientConfig({ brokerAddrs }, undefined).brokerAddrs, ['h', '[::1]', '[::1]:65535'])
+    t.same(clientConfig({ brokerAddrs }, undefined).brokerAddrs, ['h', '[::1]', '[::1]:65535'])
   }
-  t.match(problemsOf(() => loadClientConfig({}, file('command: {type: send}'))), [
+  t.match(problemsOf(() => clientConfig({}, file('command: {type: send}'))), [
     /allowed: one of create-topic, .*, or empty$/
   ])
-  t.match(problemsOf(() => loadClientConfig({}, file('command: {topik: x}'))), [/did you mean command.topic\?/])
+  t.match(problemsOf(() => clientConfig({}, file('command: {topik: x}'))), [/did you mean command.topic\?/])
   const environment = { RINGMQ_BROKER: 'a:1,b' }
-  t.same(loadClientConfig({}, file(text), environment).brokerAddrs, ['a:1', 'b'])
-  t.same(loadClientConfig({ brokerAddrs: 'c' }, file(text), environment).brokerAddrs, ['c'])
+  t.same(clientConfig({}, file(text), environment).brokerAddrs, ['a:1', 'b'])
+  t.same(clientConfig({ brokerAddrs: 'c' }, file(text), environment).brokerAddrs, ['c'])
 })
 
 t.test('~ is the home folder, unless a folder of that name holds the data', async t => {
