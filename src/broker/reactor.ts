@@ -21,7 +21,7 @@ import { peersCodecs } from '../replication/replica/link-codec.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { defaultListenerName } from '../config/listener-names.ts'
 import type { Logger } from '../base/logging/logger.ts'
-import { countersByThread, ThreadCounters, metrics, type Metric } from '../runtime/metrics/metrics.ts'
+import { countersByThread, ThreadCounters, metrics, type Metric, totalOf } from '../runtime/metrics/metrics.ts'
 import { TopicMetrics } from '../runtime/metrics/topic-metrics.ts'
 import { levelFor } from '../protocol/domain/versions.ts'
 import { requestSettings } from './reactor/request-settings.ts'
@@ -193,7 +193,7 @@ class Reactor {
     this.#metrics = new ThreadCounters(init.metrics, 1 + thread)
     this.#topicMetrics = new TopicMetrics(init.topicMetrics, thread, threads)
     const allCounters = countersByThread(init.metrics)
-    this.#total = (metric, index) => allCounters.reduce((sum, counters) => sum + counters.at(metric, index), 0)
+    this.#total = (metric, index) => totalOf(allCounters, metric, index)
     this.#logger = io.log.logger
     this.#diskWatchdog = new DiskWatchdog({
       disk,

@@ -3,7 +3,7 @@ import type { ArchiveDependencies } from '../../actors/partition/archive/depende
 import { Partition } from '../../actors/partition/partition.ts'
 import type { ArchiveFailure, ArchiveJob, ArchiveRequests, RunArchiveJob } from '../../storage/tiering/requests.ts'
 import type { Clock } from '../../base/clock.ts'
-import { archiveProblems, type ThreadCounters, metrics, outageCauses } from '../../runtime/metrics/metrics.ts'
+import { archiveProblems, type ThreadCounters, metrics, outageCauses, totalOf } from '../../runtime/metrics/metrics.ts'
 import { type TopicCounts, topicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import type { Replica } from '../../replication/replica/replica.ts'
 import type { Actor } from '../../runtime/actor.ts'
@@ -92,11 +92,8 @@ export class ArchiveGauges {
     this.#counters.set(metrics.archiveBacklogBytes, sum.backlog)
     this.#counters.set(metrics.archiveBacklogSeconds, sum.backlogMs / 1000)
     for (const [index, name] of archiveProblems.entries()) {
-      const countOf = (counters: ThreadCounters): number => counters.at(metrics.archiveProblems, index)
-      const onOtherThreads = this.#allCounters.reduce(
-        (sum, counters) => sum + countOf(counters),
-        -countOf(this.#counters)
-      )
+      const onOtherThreads = totalOf(this.#allCounters, metrics.archiveProblems, index) -
+        this.#counters.at(metrics.archiveProblems, index)
       const count = failures.filter(failure => failure?.problem === name).length
       const isOwn = own.some(failure => failure?.problem === name)
       this.#counters.set(metrics.archiveProblems, count || Number(isOwn && onOtherThreads === 0), index)

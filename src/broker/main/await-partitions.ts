@@ -1,7 +1,7 @@
 /** Lets a start wait for the partitions that are opening. The broker serves those that are open meanwhile. */
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type Metric, type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
+import { type Metric, type ThreadCounters, metrics, totalOf } from '../../runtime/metrics/metrics.ts'
 
 const pollMs = 5
 /** The wait ends if no partition has opened for this long, because a long recovery must not hold up the start. */
@@ -14,7 +14,7 @@ export async function awaitPartitions (
   logger: Pick<Logger, 'info' | 'warn'>,
   signal?: AbortSignal
 ): Promise<void> {
-  const total = (metric: Metric): number => allCounters.reduce((sum, counters) => sum + counters.at(metric), 0)
+  const total = (metric: Metric): number => totalOf(allCounters, metric)
   let [mostOpen, stalledMs, waitedMs] = [0, 0, 0]
   while (total(metrics.openingPartitions) > 0 && stalledMs < stallMs && signal?.aborted !== true) {
     await new Promise(resolve => realTimers.setTimeout(resolve, pollMs))

@@ -1,6 +1,6 @@
 /** Stops a broker's threads, and allows for the time that many partitions need to find new leaders. */
 import { realTimers } from '../../base/host/real-timers.ts'
-import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics, totalOf } from '../../runtime/metrics/metrics.ts'
 import { leaveMsMax } from '../../protocol/domain/stop-times.ts'
 import { drainMsMax } from '../../replication/replica/drain.ts'
 
@@ -13,7 +13,7 @@ export async function closeRuntime (
   allCounters: readonly ThreadCounters[],
   onProgress: (() => void) | undefined
 ): Promise<boolean> {
-  const countLed = (): number => allCounters.reduce((sum, counters) => sum + counters.at(metrics.leaderPartitions), 0)
+  const countLed = (): number => totalOf(allCounters, metrics.leaderPartitions)
   let fewest = countLed()
   const watchdog = realTimers.setInterval(() => {
     const led = countLed()

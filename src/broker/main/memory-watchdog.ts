@@ -4,7 +4,7 @@ import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { largestUses, type MemoryUse, memoryUses } from '../../runtime/metrics/memory-uses.ts'
-import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, metrics, totalOf } from '../../runtime/metrics/metrics.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { anonymousBytes, watchKernelMemory, watchOwnMemory } from '../../runtime/linux/process-memory.ts'
 import { hardMemoryLimit } from '../../runtime/linux/memory-limits.ts'
@@ -77,15 +77,11 @@ export function watchMemory (
   const [limitBytes, budgetBytes] = [board.bytes('limit'), board.bytes('budget')]
   const [ownBytes, readKernel] = [watchOwnMemory(), watchKernelMemory(limitBytes)]
   const judge = new MemoryJudge(board)
-  const bytesOf = (use: MemoryUse): number =>
-    allCounters.reduce((sum, counters) => sum + counters.at(metrics.memoryUseBytes, memoryUses.indexOf(use)), 0)
+  const bytesOf = (use: MemoryUse): number => totalOf(allCounters, metrics.memoryUseBytes, memoryUses.indexOf(use))
   const setUse = (use: MemoryUse, bytes: number): void =>
     counters.set(metrics.memoryUseBytes, bytes, memoryUses.indexOf(use))
   const connections = (): number =>
-    allCounters.reduce(
-      (sum, counters) => sum + counters.at(metrics.connections, 0) + counters.at(metrics.jobConnections, 0),
-      0
-    )
+    totalOf(allCounters, metrics.connections) + totalOf(allCounters, metrics.jobConnections)
   let kernel = { sockets: 0, other: 0, atMs: -Infinity }
   let brinkMs = -Infinity
   let isRestrained = false

@@ -2,7 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { memoryUses } from '../../runtime/metrics/memory-uses.ts'
-import { type Metric, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
+import { type Metric, countersByThread, metrics, totalOf } from '../../runtime/metrics/metrics.ts'
 import { version } from '../../base/package-version.ts'
 import type { Disk } from '../../storage/disk/disk.ts'
 import type { ResponseOf } from '../../protocol/api.ts'
@@ -13,8 +13,7 @@ export async function brokerFacts (init: ReactorInit, disk: Disk): Promise<Respo
   const { dataDir } = init.config
   const usage = dataDir === 'memory' ? undefined : await disk.usage?.(dataDir).catch(() => undefined)
   const allCounters = countersByThread(init.metrics)
-  const total = (metric: Metric, index = 0): number =>
-    Math.round(allCounters.reduce((sum, counters) => sum + counters.at(metric, index), 0))
+  const total = (metric: Metric, index = 0): number => Math.round(totalOf(allCounters, metric, index))
   return {
     errorCode: ErrorCode.NONE,
     version,

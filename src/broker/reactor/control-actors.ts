@@ -1,6 +1,6 @@
 /** Creates the actors that a broker has only once. Threads other than theirs never load this code. */
 import { join } from 'node:path'
-import { type Metric, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
+import { type Metric, countersByThread, metrics, totalOf } from '../../runtime/metrics/metrics.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import { capacityOf } from '../main/capacity.ts'
 import { Capacities } from '../../actors/controller/capacities.ts'
@@ -129,7 +129,7 @@ export async function openController (
   )
   const { descriptors } = io
   const allCounters = countersByThread(init.metrics)
-  const total = (metric: Metric): number => allCounters.reduce((sum, counters) => sum + counters.at(metric), 0)
+  const total = (metric: Metric): number => totalOf(allCounters, metric)
   const capacity = descriptors &&
     (() => capacityOf({ ...init, descriptors, connections: total(metrics.connections), heapBytes: heapBytesMax() }))
   const replica = replicas.make(metadataGroupKey, log, state, { logLoss: await markers.read(), markers })

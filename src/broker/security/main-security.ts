@@ -4,7 +4,7 @@ import type { ResolveHost } from '../../base/destination.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { listenersOf } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type ThreadCounters, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
+import { type ThreadCounters, countersByThread, metrics, totalOf } from '../../runtime/metrics/metrics.ts'
 import type { PeerCalls } from '../../net/discovery/peer-calls.ts'
 import { nodeScheduler } from '../../runtime/actors/scheduler.ts'
 import { noAudit } from '../../security/audit.ts'
@@ -57,8 +57,7 @@ export async function watchTokenKeys (
   if (config.securityMode === 'off' || config.oauthJwksUrl === '') return
   const { TokenKeysReloader } = await import('../credentials/token-keys-reloader.ts')
   const allCounters = countersByThread(words)
-  const unknownKeys = (): number =>
-    allCounters.reduce((sum, counters) => sum + counters.at(metrics.unknownTokenKeys), 0)
+  const unknownKeys = (): number => totalOf(allCounters, metrics.unknownTokenKeys)
   const onProblem = (jwksProblem: string | undefined): void => files.update({ jwksProblem })
   const reloader = new TokenKeysReloader(config, { ...dependencies, files, unknownKeys, onProblem })
   const firstLoad = reloader.loadIfDue()

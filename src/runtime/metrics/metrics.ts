@@ -591,3 +591,8 @@ export function countersByThread (shared: SharedArrayBuffer): readonly ThreadCou
   const count = shared.byteLength / (wordsPerThread * Float64Array.BYTES_PER_ELEMENT)
   return Array.from({ length: count }, (_, thread) => new ThreadCounters(shared, thread))
 }
+
+/** Returns the sum of a metric over all threads. */
+export function totalOf (allCounters: readonly ThreadCounters[], metric: Metric, index = 0): number {
+  return allCounters.reduce((sum, counters) => sum + counters.at(metric, index), 0)
+}
