@@ -10,7 +10,7 @@ import { resolve, sep } from 'node:path'
 import { BroadcastChannel } from 'node:worker_threads'
 import { systemClock } from '../../base/clock.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
-import { errorCode } from './errors.ts'
+import { errorCode } from './disk.ts'
 import { isWindows } from './systems.ts'
 
 const retryMs = 20

@@ -3,7 +3,6 @@
  * real-disk.ts and memory-disk.ts implement. Methods named `…Now` run on the calling thread. All others complete later,
  * never inside the call.
  */
-import { errorCode } from './errors.ts'
 import type { OpenOperations } from './open-operations.ts'
 
 /** A completion callback with the count of bytes read or written. Errors have Node's `code`; see {@link isDiskFull}. */
@@ -113,7 +112,10 @@ export interface DiskUsage {
   readonly freeBytes: number
 }
 
-export { errorCode }
+/** Returns the code of a system error. It avoids `instanceof`, because under Jest such errors are of another realm. */
+export function errorCode (error: unknown): string | undefined {
+  return (error as NodeJS.ErrnoException | null | undefined)?.code
+}
 
 /** Lends an open file to `use`, and closes it afterwards, also if `use` fails. */
 export async function withFile<Result> (file: DiskFile, use: (file: DiskFile) => Promise<Result>): Promise<Result> {

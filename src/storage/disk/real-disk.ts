@@ -15,6 +15,7 @@ import {
   type Disk,
   type DiskFile,
   type DiskUsage,
+  errorCode,
   type FileStat,
   ignoreMissing,
   ignoreUnreadable,
@@ -23,7 +24,6 @@ import {
   type OpenOptions,
   privateModes
 } from './disk.ts'
-import { errorCode } from './errors.ts'
 import { IoQuota } from './io-quota.ts'
 import { OpenOperations } from './open-operations.ts'
 import { exact, type NodeDone, type Quotas, RealFile, statOf, underQuota } from './real-file.ts'

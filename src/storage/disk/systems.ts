@@ -1,5 +1,5 @@
 /** The ways in which operating systems and file systems differ. busy-paths.ts and the locks handle the larger ones. */
-import { errorCode } from './errors.ts'
+import { errorCode } from './disk.ts'
 
 export const isLinux = process.platform === 'linux'
 export const isWindows = process.platform === 'win32'
