@@ -21,14 +21,13 @@ import { next, RecordParts, varint } from '../../protocol/record/record-parts.ts
 import { BackupError } from '../../storage/objects/backup-error.ts'
 import { shortened } from './findings.ts'
 import type { ComparedLog } from './side.ts'
+import { bufferOf } from '../../base/buffers.ts'
 
 const unpackedBytesMax = 256 << 20
 const keyCharactersMax = 60
 /** The fields before this one include the leader's epoch, which is no part of a message. */
 const checksumAt = 17
 const hash = new Uint32Array(4)
-
-const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
 export class Cursor {
   readonly log: ComparedLog
@@ -68,7 +67,7 @@ export class Cursor {
 
   async read (): Promise<void> {
     if (this.place !== 'unread') return
-    this.#batches = asBuffer(await this.log.read(this.offset, this.#end, this.#batches))
+    this.#batches = bufferOf(await this.log.read(this.offset, this.#end, this.#batches))
     this.#batchAt = 0
     this.offset = Math.max(this.offset, this.log.start)
     this.#findBatch()
@@ -149,7 +148,7 @@ export class Cursor {
   #unpack (): void {
     const batch = this.#batch()
     const [codec, stored] = [codecOf(batch, 0), batch.subarray(batchHeaderBytes)]
-    const records = this.#records = codec === 0 ? stored : asBuffer(decompress(codec, stored, unpackedBytesMax))
+    const records = this.#records = codec === 0 ? stored : bufferOf(decompress(codec, stored, unpackedBytesMax))
     this.#view = new DataView(records.buffer, records.byteOffset, records.length)
     this.#recordsLeft = recordCountOf(batch, 0)
     this.#parts.end = 0

@@ -16,6 +16,7 @@ import { readChecked, writeChecked } from '../../storage/disk/checked-file.ts'
 import type { Disk } from '../../storage/disk/disk.ts'
 import type { SavedAlerts } from './evaluator.ts'
 import { type History, valuesPerSeries } from './history.ts'
+import { bufferOf } from '../../base/buffers.ts'
 
 const formatVersion = 1
 const seriesBytes = valuesPerSeries * Float32Array.BYTES_PER_ELEMENT
@@ -122,7 +123,7 @@ export class MonitorFiles {
       if (await this.#disk.stat(path) === undefined) return undefined
       const content = await readChecked(this.#disk, path, formatVersion)
       if (content === undefined) throw new Error('it is damaged, or of a newer version')
-      return parse(Buffer.from(content.buffer, content.byteOffset, content.length))
+      return parse(bufferOf(content))
     } catch (error) {
       this.#logger.warn({ path, reason: (error as Error).message }, `cannot read the ${name}; starting without`)
       return undefined

@@ -110,10 +110,9 @@ export class Cell implements Outbox {
     this.nextIncarnation()
   }
 
-  nextIncarnation (): number {
+  nextIncarnation (): void {
     const effectEpoch = ++this.effectEpoch
     this.post = message => this.#host.postTo(this, effectEpoch, message)
-    return effectEpoch
   }
 
   /**
