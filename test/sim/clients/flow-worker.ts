@@ -7,7 +7,7 @@ import { jobFinish } from '../../../src/protocol/apis/jobs.ts'
 import type { Invariant } from '../invariant.ts'
 import type { JobHeld } from '../job-observations.ts'
 import { resultOf, type Verdict } from '../workflow-observations.ts'
-import { type JobCalls } from './job-calls.ts'
+import type { JobCalls } from './job-calls.ts'
 import type { SimClient } from './sim-client.ts'
 
 export interface FlowWorkerOptions {
