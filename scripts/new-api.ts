@@ -1,6 +1,6 @@
 /**
  * Starts a new protocol API: `npm run new:api -- describeLogDirs 35 0 1` writes its definition with versions 0 to 1,
- * names it in src/protocol/apis.ts, and says what is left to do by hand.
+ * names it in src/protocol/api-list.ts, and says what is left to do by hand.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -42,7 +42,7 @@ export function createApi (root: string, api: NewApi): string {
     throw new Error('key and versions are numbers from 0 to 32767, in order')
   }
   const folder = join(root, 'src/protocol')
-  const listFile = join(folder, 'apis.ts')
+  const listFile = join(folder, 'api-list.ts')
   const list = readFileSync(listFile, 'utf8')
   const fileName = name.replace(/[A-Z]/g, letter => `-${letter.toLowerCase()}`) + '.ts'
   const file = join(folder, 'apis', fileName)
@@ -51,34 +51,19 @@ export function createApi (root: string, api: NewApi): string {
     Object.values(jobApis).find(job => job.key === key)?.name
   if (owner !== undefined) throw new Error(`key ${key} belongs to ${owner}`)
   if (existsSync(file) || keys.has(name) || name in jobApis) throw new Error(`${name} is there already`)
-  const imports = [...list.matchAll(/^import \{ \w+ \} from '\.\/apis\/.*'$/gm)].map(([line]) => line)
-  const withImport = [...imports, `import { ${name} } from './apis/${fileName}'`].sort((a, b) =>
-    pathOf(a) < pathOf(b) ? -1 : 1
-  )
-  const names = [...keys.set(name, key)].sort(([, a], [, b]) => a - b).map(([name]) => name)
+  const next = [...keys].find(([, other]) => other > key)?.[0]
+  const nextLine = next === undefined ? 'export * from' : `export { ${next} }`
   writeFileSync(file, template(api))
-  writeFileSync(
-    listFile,
-    list
-      .replace(imports.join('\n'), withImport.join('\n'))
-      .replace(
-        /(export const apis = \{\n)[^}]*(,\n {2}\.\.\.jobApis)/,
-        (_, before: string, after: string) => `${before}  ${names.join(',\n  ')}${after}`
-      )
-  )
+  writeFileSync(listFile, list.replace(nextLine, `export { ${name} } from './apis/${fileName}'\n${nextLine}`))
   return file
 }
 
 /** The APIs in the list with the keys in their files. */
 function keysByName (folder: string, list: string): Map<string, number> {
-  return new Map([...list.matchAll(/^import \{ (\w+) \} from '\.\/(apis\/.*)'$/gm)].map(([, name, path]) => {
+  return new Map([...list.matchAll(/^export \{ (\w+) \} from '\.\/(apis\/.*)'$/gm)].map(([, name, path]) => {
     const key = /^ {2}key: (\d+),$/m.exec(readFileSync(join(folder, path!), 'utf8'))?.[1]
     return [name!, Number(key)]
   }))
-}
-
-function pathOf (line: string): string {
-  return line.slice(line.indexOf("'"))
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
@@ -88,7 +73,7 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
     process.exitCode = 2
   } else {
     const file = createApi(process.cwd(), { name, key: Number(key), versions: [Number(first), Number(last)] })
-    console.log(`${file} is written and listed in src/protocol/apis.ts. What is left:
+    console.log(`${file} is written and listed in src/protocol/api-list.ts. What is left:
   1. its fields, and since when it is flexible
   2. frames written by hand, in test/protocol/golden/frames.ts
   3. node test/protocol/golden.integration.test.ts --rewrite

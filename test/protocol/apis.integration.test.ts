@@ -14,7 +14,12 @@ const list = Object.values<AnyApi>(apis)
 t.test('the list', t => {
   t.equal(new Set(list.map(api => api.key)).size, list.length, 'keys are unique')
   const single = list.filter(api => !api.name.startsWith('job'))
-  t.strictSame(single.map(api => api.key), single.map(api => api.key).toSorted((a, b) => a - b), 'in order')
+  const listed = readFileSync(join(import.meta.dirname, '../../src/protocol/api-list.ts'), 'utf8')
+  t.strictSame(
+    Array.from(listed.matchAll(/^export \{ (\w+) \}/gm), ([, name]) => name),
+    single.toSorted((a, b) => a.key - b.key).map(api => api.name),
+    'in order'
+  )
   t.strictSame(Object.keys(apis), list.map(api => api.name), 'listed under their names')
   for (const api of list) t.equal(apiOf(api.key), api)
   t.equal(apiOf(9999), undefined)

@@ -19,10 +19,11 @@ t.test('a new API stands in its place and can be loaded', async t => {
   const { apis } = await import(pathToFileURL(join(root, 'src/protocol/apis.ts')).href) as {
     apis: Record<string, { key: number, versions: readonly number[] }>
   }
-  const keys = Object.entries(apis).filter(([name]) => !name.startsWith('job')).map(([, api]) => api.key)
+  const before = readFileSync(join(root, 'src/protocol/api-list.ts'), 'utf8')
+  const keys = Array.from(before.matchAll(/^export \{ (\w+) \}/gm), ([, name]) => apis[name!]!.key)
+  t.ok(keys.includes(39))
   t.strictSame(keys, keys.toSorted((a, b) => a - b))
   t.strictSame(apis['renewDelegationToken']!.versions, [0, 1])
-  const before = readFileSync(join(root, 'src/protocol/apis.ts'), 'utf8')
   for (
     const [api, error] of [
       [{ name: 'renewDelegationToken', key: 145, versions: [0, 1] }, /is there already/],
@@ -34,5 +35,5 @@ t.test('a new API stands in its place and can be loaded', async t => {
       [{ name: 'other', key: NaN, versions: [0, 0] }, /are numbers/]
     ] as const
   ) t.throws(() => createApi(root, api), error, JSON.stringify(api))
-  t.equal(readFileSync(join(root, 'src/protocol/apis.ts'), 'utf8'), before, 'a refusal changes nothing')
+  t.equal(readFileSync(join(root, 'src/protocol/api-list.ts'), 'utf8'), before, 'a refusal changes nothing')
 })
