@@ -5,7 +5,6 @@
 import type { AnyApi, RequestToWrite, ResponseOf } from '../src/protocol/api.ts'
 import { apis } from '../src/protocol/apis.ts'
 import {
-  frameBytes,
   lengthBytes,
   readRequest,
   readRequestHeader,
@@ -78,8 +77,7 @@ function part<A extends AnyApi> (
   const responseFrame = joined()
   const once: Record<string, (i: number) => number> = {
     'read request': () => {
-      const end = frameBytes(requestFrame, 0, requestFrame.length, 1 << 20)
-      const { codec, correlationId } = readRequestHeader(reader.reset(requestFrame, lengthBytes, end))
+      const { codec, correlationId } = readRequestHeader(reader.reset(requestFrame, lengthBytes, requestFrame.length))
       return correlationId + readRequest(reader, codec!).topics.length
     },
     'write response': i => {

@@ -12,29 +12,11 @@
 import { assert } from '../base/assert.ts'
 import type { AnyApi, Codec, ResponseOf } from './api.ts'
 import { apiOf } from './apis.ts'
-import { lengthBytes } from './client-frame.ts'
-import { ProtocolError } from './protocol-error.ts'
 import type { Reader } from './reader.ts'
 import type { Fields, ReadOf } from './schema.ts'
 import type { Writer } from './writer.ts'
 
 export { lengthBytes, readResponse, writeRequest } from './client-frame.ts'
-
-/** The smallest header has a key, a version, a correlation id and a null client id. */
-const requestHeaderBytesMin = 10
-
-/**
- * Returns the size of the frame at `start`, including its length prefix, or 0 if fewer than four bytes have arrived.
- *
- * @throws ProtocolError  the length is negative, too small for a header, or above `frameBytesMax`
- */
-export function frameBytes (bytes: Uint8Array, start: number, end: number, frameBytesMax: number): number {
-  if (end - start < lengthBytes) return 0
-  const length = bytes[start]! << 24 | bytes[start + 1]! << 16 | bytes[start + 2]! << 8 | bytes[start + 3]!
-  if (length < requestHeaderBytesMin) throw new ProtocolError(`a frame of ${length} bytes`)
-  if (length > frameBytesMax) throw new ProtocolError(`a frame of ${length} bytes, the limit is ${frameBytesMax}`)
-  return lengthBytes + length
-}
 
 export interface RequestHeader {
   readonly apiKey: number

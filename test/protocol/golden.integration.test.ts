@@ -3,7 +3,6 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import {
-  frameBytes,
   lengthBytes,
   readRequest,
   readRequestHeader,
@@ -17,8 +16,6 @@ import type { Fields } from '../../src/protocol/schema.ts'
 import { Writer } from '../../src/protocol/writer.ts'
 import { type GoldenRequest, type GoldenResponse, requests, responses } from './golden/frames.ts'
 import { everyMessage, plain, readBack, sampleOf, type Message } from './values.ts'
-
-const frameBytesMax = 1 << 20
 
 function takeRequest (
   frame: Uint8Array,
@@ -39,7 +36,7 @@ for (const golden of requests) {
     const writer = new Writer()
     writeRequest(writer, api, version, { correlationId, clientId }, message)
     t.equal(Buffer.concat(writer.finish()).toString('hex'), frame.toString('hex'), 'written')
-    t.equal(frameBytes(frame, 0, frame.length, frameBytesMax), frame.length)
+    t.equal(lengthBytes + frame.readInt32BE(), frame.length)
     const { header, message: read } = takeRequest(frame, frame.length)
     t.equal(header.api, api)
     t.match(header, { apiKey: api.key, apiVersion: version, correlationId, clientId })

@@ -2,7 +2,7 @@
 /** A mutated frame must decode to a request or throw a ProtocolError, with memory bounded by its length. */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
-import { frameBytes, lengthBytes, readRequest, readRequestHeader, readResponse } from '../../src/protocol/frame.ts'
+import { lengthBytes, readRequest, readRequestHeader, readResponse } from '../../src/protocol/frame.ts'
 import { ProtocolError } from '../../src/protocol/protocol-error.ts'
 import { Reader } from '../../src/protocol/reader.ts'
 import { requests, responses } from './golden/frames.ts'
@@ -142,22 +142,6 @@ t.test('an honest count has a bound', t => {
   const fewer = new Reader(frame, lengthBytes, 18 + 2000)
   const request = readRequest(fewer, readRequestHeader(fewer).codec!) as { topics: unknown[] }
   t.equal(request.topics.length, 1000)
-  t.end()
-})
-
-t.test('frame lengths', t => {
-  const prefix = (length: number): Buffer => {
-    const bytes = Buffer.alloc(4)
-    bytes.writeInt32BE(length)
-    return bytes
-  }
-  t.equal(frameBytes(prefix(100).subarray(0, 3), 0, 3, 1000), 0, 'not there yet')
-  t.equal(frameBytes(prefix(100), 0, 4, 1000), 104)
-  t.equal(frameBytes(Buffer.concat([Buffer.of(1), prefix(1000)]), 1, 5, 1000), 1004, 'the limit itself is taken')
-  for (const length of [1001, 0x7fffffff, -1, -0x80000000, 0, 9]) {
-    t.throws(() => frameBytes(prefix(length), 0, 4, 1000), ProtocolError, `${length}`)
-  }
-  t.equal(frameBytes(Buffer.from('GET / HTTP/1.1'), 0, 4, 0x7fffffff), 4 + 0x47455420, 'text is a frame of a gigabyte')
   t.end()
 })
 
