@@ -4,20 +4,8 @@
  * PRODUCER_FENCED, and 5 adds TRANSACTION_ABORTABLE.
  */
 import { defineApi } from '../api.ts'
+import { partitionErrorsByTopic, partitionsByTopic } from '../partition-fields.ts'
 import { array, bool, int16, int32, int64, string } from '../schema.ts'
-
-const topics = array({
-  name: string(),
-  partitions: array(int32())
-})
-
-const topicResults = array({
-  name: string(),
-  partitions: array({
-    index: int32(),
-    errorCode: int16()
-  })
-})
 
 export const addPartitionsToTxn = defineApi({
   key: 24,
@@ -30,20 +18,20 @@ export const addPartitionsToTxn = defineApi({
       producerId: int64(),
       producerEpoch: int16(),
       verifyOnly: bool().or(false),
-      topics
+      topics: partitionsByTopic
     }).since(4).or([]),
     transactionalId: string().until(3).or(''),
     producerId: int64().until(3).or(-1),
     producerEpoch: int16().until(3).or(-1),
-    topics: topics.until(3).or([])
+    topics: partitionsByTopic.until(3).or([])
   },
   response: {
     throttleTimeMs: int32().or(0),
     errorCode: int16().since(4).or(0),
     transactions: array({
       transactionalId: string(),
-      topics: topicResults
+      topics: partitionErrorsByTopic
     }).since(4).or([]),
-    topics: topicResults.until(3).or([])
+    topics: partitionErrorsByTopic.until(3).or([])
   }
 })

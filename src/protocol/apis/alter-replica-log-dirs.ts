@@ -1,6 +1,7 @@
 /** Chooses the folders of a broker's replicas. A broker has one folder, so only that one is accepted. */
 import { defineApi } from '../api.ts'
-import { array, int16, int32, string } from '../schema.ts'
+import { partitionErrorsByTopic, partitionsByTopic } from '../partition-fields.ts'
+import { array, int32, string } from '../schema.ts'
 
 export const alterReplicaLogDirs = defineApi({
   key: 34,
@@ -10,20 +11,11 @@ export const alterReplicaLogDirs = defineApi({
   request: {
     dirs: array({
       path: string(),
-      topics: array({
-        name: string(),
-        partitions: array(int32())
-      })
+      topics: partitionsByTopic
     })
   },
   response: {
     throttleTimeMs: int32().or(0),
-    topics: array({
-      name: string(),
-      partitions: array({
-        index: int32(),
-        errorCode: int16()
-      })
-    })
+    topics: partitionErrorsByTopic
   }
 })

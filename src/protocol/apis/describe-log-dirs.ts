@@ -4,6 +4,7 @@
  * 0.6.0, a `checkStep` asks for its `check`, and for the place of the archive; see `checkSteps` in domain/archive.ts.
  */
 import { defineApi } from '../api.ts'
+import { partitionsByTopic } from '../partition-fields.ts'
 import { array, bool, int16, int32, int64, string, struct } from '../schema.ts'
 
 export const describeLogDirs = defineApi({
@@ -12,10 +13,7 @@ export const describeLogDirs = defineApi({
   versions: [1, 5],
   flexibleSince: 2,
   request: {
-    topics: array({
-      name: string(),
-      partitions: array(int32())
-    }).nullable(),
+    topics: partitionsByTopic.nullable(),
     withArchive: bool().since(2).or(false).tagged(10000),
     checkStep: string().since(2).or('').tagged(10001)
   },

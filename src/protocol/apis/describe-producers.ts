@@ -1,5 +1,6 @@
 /** Returns the producer state of partitions, for tools that look for hanging transactions. */
 import { defineApi } from '../api.ts'
+import { partitionIndexesByTopic } from '../partition-fields.ts'
 import { array, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
 
 export const describeProducers = defineApi({
@@ -8,10 +9,7 @@ export const describeProducers = defineApi({
   versions: [0, 0],
   flexibleSince: 0,
   request: {
-    topics: array({
-      name: string(),
-      partitionIndexes: array(int32())
-    })
+    topics: partitionIndexesByTopic
   },
   response: {
     throttleTimeMs: int32().or(0),

@@ -4,6 +4,7 @@
  */
 import { defineApi } from '../api.ts'
 import { error } from '../group-fields.ts'
+import { partitionsByTopic } from '../partition-fields.ts'
 import { array, bool, int16, int32, int64, string } from '../schema.ts'
 
 export const describeShareKeys = defineApi({
@@ -13,10 +14,7 @@ export const describeShareKeys = defineApi({
   flexibleSince: 0,
   request: {
     groupId: string(),
-    topics: array({
-      name: string(),
-      partitions: array(int32())
-    }),
+    topics: partitionsByTopic,
     /** The most chains to list for each partition. The broker lists at most 100. */
     chainsMax: int32().or(10)
   },

@@ -3,6 +3,7 @@
  * the end of the transaction.
  */
 import { defineApi } from '../api.ts'
+import { partitionsByTopic } from '../partition-fields.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'
 
 export const describeTransactions = defineApi({
@@ -23,10 +24,7 @@ export const describeTransactions = defineApi({
       startTimeMs: int64().or(-1),
       producerId: int64().or(-1),
       producerEpoch: int16().or(-1),
-      topics: array({
-        name: string(),
-        partitions: array(int32())
-      }).or([])
+      topics: partitionsByTopic.or([])
     })
   }
 })

@@ -6,6 +6,7 @@
  * Version 1 adds the election type and a top-level error code.
  */
 import { defineApi } from '../api.ts'
+import { partitionsByTopic } from '../partition-fields.ts'
 import { array, int8, int16, int32, string } from '../schema.ts'
 
 export const electLeaders = defineApi({
@@ -15,10 +16,7 @@ export const electLeaders = defineApi({
   flexibleSince: 2,
   request: {
     electionType: int8().since(1).or(0),
-    topics: array({
-      name: string(),
-      partitions: array(int32())
-    }).nullable(),
+    topics: partitionsByTopic.nullable(),
     timeoutMs: int32().or(60000)
   },
   response: {

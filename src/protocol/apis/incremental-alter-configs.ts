@@ -1,6 +1,7 @@
 /** Changes individual settings. `configOperation`: 0 set, 1 delete, 2 append to a list, 3 remove from a list. */
 import { defineApi } from '../api.ts'
-import { array, bool, int8, int16, int32, string } from '../schema.ts'
+import { array, bool, int8, string } from '../schema.ts'
+import { alterConfigs } from './alter-configs.ts'
 
 export const incrementalAlterConfigs = defineApi({
   key: 44,
@@ -19,13 +20,5 @@ export const incrementalAlterConfigs = defineApi({
     }),
     validateOnly: bool()
   },
-  response: {
-    throttleTimeMs: int32().or(0),
-    resources: array({
-      errorCode: int16(),
-      errorMessage: string().nullable(),
-      resourceType: int8(),
-      resourceName: string()
-    })
-  }
+  response: alterConfigs.response
 })

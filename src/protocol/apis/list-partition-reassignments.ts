@@ -3,6 +3,7 @@
  * does not advance. It is sent only if the request has `withReasons`, because tagged fields break some clients.
  */
 import { defineApi } from '../api.ts'
+import { partitionIndexesByTopic } from '../partition-fields.ts'
 import { array, bool, int16, int32, string, struct } from '../schema.ts'
 
 export const listPartitionReassignments = defineApi({
@@ -12,10 +13,7 @@ export const listPartitionReassignments = defineApi({
   flexibleSince: 0,
   request: {
     timeoutMs: int32().or(60000),
-    topics: array({
-      name: string(),
-      partitionIndexes: array(int32())
-    }).nullable(),
+    topics: partitionIndexesByTopic.nullable(),
     withReasons: bool().tagged(10000)
   },
   response: {

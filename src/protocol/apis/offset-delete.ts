@@ -1,5 +1,6 @@
 /** Deletes committed offsets of a group, except for topics that its members subscribe to. */
 import { defineApi } from '../api.ts'
+import { partitionErrorsByTopic } from '../partition-fields.ts'
 import { array, int16, int32, string } from '../schema.ts'
 
 export const offsetDelete = defineApi({
@@ -19,12 +20,6 @@ export const offsetDelete = defineApi({
   response: {
     errorCode: int16(),
     throttleTimeMs: int32().or(0),
-    topics: array({
-      name: string(),
-      partitions: array({
-        index: int32(),
-        errorCode: int16()
-      })
-    })
+    topics: partitionErrorsByTopic
   }
 })

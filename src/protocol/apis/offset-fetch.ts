@@ -4,6 +4,7 @@
  * requesting member, and 10 topic ids.
  */
 import { defineApi } from '../api.ts'
+import { partitionIndexesByTopic } from '../partition-fields.ts'
 import { array, bool, int16, int32, int64, string, uuid, zeroUuid } from '../schema.ts'
 
 export const offsetFetch = defineApi({
@@ -13,10 +14,7 @@ export const offsetFetch = defineApi({
   flexibleSince: 6,
   request: {
     groupId: string().until(7).or(''),
-    topics: array({
-      name: string(),
-      partitionIndexes: array(int32())
-    }).until(7).nullable(2, 7),
+    topics: partitionIndexesByTopic.until(7).nullable(2, 7),
     groups: array({
       groupId: string(),
       memberId: string().since(9).nullable(9),

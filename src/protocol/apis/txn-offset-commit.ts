@@ -4,6 +4,7 @@
  * Kafka release yet.
  */
 import { defineApi } from '../api.ts'
+import { partitionErrorsByTopic } from '../partition-fields.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'
 
 export const txnOffsetCommit = defineApi({
@@ -31,12 +32,6 @@ export const txnOffsetCommit = defineApi({
   },
   response: {
     throttleTimeMs: int32().or(0),
-    topics: array({
-      name: string(),
-      partitions: array({
-        index: int32(),
-        errorCode: int16()
-      })
-    })
+    topics: partitionErrorsByTopic
   }
 })

@@ -3,7 +3,8 @@
  * `transactionVersion` (from version 2) is 2 if the producer gets a new epoch for each transaction.
  */
 import { defineApi } from '../api.ts'
-import { array, bool, int8, int16, int32, int64, string } from '../schema.ts'
+import { partitionErrorsByTopic, partitionIndexesByTopic } from '../partition-fields.ts'
+import { array, bool, int8, int16, int32, int64 } from '../schema.ts'
 
 export const writeTxnMarkers = defineApi({
   key: 27,
@@ -15,10 +16,7 @@ export const writeTxnMarkers = defineApi({
       producerId: int64(),
       producerEpoch: int16(),
       committed: bool(),
-      topics: array({
-        name: string(),
-        partitionIndexes: array(int32())
-      }),
+      topics: partitionIndexesByTopic,
       coordinatorEpoch: int32(),
       transactionVersion: int8().since(2).or(0)
     })
@@ -26,13 +24,7 @@ export const writeTxnMarkers = defineApi({
   response: {
     markers: array({
       producerId: int64(),
-      topics: array({
-        name: string(),
-        partitions: array({
-          index: int32(),
-          errorCode: int16()
-        })
-      })
+      topics: partitionErrorsByTopic
     })
   }
 })
