@@ -16,22 +16,20 @@ import type * as jobApis from '../../../../protocol/apis/jobs.ts'
 import { needProblem } from '../../../../protocol/needs.ts'
 import type { Reply } from '../../../../runtime/actor.ts'
 import type { ActorRequest } from '../../../gateway/actor-request.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askController, controllerDeadlineMs } from '../ask-controller.ts'
 import { askOne } from '../ask-one.ts'
 import { ownToken } from '../own-token.ts'
 
 export type JobApi = keyof typeof jobApis
-type Request<Name extends JobApi> = RequestOf<typeof jobApis[Name]>
-export type JobHandler<N extends JobApi> = (exchange: Exchange, request: Request<N>, context: RequestContext) => boolean
 
 export interface JobRoute<Name extends JobApi> {
-  readonly handle: JobHandler<Name>
+  readonly handle: Handler<Name>
   /** The API needs the same permission as this internal request. If absent, job-rules.ts must define the check. */
   readonly rightOf?: JobRequestKind
   /** Describes an administrative change to the request's tube, for the audit log. */
-  readonly change?: (request: Request<Name>) => string
+  readonly change?: (request: RequestOf<typeof jobApis[Name]>) => string
 }
 
 export const deadlineMs = 30_000

@@ -4,14 +4,14 @@ import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { jobNeeds, type jobStatus, requestJobsMax } from '../../../../protocol/jobs.ts'
 import type { WriteOf } from '../../../../protocol/schema.ts'
 import type { Undeliverable } from '../../../../runtime/actor.ts'
-import type { JobHandler } from './job-leader.ts'
+import type { Handler } from '../../request-context.ts'
 import { askLeader, callerOf, copyOf, deadlineMs, leaderFor, reject, rejectsFor, waitMsMax } from './job-leader.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 
 const badIds = `a request takes up to ${requestJobsMax} job ids, none of them negative`
 const areIds = (ids: readonly number[]): boolean => ids.length <= requestJobsMax && ids.every(id => id >= 0)
 
-export const handleJobWait: JobHandler<'jobWait'> = (exchange, request, context) => {
+export const handleJobWait: Handler<'jobWait'> = (exchange, request, context) => {
   const { token, isNew, removedIds, ids, maxWaitMs } = request
   if (token < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the token of a wait is negative')
   if (!areIds(ids) || !areIds(removedIds)) return reject(exchange, ErrorCode.INVALID_REQUEST, badIds)
@@ -38,7 +38,7 @@ export const handleJobWait: JobHandler<'jobWait'> = (exchange, request, context)
   return true
 }
 
-export const handleJobChildren: JobHandler<'jobChildren'> = (exchange, { parents, after, limit }, context) => {
+export const handleJobChildren: Handler<'jobChildren'> = (exchange, { parents, after, limit }, context) => {
   if (!areIds(parents) || after < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, badIds)
   return rejectsFor(jobNeeds.results, exchange, context) || askLeader<ChildrenListed>(exchange, context, {
     kind: 'list-children',

@@ -27,6 +27,7 @@ import { type jobFind, type jobFinish, type jobLimits, jobPut } from '../../../.
 import { jobNeeds, requestJobsMax } from '../../../../protocol/jobs.ts'
 import { needOf } from '../../../../protocol/needs.ts'
 import type { Undeliverable } from '../../../../runtime/actor.ts'
+import type { Handler } from '../../request-context.ts'
 import { askSeveral } from '../ask-several.ts'
 import { JobClaim } from './job-claim.ts'
 import {
@@ -37,7 +38,6 @@ import {
   hasControl,
   isValidRetry,
   type JobApi,
-  type JobHandler,
   type JobRoute,
   leaderFor,
   leaderOf,
@@ -55,7 +55,7 @@ const tubesMax = 100_000
 /** The leader visits each tube of a reserve in one step. */
 const watchedMax = 50_000
 
-export const handleJobPut: JobHandler<'jobPut'> = (exchange, request, context) => {
+export const handleJobPut: Handler<'jobPut'> = (exchange, request, context) => {
   const { jobs: requested, retry, follows, isFollowUp } = request
   const isValid = requested.length <= requestJobsMax && isValidRetry(retry) &&
     requested.every(({ tube, priority, delayMs, ttrMs, ownId, onChildFailure }) =>
@@ -104,7 +104,7 @@ const newJob = (
     : undefined
 })
 
-const handleJobReserve: JobHandler<'jobReserve'> = (exchange, request, context) => {
+const handleJobReserve: Handler<'jobReserve'> = (exchange, request, context) => {
   const { tubes, id, limit, token, maxWaitMs, endsWait } = request
   if (token <= 0 || (id === 0 && !endsWait && (tubes.length === 0 || !tubes.every(isTubeName)))) {
     return reject(exchange, ErrorCode.INVALID_REQUEST)
@@ -132,7 +132,7 @@ const handleJobReserve: JobHandler<'jobReserve'> = (exchange, request, context) 
   return true
 }
 
-export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, context) => {
+export const handleJobFinish: Handler<'jobFinish'> = (exchange, request, context) => {
   const { jobs } = request
   noteFinish(exchange.session)
   const isValid = jobs.length <= requestJobsMax &&
@@ -206,7 +206,7 @@ export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, cont
   return true
 }
 
-export const handleJobCancel: JobHandler<'jobCancel'> = (exchange, { id, retry }, context) => {
+export const handleJobCancel: Handler<'jobCancel'> = (exchange, { id, retry }, context) => {
   if (!isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   return rejectsFor(jobNeeds.control, exchange, context) || askLeader<JobCancelled>(exchange, context, {
     kind: 'cancel-job',
@@ -216,7 +216,7 @@ export const handleJobCancel: JobHandler<'jobCancel'> = (exchange, { id, retry }
   }, reply => reply)
 }
 
-export const handleJobFind: JobHandler<'jobFind'> = (exchange, request, context) => {
+export const handleJobFind: Handler<'jobFind'> = (exchange, request, context) => {
   const { id, tube, state, withBody, limit, allStates, ownId, search } = request
   if (state === null || (id === 0 && !isTubeName(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if ((ownId !== '' || search !== null) && rejectsFor(jobNeeds.control, exchange, context)) return true
@@ -243,7 +243,7 @@ export const handleJobFind: JobHandler<'jobFind'> = (exchange, request, context)
   }))
 }
 
-export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, context) => {
+export const handleJobTubes: Handler<'jobTubes'> = (exchange, request, context) => {
   const { tube, kick, buriedOnly, pauseMs, limit, isEndless, retry } = request
   const lists = kick <= 0 && pauseMs < 0
   if ((tube !== '' || !lists) && !isTubeName(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
@@ -275,7 +275,7 @@ export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, contex
   }))
 }
 
-export const handleJobLimits: JobHandler<'jobLimits'> = (exchange, { tube, retry, only, ...given }, context) => {
+export const handleJobLimits: Handler<'jobLimits'> = (exchange, { tube, retry, only, ...given }, context) => {
   const limits = { ...given, keyRate: given.keyRate === -1 ? undefined : given.keyRate }
   const names = Object.keys(limits).filter(name => only.includes(name))
   if (!isTubeName(tube) || !isValidRetry(retry) || names.length < only.length) {

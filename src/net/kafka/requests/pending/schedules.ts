@@ -4,16 +4,11 @@ import type { ScheduleRequest, SchedulesFound } from '../../../../actors/partiti
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import type { Timing } from '../../../../protocol/domain/schedules/timing.ts'
 import { featureProblem } from '../../../../protocol/domain/versions.ts'
-import type { RequestOf } from '../../../../protocol/api.ts'
-import type { scheduleControl } from '../../../../protocol/apis/schedule-control.ts'
-import type { scheduleDelete } from '../../../../protocol/apis/schedule-delete.ts'
-import type { scheduleList } from '../../../../protocol/apis/schedule-list.ts'
-import type { scheduleSet } from '../../../../protocol/apis/schedule-set.ts'
 import { scheduleActions } from '../../../../protocol/schedules.ts'
 import type { RequestBody } from '../../../../runtime/actor.ts'
 import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
 import { ownerOf } from '../../../gateway/owner-rights.ts'
-import type { RequestContext } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askOne } from '../ask-one.ts'
 import { askLeader, callerOf, deadlineMs, reject } from '../jobs/job-leader.ts'
@@ -22,11 +17,11 @@ import { ownToken } from '../own-token.ts'
 /** Each header is encoded by itself, when the schedule is set and at each run. */
 const headersMax = 20_000
 
-export function handleScheduleSet (
-  exchange: Exchange,
-  { topic, partition, name, timing, retry, ...template }: RequestOf<typeof scheduleSet>,
-  context: RequestContext
-): boolean {
+export const handleScheduleSet: Handler<'scheduleSet'> = (
+  exchange,
+  { topic, partition, name, timing, retry, ...template },
+  context
+) => {
   if (template.headers.length > headersMax) {
     return reject(exchange, ErrorCode.INVALID_REQUEST, `a scheduled message can have at most ${headersMax} headers`)
   }
@@ -40,27 +35,27 @@ export function handleScheduleSet (
   })
 }
 
-export function handleScheduleDelete (
-  exchange: Exchange,
-  { topic, partition, name, tube, retry }: RequestOf<typeof scheduleDelete>,
-  context: RequestContext
-): boolean {
+export const handleScheduleDelete: Handler<'scheduleDelete'> = (
+  exchange,
+  { topic, partition, name, tube, retry },
+  context
+) => {
   return ask(exchange, context, topic, partition, { kind: 'delete-schedule', name, tube, retry })
 }
 
-export function handleScheduleList (
-  exchange: Exchange,
-  { topic, partition, after, afterTube, tube }: RequestOf<typeof scheduleList>,
-  context: RequestContext
-): boolean {
+export const handleScheduleList: Handler<'scheduleList'> = (
+  exchange,
+  { topic, partition, after, afterTube, tube },
+  context
+) => {
   return ask(exchange, context, topic, partition, { kind: 'list-schedules', after, afterTube, tube })
 }
 
-export function handleScheduleControl (
-  exchange: Exchange,
-  { topic, partition, ...request }: RequestOf<typeof scheduleControl>,
-  context: RequestContext
-): boolean {
+export const handleScheduleControl: Handler<'scheduleControl'> = (
+  exchange,
+  { topic, partition, ...request },
+  context
+) => {
   const action = scheduleActions.find(action => action === request.action)
   if (action === 'show' && !exchange.session.admitsAnother(exchange.api, true)) return false
   if (action !== undefined) {
