@@ -1,6 +1,5 @@
 /** The code that runs in a worker thread. Keeping it out of thread.ts saves the main thread from loading actor code. */
 import { flushCompileCache } from 'node:module'
-import { getHeapStatistics } from 'node:v8'
 import { MessageChannel, parentPort, resourceLimits, workerData } from 'node:worker_threads'
 import { performance } from 'node:perf_hooks'
 import { assert } from '../../base/assert.ts'
@@ -89,12 +88,7 @@ export function serveThread<Init> (program: Program<Init>): void {
     disconnect: async thread => {
       system.disconnect(thread)
     },
-    stats: async () => ({
-      thread: init.thread,
-      system: system.stats(),
-      heapUsedBytes: getHeapStatistics().used_heap_size,
-      program: running?.stats?.()
-    }),
+    stats: async () => ({ thread: init.thread, system: system.stats(), program: running?.stats?.() }),
     acceptPort: async accepted => {
       if (running?.acceptPort === undefined) accepted.close()
       else running.acceptPort(accepted)

@@ -44,7 +44,6 @@ export interface WorkerData extends ThreadInit {
 export interface ThreadStats {
   readonly thread: ThreadIndex
   readonly system: SystemStats
-  readonly heapUsedBytes: number
   /** The program's own statistics. */
   readonly program: unknown
 }

@@ -139,7 +139,7 @@ class SimThread implements ThreadHandle {
     const askMain = placer.askMain as NonNullable<ThreadContext['askMain']>
     const control: Partial<ThreadControl> = {
       ...actorControl(system, () => running!),
-      stats: async () => ({ thread, system: system.stats(), heapUsedBytes: 0, program: undefined }),
+      stats: async () => ({ thread, system: system.stats(), program: undefined }),
       open: async init => {
         running = await program.open({ system, thread, threads, init: init as ReactorInit, placer, askMain })
       },
