@@ -16,6 +16,7 @@ import type { Exchange } from '../../session.ts'
 import { askOne } from '../ask-one.ts'
 import { askSeveral } from '../ask-several.ts'
 import { undeliverableCode } from '../undeliverable.ts'
+import { reject } from '../reject.ts'
 
 type StepResponse = ResponseOf<typeof backupStep>
 type ReadResponse = ResponseOf<typeof backupRead>
@@ -119,9 +120,4 @@ function resultOf<Result extends Reply> (reply: Reply): Partial<Result> & { read
 function rejectsLevel (exchange: Exchange, { metadata: { cluster: { featureLevel } } }: RequestContext): boolean {
   const problem = featureProblem('backups need', 'backup', featureLevel)
   return problem !== undefined && reject(exchange, ErrorCode.UNSUPPORTED_VERSION, problem)
-}
-
-function reject (exchange: Exchange, errorCode: number, errorMessage: string | null = null): true {
-  exchange.respond({ errorCode, errorMessage } satisfies StepResponse & ReadResponse)
-  return true
 }

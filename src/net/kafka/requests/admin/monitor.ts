@@ -12,15 +12,14 @@ import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askController } from '../ask-controller.ts'
 import { askOne } from '../ask-one.ts'
+import { reject } from '../reject.ts'
 
 const deadlineMs = 15_000
 
 export const handleDescribeHistory: Handler<'describeHistory'> = (exchange, request, context) => {
   const range = historyRanges.find(name => name === request.range)
   if (range === undefined) {
-    const errorMessage = `the range must be one of ${historyRanges.join(', ')}`
-    exchange.respond({ errorCode: ErrorCode.INVALID_REQUEST, errorMessage })
-    return true
+    return reject(exchange, ErrorCode.INVALID_REQUEST, `the range must be one of ${historyRanges.join(', ')}`)
   }
   const names = [...new Set(request.names.filter(isSeriesName))]
   type Body = Pick<Required<ResponseOf<typeof describeHistory>>, 'series'>
@@ -66,8 +65,7 @@ export const handleNoteBackup: Handler<'noteBackup'> = (exchange, { id, createdM
   const { featureLevel } = context.metadata.cluster
   if (featureLevel < levelFor.backup) {
     const cause = `backups need feature level ${levelFor.backup}, and the cluster is at ${featureLevel}`
-    exchange.respond({ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: `${cause}; upgrade all brokers` })
-    return true
+    return reject(exchange, ErrorCode.UNSUPPORTED_VERSION, `${cause}; upgrade all brokers`)
   }
   askController<NoteDecided, ResponseOf<typeof noteBackup>>(
     exchange,

@@ -21,6 +21,7 @@ import type { Exchange } from '../../session.ts'
 import { askController, controllerDeadlineMs } from '../ask-controller.ts'
 import { askOne } from '../ask-one.ts'
 import { ownToken } from '../own-token.ts'
+import { reject } from '../reject.ts'
 
 export type JobApi = keyof typeof jobApis
 
@@ -113,11 +114,6 @@ function makeTopic (exchange: Exchange, context: RequestContext): void {
     response,
     ({ results: [result] }: TopicsCreated) => response(result!.errorCode, result!.errorMessage)
   )
-}
-
-export function reject (exchange: Exchange, errorCode: ErrorCode, errorMessage?: string): true {
-  exchange.respond({ errorCode, errorMessage })
-  return true
 }
 
 /** Rejects the request and returns true if the cluster's feature level is too low for what it needs. */

@@ -5,8 +5,9 @@ import { jobNeeds, type jobStatus, requestJobsMax } from '../../../../protocol/j
 import type { WriteOf } from '../../../../protocol/schema.ts'
 import type { Undeliverable } from '../../../../runtime/actor.ts'
 import type { Handler } from '../../request-context.ts'
-import { askLeader, callerOf, copyOf, deadlineMs, leaderFor, reject, rejectsFor, waitMsMax } from './job-leader.ts'
+import { askLeader, callerOf, copyOf, deadlineMs, leaderFor, rejectsFor, waitMsMax } from './job-leader.ts'
 import { undeliverableCode } from '../undeliverable.ts'
+import { reject } from '../reject.ts'
 
 const badIds = `a request takes up to ${requestJobsMax} job ids, none of them negative`
 const areIds = (ids: readonly number[]): boolean => ids.length <= requestJobsMax && ids.every(id => id >= 0)

@@ -41,7 +41,6 @@ import {
   type JobRoute,
   leaderFor,
   leaderOf,
-  reject,
   rejectsFor,
   retryOf,
   waitMsMax
@@ -50,6 +49,7 @@ import { handleJobChildren, handleJobWait } from './job-statuses.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 import { isMemoryShortage } from '../../../../protocol/domain/memory-shortage.ts'
 import { noteFinish, noteRefusal, originOf } from './put-origins.ts'
+import { reject } from '../reject.ts'
 
 const tubesMax = 100_000
 /** The leader visits each tube of a reserve in one step. */

@@ -11,8 +11,9 @@ import { ownerOf } from '../../../gateway/owner-rights.ts'
 import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askOne } from '../ask-one.ts'
-import { askLeader, callerOf, deadlineMs, reject } from '../jobs/job-leader.ts'
+import { askLeader, callerOf, deadlineMs } from '../jobs/job-leader.ts'
 import { ownToken } from '../own-token.ts'
+import { reject } from '../reject.ts'
 
 /** Each header is encoded by itself, when the schedule is set and at each run. */
 const headersMax = 20_000

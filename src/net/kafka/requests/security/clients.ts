@@ -14,6 +14,7 @@ import {
 import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askSeveral } from '../ask-several.ts'
+import { reject } from '../reject.ts'
 
 const threadDeadlineMs = 5000
 const connectionsMax = 5000
@@ -88,9 +89,7 @@ export const handleCloseConnection: Handler<'closeConnection'> = (exchange, { th
 
 export const handleListAudit: Handler<'listAudit'> = (exchange, { event, search, limit: wanted }, context) => {
   if (context.gateway.rights === undefined) {
-    const errorMessage = 'security.mode is off on this broker, so it has no audit log'
-    exchange.respond({ errorCode: ErrorCode.SECURITY_DISABLED, errorMessage })
-    return true
+    return reject(exchange, ErrorCode.SECURITY_DISABLED, 'security.mode is off on this broker, so it has no audit log')
   }
   const limit = bounded(wanted, linesMax)
   return askThreads<AuditListed>(exchange, context, { kind: 'list-audit', event, search, limit }, replies => ({

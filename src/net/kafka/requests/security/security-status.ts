@@ -10,6 +10,7 @@ import { spellingProblem } from '../../../../security/subject-spelling.ts'
 import type { SecurityReported } from '../../../gateway/security-report.ts'
 import type { Handler, RequestContext } from '../../request-context.ts'
 import { askSeveral } from '../ask-several.ts'
+import { reject } from '../reject.ts'
 
 const threadDeadlineMs = 5000
 const findingsMax = 1000
@@ -39,27 +40,27 @@ export const handleExplainAccess: Handler<'explainAccess'> = (
   request,
   { options, gateway: { security, rights } }
 ) => {
-  const fail = (errorCode: number, errorMessage: string): true => {
-    exchange.respond({ errorCode, errorMessage })
-    return true
-  }
   if (security === undefined || rights === undefined) {
-    return fail(ErrorCode.SECURITY_DISABLED, 'security.mode is off on this broker, so everything is allowed')
+    return reject(
+      exchange,
+      ErrorCode.SECURITY_DISABLED,
+      'security.mode is off on this broker, so everything is allowed'
+    )
   }
   const { caller } = exchange.session
   const { resourceType, resourceName, operation } = request
   const principal = request.principal ?? caller.principal
   const host = request.host === null ? caller.host : canonicalAddress(request.host)
-  if (host === undefined) return fail(ErrorCode.INVALID_REQUEST, 'the host must be an IP address')
+  if (host === undefined) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the host must be an IP address')
   const misspelling = principal === caller.principal
     ? undefined
     : spellingProblem(principal, options.security?.listeners)
-  if (misspelling !== undefined) return fail(ErrorCode.INVALID_REQUEST, misspelling)
+  if (misspelling !== undefined) return reject(exchange, ErrorCode.INVALID_REQUEST, misspelling)
   if (['Unknown', 'Any'].includes(nameIn(ResourceType, resourceType))) {
-    return fail(ErrorCode.INVALID_REQUEST, 'the request must name one resource type')
+    return reject(exchange, ErrorCode.INVALID_REQUEST, 'the request must name one resource type')
   }
   if (['Unknown', 'Any', 'All'].includes(nameIn(Operation, operation))) {
-    return fail(ErrorCode.INVALID_REQUEST, 'the request must name one operation')
+    return reject(exchange, ErrorCode.INVALID_REQUEST, 'the request must name one operation')
   }
   if (request.isAttempt) {
     // The web console checks a permission here before acting, and never sends a request that would be denied. This call
