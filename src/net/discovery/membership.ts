@@ -63,15 +63,9 @@ export function clusterMismatch (ours: string, theirs: string, where: string): D
  * Returns the membership of a standalone broker, which no other broker can join: node 1, member 1, and the only voter.
  */
 export function aloneIn (clusterId: string, nodeName: string, directoryId: string, fresh: boolean): Membership {
-  const founder: Founder = { member: 1 as MemberId, nodeId: 1 as NodeId, nodeName, directoryId, host: '', port: 0 }
-  return {
-    clusterId,
-    nodeId: founder.nodeId,
-    member: founder.member,
-    metadataInitialVoters: [founder],
-    peers: [],
-    fresh
-  }
+  const founder = founderOf(nodeName, directoryId, { host: '', port: 0 })
+  const { nodeId, member } = founder
+  return { clusterId, nodeId, member, metadataInitialVoters: [founder], peers: [], fresh }
 }
 
 /** Returns the sole founder of a cluster that other brokers can join. */

@@ -7,7 +7,7 @@ import type { Gauge } from '../../protocol/domain/series.ts'
 import { sumTopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import type { MemberId } from '../../base/ids.ts'
 import { version } from '../../base/package-version.ts'
-import { apis } from '../../protocol/apis.ts'
+import { apiOf } from '../../protocol/apis.ts'
 import {
   clusterStatus,
   offlinePartitions,
@@ -126,7 +126,7 @@ export class BrokerPages implements HttpPages {
     const slots = orderedSlots(isController ? metadata.topics() : [], config.metricsTopics)
     const partitions = { ...this.ownPartitions(), offline: offlinePartitions(metadata.cluster, metadata.topics()) }
     const commands = await this.#options.jobCommands()
-    const names = { api: apiName, command: (index: number) => commands[index] }
+    const names = { api: (key: number) => apiOf(key)?.name, command: (index: number) => commands[index] }
     return await metricsPage(counters, names, {
       version,
       isController,
@@ -158,8 +158,4 @@ export class BrokerPages implements HttpPages {
     // the local replicas that know of no leader.
     return isAlone ? counts : { ...counts, leaderless: Math.max(counts.leaderless, total(metrics.leaderlessReplicas)) }
   }
-}
-
-function apiName (key: number): string | undefined {
-  return Object.values(apis).find(api => api.key === key)?.name
 }
