@@ -4,6 +4,8 @@ import type { Caller } from '../security/caller.ts'
 import type { InputGate } from './input-gate.ts'
 import type { WriteBatch } from './write-batch.ts'
 
+export type Written = (error?: Error | null) => void
+
 /** The subset of {@link net.Socket} that a connection uses, with the same semantics. */
 export interface ClientSocket {
   readonly writableLength: number
@@ -11,7 +13,7 @@ export interface ClientSocket {
   /** Whether `end` has been called. A socket that silently drops writes after `end` need not provide this. */
   readonly writableEnded?: boolean
   /** `written` is called when the kernel has accepted these bytes and all earlier ones, or with an error if not. */
-  write(bytes: Uint8Array, written?: (error?: Error | null) => void): boolean
+  write(bytes: Uint8Array, written?: Written): boolean
   cork(): void
   uncork(): void
   pause(): void

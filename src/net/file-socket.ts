@@ -8,7 +8,7 @@
 import type net from 'node:net'
 import { emptyList } from '../base/collections/empty-list.ts'
 import { isError, isUint8Array } from '../base/host/realms.ts'
-import type { NodeSocket } from './client-socket.ts'
+import type { NodeSocket, Written } from './client-socket.ts'
 import { descriptorOf } from './socket-internals.ts'
 
 const sendBytesMax = 1024 * 1024
@@ -25,8 +25,6 @@ export interface FileRange {
   /** Reads a chunk of at least one byte, from position `at`, into memory. `done` may be called before this returns. */
   read(at: number, done: (piece: { readonly bytes: Uint8Array, release(): void } | Error) => void): void
 }
-
-type Written = (error?: Error | null) => void
 
 interface Write {
   bytes: Uint8Array | FileRange

@@ -12,7 +12,7 @@ import { EventEmitter } from 'node:events'
 import type net from 'node:net'
 import { realTimers } from '../base/host/real-timers.ts'
 import { avoidedInterfaces } from '../base/private-interfaces.ts'
-import type { BufferAccount, NodeSocket, ReadInto } from './client-socket.ts'
+import type { BufferAccount, NodeSocket, ReadInto, Written } from './client-socket.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { readInto } from './socket-internals.ts'
 
@@ -30,8 +30,6 @@ export const grownBytes = { reading: recordBytesMax, writing: 96 * 1024 }
 const gathered = Buffer.allocUnsafeSlow(sliceBytes)
 /** A paused socket decrypts into this buffer, because its reader may move or free its own buffer during a pause. */
 const spill = new Uint8Array(recordBytesMax)
-
-type Written = (error?: Error | null) => void
 
 export class StreamSocket extends EventEmitter implements NodeSocket {
   readonly inner: net.Socket

@@ -6,7 +6,7 @@ import { isRate } from '../../../config/replication-rates.ts'
 import { rootLogger } from '../requests/admin/broker-loggers.ts'
 import { configOperations, configResource } from '../requests/admin/config-resources.ts'
 import { audited, type Change } from './changes.ts'
-import { maySetSource, withRetryOwner } from './retry-source-rules.ts'
+import { maySetSource, type Setting, withRetryOwner } from './retry-source-rules.ts'
 import { both, cluster, depending, group, named, type Need, needs, shows, topic } from './needs.ts'
 import { amended, chain, each, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -17,12 +17,6 @@ const { Describe, DescribeConfigs, AlterConfigs } = Operation
 interface Configured {
   readonly resourceType: number
   readonly resourceName: string
-}
-
-interface Setting {
-  readonly name: string
-  readonly value: string | null
-  readonly configOperation?: number
 }
 
 interface Altered extends Configured {

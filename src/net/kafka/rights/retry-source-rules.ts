@@ -19,7 +19,7 @@ import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 import { both, cluster, type Denial, group, holds, named, type Need, needs, shows, topic } from './needs.ts'
 
-interface Setting {
+export interface Setting {
   readonly name: string
   readonly value: string | null
   readonly configOperation?: number

@@ -92,9 +92,11 @@ export const handleDescribeCluster: Handler<'describeCluster'> = (exchange, requ
   return true
 }
 
+type Partition = ResponseOf<typeof describeQuorum>['topics'][number]['partitions'][number]
+type ReplicaState = NonNullable<Partition['currentVoters']>[number]
+
 export const handleDescribeQuorum: Handler<'describeQuorum'> = (exchange, request, context) => {
   type Response = ResponseOf<typeof describeQuorum>
-  type Partition = Response['topics'][number]['partitions'][number]
   const isRequested = (name: string, index: number): boolean => metadataTopics.has(name) && index === 0
   const respond = (partition: Omit<Partition, 'index'>, nodes: Response['nodes'] = []): Response => ({
     errorCode: ErrorCode.NONE,
@@ -125,7 +127,7 @@ export const handleDescribeQuorum: Handler<'describeQuorum'> = (exchange, reques
     (
       { errorCode, errorMessage, leader, term, highWatermark, voters, observers, brokers }: QuorumDescribed
     ): Response => {
-      const replica = (member: QuorumMember): NonNullable<Partition['currentVoters']>[number] =>
+      const replica = (member: QuorumMember): ReplicaState =>
         replicaState(member, { leader, highWatermark, nowMs: context.options.wallMs?.() ?? -1 })
       const listeners = brokers.filter(({ nodeId }) => voters.some(voter => voter.nodeId === nodeId))
         .map(({ nodeId, raftHost, raftPort }) => ({
@@ -158,13 +160,7 @@ interface Quorum {
 function replicaState (
   { nodeId, directoryId, endOffset, silentMs }: QuorumMember,
   { leader, highWatermark, nowMs }: Quorum
-): {
-  replicaId: number
-  replicaDirectoryId: string
-  logEndOffset: number
-  lastFetchTimestamp: number
-  lastCaughtUpTimestamp: number
-} {
+): ReplicaState {
   const heardMs = nowMs < 0 || silentMs < 0 || nodeId === leader ? -1 : Math.round(nowMs - silentMs)
   return {
     replicaId: nodeId,
