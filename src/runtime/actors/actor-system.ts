@@ -83,7 +83,6 @@ export class ActorSystem implements CellHost {
   #receives = 0
   #framesReceived = 0
   #rejected = 0
-  #dropped = 0
   #crashes = 0
 
   // These callbacks are created once, to avoid allocating closures in every event loop turn.
@@ -301,7 +300,6 @@ export class ActorSystem implements CellHost {
 
   stats (): SystemStats {
     return {
-      actors: this.#cells.filter(cell => cell !== undefined).length,
       turns: this.#turnCount,
       receives: this.#receives,
       framesReceived: this.#framesReceived,
@@ -309,7 +307,6 @@ export class ActorSystem implements CellHost {
       framesWaited: this.#links.sum(link => link.framesWaited),
       doorbellRings: this.#links.sum(link => link.doorbellRings),
       rejected: this.#rejected,
-      dropped: this.#dropped,
       crashes: this.#crashes,
       openAsks: this.#asks.count,
       timers: this.#timers.count,
@@ -434,7 +431,6 @@ export class ActorSystem implements CellHost {
     if (replyTo !== undefined) {
       if (cell.mailbox.count >= this.#limits.mailboxRequestsMax) return this.#reject(message, 'mailbox-full')
     } else if (correlation !== undefined && !this.#asks.accept(cell.self, correlation)) {
-      this.#dropped++
       return
     }
     this.#enqueue(cell, message)
@@ -472,10 +468,7 @@ export class ActorSystem implements CellHost {
   /** Replies `undeliverable` to a request that cannot be delivered. Other messages are dropped. */
   #reject (message: Message, reason: Undeliverable['reason']): void {
     const { replyTo, correlation } = message as Partial<Request>
-    if (replyTo === undefined || correlation === undefined) {
-      this.#dropped++
-      return
-    }
+    if (replyTo === undefined || correlation === undefined) return
     this.#rejected++
     this.#route(replyTo, undeliverable(correlation, reason))
   }

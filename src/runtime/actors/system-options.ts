@@ -84,7 +84,6 @@ export interface ActorSystemOptions {
 
 /** The statistics of an actor system. Counters are totals since its start. */
 export interface SystemStats {
-  readonly actors: number
   readonly turns: number
   readonly receives: number
   readonly framesReceived: number
@@ -95,8 +94,6 @@ export interface SystemStats {
   readonly doorbellRings: number
   /** The number of requests that were rejected as undeliverable. */
   readonly rejected: number
-  /** The number of undeliverable messages that expected no reply, and of late replies. */
-  readonly dropped: number
   readonly crashes: number
   readonly openAsks: number
   readonly timers: number
