@@ -1,4 +1,5 @@
 /** The fields and codes that the APIs of consumer groups (KIP-848) and share groups (KIP-932) have in common. */
+import { leaderEndpoints } from './partition-fields.ts'
 import { array, bool, int8, int16, int32, saturatedInt64, string, struct, uuid } from './schema.ts'
 
 export { AcknowledgeType } from './record/acknowledge-type.ts'
@@ -53,4 +54,4 @@ export const acknowledgedTopics = array({
 
 export const currentLeader = struct({ leaderId: int32(), leaderEpoch: int32() }).or({ leaderId: -1, leaderEpoch: -1 })
 
-export const nodeEndpoints = array({ nodeId: int32(), host: string(), port: int32(), rack: string().nullable() }).or([])
+export const nodeEndpoints = leaderEndpoints.or([])

@@ -1,5 +1,5 @@
-/** The lists of partitions, grouped by topic name, that several APIs have in common. */
-import { array, int16, int32, string } from './schema.ts'
+/** The fields that several APIs have in common: lists of partitions, grouped by topic name, and their leaders. */
+import { array, int16, int32, string, struct } from './schema.ts'
 
 export const partitionsByTopic = array({ name: string(), partitions: array(int32()) })
 
@@ -10,3 +10,13 @@ export const partitionErrorsByTopic = array({
   name: string(),
   partitions: array({ index: int32(), errorCode: int16() })
 })
+
+export const partitionErrorMessagesByTopic = array({
+  name: string(),
+  partitions: array({ index: int32(), errorCode: int16(), errorMessage: string().nullable() })
+})
+
+/** A partition's new leader, which Produce and Fetch report together with {@link leaderEndpoints}. */
+export const newLeader = struct({ leaderId: int32().or(-1), leaderEpoch: int32().or(-1) })
+
+export const leaderEndpoints = array({ nodeId: int32(), host: string(), port: int32(), rack: string().nullable() })

@@ -5,6 +5,7 @@
  * Version 1 lets a client forbid a change of the replication factor.
  */
 import { defineApi } from '../api.ts'
+import { partitionErrorMessagesByTopic } from '../partition-fields.ts'
 import { array, bool, int16, int32, string } from '../schema.ts'
 
 export const alterPartitionReassignments = defineApi({
@@ -28,13 +29,6 @@ export const alterPartitionReassignments = defineApi({
     allowReplicationFactorChange: bool().since(1).or(true),
     errorCode: int16(),
     errorMessage: string().nullable(),
-    topics: array({
-      name: string(),
-      partitions: array({
-        index: int32(),
-        errorCode: int16(),
-        errorMessage: string().nullable()
-      })
-    })
+    topics: partitionErrorMessagesByTopic
   }
 })

@@ -6,8 +6,8 @@
  * Version 1 adds the election type and a top-level error code.
  */
 import { defineApi } from '../api.ts'
-import { partitionsByTopic } from '../partition-fields.ts'
-import { array, int8, int16, int32, string } from '../schema.ts'
+import { partitionErrorMessagesByTopic, partitionsByTopic } from '../partition-fields.ts'
+import { int8, int16, int32 } from '../schema.ts'
 
 export const electLeaders = defineApi({
   key: 43,
@@ -22,13 +22,6 @@ export const electLeaders = defineApi({
   response: {
     throttleTimeMs: int32().or(0),
     errorCode: int16().since(1).or(0),
-    topics: array({
-      name: string(),
-      partitions: array({
-        index: int32(),
-        errorCode: int16(),
-        errorMessage: string().nullable()
-      })
-    })
+    topics: partitionErrorMessagesByTopic
   }
 })

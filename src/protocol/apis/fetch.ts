@@ -7,6 +7,7 @@
  * `replicaId` is -1 for consumers. Responses below version 10 must not contain zstd batches.
  */
 import { defineApi } from '../api.ts'
+import { leaderEndpoints, newLeader } from '../partition-fields.ts'
 import {
   array,
   byteString,
@@ -77,10 +78,7 @@ export const fetch = defineApi({
           epoch: int32().or(-1),
           endOffset: int64().or(-1)
         }).since(12).nullable().tagged(0),
-        currentLeader: struct({
-          leaderId: int32().or(-1),
-          leaderEpoch: int32().or(-1)
-        }).since(12).nullable().tagged(1),
+        currentLeader: newLeader.since(12).nullable().tagged(1),
         snapshotId: struct({
           endOffset: int64().or(-1),
           epoch: int32().or(-1)
@@ -93,11 +91,6 @@ export const fetch = defineApi({
         records: byteString().nullable()
       })
     }),
-    nodeEndpoints: array({
-      nodeId: int32(),
-      host: string(),
-      port: int32(),
-      rack: string().nullable()
-    }).since(16).tagged(0)
+    nodeEndpoints: leaderEndpoints.since(16).tagged(0)
   }
 })

@@ -8,7 +8,8 @@
  * Tag 10000 is RingMQ's own. A response has it only if the request has it, because not every client skips unknown tags.
  */
 import { defineApi } from '../api.ts'
-import { array, bool, byteString, int16, int32, int64, string, struct, uuid, zeroUuid } from '../schema.ts'
+import { leaderEndpoints, newLeader } from '../partition-fields.ts'
+import { array, bool, byteString, int16, int32, int64, string, uuid, zeroUuid } from '../schema.ts'
 
 export const produce = defineApi({
   key: 0,
@@ -45,20 +46,12 @@ export const produce = defineApi({
           message: string().nullable()
         }).since(8).or([]),
         errorMessage: string().since(8).nullable(8),
-        currentLeader: struct({
-          leaderId: int32().or(-1),
-          leaderEpoch: int32().or(-1)
-        }).since(10).nullable().tagged(0),
+        currentLeader: newLeader.since(10).nullable().tagged(0),
         /** The number of messages in the batch that `ringmq.dedup` dropped as duplicates. */
         duplicateCount: int32().since(9).or(0).tagged(10000)
       })
     }),
     throttleTimeMs: int32().since(1).or(0),
-    nodeEndpoints: array({
-      nodeId: int32(),
-      host: string(),
-      port: int32(),
-      rack: string().nullable()
-    }).since(10).tagged(0)
+    nodeEndpoints: leaderEndpoints.since(10).tagged(0)
   }
 })
