@@ -35,15 +35,14 @@ function measured (run: (checksum: Checksum) => number): Measurement {
 function steps (spanMs: number): Record<string, () => Measurement> {
   const random = seededRandom(seed)
   const due = Float64Array.from({ length: count }, () => start + 1 + Math.floor(random.next() * spanMs))
-  const handles = new Int32Array(count)
   const wheel = new TimingWheel(start)
   return {
     insert: () => measured(() => {
-      for (let item = 0; item < count; item++) handles[item] = wheel.insert(0, item, due[item]!)
+      for (let item = 0; item < count; item++) wheel.insert(item % 2, item, due[item]!)
       return count
     }),
     cancel: () => measured(checksum => {
-      for (let item = 0; item < count; item += 2) wheel.cancel(handles[item]!, 0, item)
+      wheel.removeOf(owner => owner === 0, 0, Infinity)
       checksum.add(wheel.count)
       return count / 2
     }),

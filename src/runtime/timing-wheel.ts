@@ -4,8 +4,8 @@
  *
  * A heap keeps all timers in order, at a cost that grows with their number, although many are cancelled and the order
  * of distant ones does not matter yet. A wheel sorts only as finely as is needed now, as one files letters by month,
- * and sorts a month by day when it comes. The cost of an insert, a cancel and a time step then does not depend on the
- * entry count.
+ * and sorts a month by day when it comes. The cost of an insert and a time step then does not depend on the entry
+ * count.
  *
  * Each level is a ring of 512 slots, and each slot is a list of entries. 256 slots of one level, called a turn, cover
  * as much time as one slot of the next level. A ring holds two turns: the present one and the next.
@@ -57,7 +57,7 @@ const sparseRatio = 4
 const free = -1
 const ownerMax = 0xffff
 
-/** Called for each due timer, after it was removed from the wheel. The callback may insert and cancel other timers. */
+/** Called for each due timer, after it was removed from the wheel. The callback may insert other timers. */
 export type Visit = (owner: number, item: number) => void
 
 export class TimingWheel {
@@ -104,9 +104,8 @@ export class TimingWheel {
    * @param item the second of those numbers; a uint32
    * @param due when the timer fires, in whole milliseconds. If that is now or earlier, the next {@link advance}
    *   delivers the timer, even if the time has not changed
-   * @returns a handle for {@link cancel}, below 2^31
    */
-  insert (owner: number, item: number, due: number): number {
+  insert (owner: number, item: number, due: number): void {
     assert(Number.isSafeInteger(due), 'times are whole milliseconds')
     assert(owner >= 0 && owner <= ownerMax, 'owner out of range')
     const entry = this.#take()
@@ -115,19 +114,6 @@ export class TimingWheel {
     this.#due[entry] = due
     if (due > this.#now) this.#place(entry)
     else this.#link(entry, loose)
-    return entry
-  }
-
-  /**
-   * Cancels a timer. Handles are reused, so `owner` and `item` must also match the values given to {@link insert}.
-   * @returns false if the timer has already fired or been cancelled
-   */
-  cancel (handle: number, owner: number, item: number): boolean {
-    const isEntry = handle > loose && handle < this.#used && this.#previous[handle] !== free
-    if (!isEntry || this.#owners[handle] !== owner || this.#items[handle] !== item) return false
-    this.#unlink(handle)
-    this.#release(handle)
-    return true
   }
 
   /**
@@ -149,7 +135,7 @@ export class TimingWheel {
 
   /**
    * Frees memory if the arrays are mostly unused, for example when only a few timers remain after a burst. This
-   * invalidates all handles and the scan position of {@link removeOf}.
+   * invalidates the scan position of {@link removeOf}.
    * @param max do nothing if the wheel holds more timers than this
    */
   shrink (max: number): void {

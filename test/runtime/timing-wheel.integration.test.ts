@@ -10,7 +10,6 @@ interface Task {
   readonly owner: number
   readonly item: number
   readonly due: number
-  readonly handle: number
   /** It was due before it was inserted. */
   readonly isLate: boolean
 }
@@ -33,8 +32,7 @@ const step = fc.oneof(
       isPast: fc.integer({ min: 0, max: 9 }).map(n => n === 0)
     })
   },
-  { weight: 2, arbitrary: fc.record({ do: fc.constant('cancel' as const), index: fc.nat(100) }) },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant('cancel again' as const), index: fc.nat(100) }) },
+  { weight: 1, arbitrary: fc.record({ do: fc.constant('remove' as const), owner: fc.nat(9) }) },
   {
     weight: 4,
     arbitrary: fc.record({ do: fc.constant('advance' as const), by: distance, max, isWhole: fc.boolean() })
@@ -78,23 +76,17 @@ t.test('property: all is handed out once, when it is due and in that order', asy
         let doneMs = now
         const wheel = new TimingWheel(now)
         let tasks: Task[] = []
-        const gone: Task[] = []
         let item = 0
         for (const one of steps) {
           if (one.do === 'insert') {
             const due = one.isPast ? now - one.in : now + one.in
-            const owner = item % 3
-            tasks.push({ owner, item, due, handle: wheel.insert(owner, item, due), isLate: due <= now })
+            const owner = item % 10
+            wheel.insert(owner, item, due)
+            tasks.push({ owner, item, due, isLate: due <= now })
             item++
-          } else if (one.do === 'cancel' && tasks.length > 0) {
-            const [task] = tasks.splice(one.index % tasks.length, 1) as [Task]
-            if (
-              wheel.cancel(task.handle, task.owner, task.item + 1) || !wheel.cancel(task.handle, task.owner, task.item)
-            ) return false
-            gone.push(task)
-          } else if (one.do === 'cancel again' && gone.length > 0) {
-            const { handle, owner, item } = gone[one.index % gone.length]!
-            if (wheel.cancel(handle, owner, item)) return false
+          } else if (one.do === 'remove') {
+            wheel.removeOf(owner => owner === one.owner, 0, Infinity)
+            tasks = tasks.filter(({ owner }) => owner !== one.owner)
           } else if (one.do === 'advance') {
             now += one.by
             doneMs = Math.min(doneMs, now)
@@ -107,7 +99,6 @@ t.test('property: all is handed out once, when it is due and in that order', asy
             const times = visited.filter(task => !task!.isLate).map(task => Math.max(task!.due, doneMs))
             if (times.some((due, index) => index > 0 && due < times[index - 1]!)) return false
             tasks = tasks.filter(task => !visited.includes(task))
-            gone.push(...visited as Task[])
             if (one.isWhole) {
               if (tasks.some(({ due }) => due <= now)) return false
               doneMs = now
@@ -163,15 +154,12 @@ t.test('a slot with many entries is in place before it begins', async t => {
 t.test('memory grows with the entries, and is given back with the last one', async t => {
   const wheel = new TimingWheel(start)
   const { bytes } = wheel
-  const handles = Array.from({ length: 100_000 }, (_, item) => wheel.insert(65_535, 4_294_967_295 - item, start + item))
+  for (let item = 0; item < 100_000; item++) wheel.insert(65_535 - item % 2, 4_294_967_295 - item, start + item)
   t.equal(wheel.count, 100_000)
   t.ok(wheel.bytes > 100_000 * 16)
-  for (const [item, handle] of handles.entries()) {
-    if (item % 2 === 1 && !wheel.cancel(handle, 65_535, 4_294_967_295 - item)) t.fail(`row ${item}`)
-  }
+  wheel.removeOf(owner => owner === 65_534, 0, Infinity)
   t.equal(advance(wheel, start + day, 10_000).length, 50_000)
   t.equal(wheel.bytes, bytes)
-  t.notOk(wheel.cancel(handles.at(-1)!, 65_535, 4_294_867_296), 'a handle from before')
   t.same(advance(wheel, start + day, 1), [])
 })
 
