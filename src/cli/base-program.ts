@@ -8,7 +8,7 @@ import { type FileKind, type KnownFlags, normalizeArguments } from './arguments.
 import { addBrokerFlags, runBroker } from './broker/broker-command.ts'
 import { clientConfig, readConfigFile } from './client-session.ts'
 import { CliCommand } from './command.ts'
-import { CliError, describeFailure, exitCode } from './failure.ts'
+import { describeFailure, exitCode, usageError } from './failure.ts'
 import { examples } from './help.ts'
 import { stdoutFailure, watchStdout } from './terminal/stdout.ts'
 import { version } from '../base/package-version.ts'
@@ -23,7 +23,7 @@ export function brokerProgram (): Command {
     // `runCommand` prints the error, because it knows the arguments that the text may quote.
     .configureOutput({
       outputError: text => {
-        throw new CliError(usageLine(text), exitCode.usage)
+        throw usageError(usageLine(text))
       }
     })
     .addHelpText(

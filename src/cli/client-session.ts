@@ -10,7 +10,7 @@ import type { LogOutput, Logger } from '../base/logging/logger.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
 import type { Cluster } from '../client/cluster/cluster.ts'
 import { isProperties } from './arguments.ts'
-import { CliError, describeFailure, exitCode, type FailurePlace } from './failure.ts'
+import { CliError, describeFailure, type FailurePlace, usageError } from './failure.ts'
 import type { Credentials, RegistryProfile } from './profiles/profile.ts'
 import type { NamedBrokers, ProfileFlags } from './profiles/target.ts'
 
@@ -174,6 +174,6 @@ async function openClientLog (path: string): Promise<LogOutput> {
 }
 
 export function requireTopic (config: ClientConfig): string {
-  if (config.topic === '') throw new CliError('no topic named; use --help for examples', exitCode.usage)
+  if (config.topic === '') throw usageError('no topic named; use --help for examples')
   return config.topic
 }

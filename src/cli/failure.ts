@@ -48,8 +48,11 @@ export class CliError extends Error {
   }
 }
 
+export const usageError = (message: string): CliError => new CliError(message, exitCode.usage)
+export const notFoundError = (message: string): CliError => new CliError(message, exitCode.notFound)
+
 export const noSuchPartition = (topic: string, partition: number, partitionCount: number): CliError =>
-  new CliError(`topic ${topic} has partitions 0 to ${partitionCount - 1}, not ${partition}`, exitCode.notFound)
+  notFoundError(`topic ${topic} has partitions 0 to ${partitionCount - 1}, not ${partition}`)
 
 export interface FailurePlace extends TargetFlags {
   /** Names the command's profile, if it has one. */

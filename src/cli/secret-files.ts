@@ -16,7 +16,7 @@ import { dirname } from 'node:path'
 import { decodeText, markedEncoding } from '../base/text/text-encoding.ts'
 import { whenFreeNow } from '../storage/disk/busy-paths.ts'
 import { syncProblem } from '../storage/disk/sync-permission.ts'
-import { CliError, exitCode } from './failure.ts'
+import { CliError, usageError } from './failure.ts'
 
 export interface NewFile {
   readonly path: string
@@ -78,7 +78,7 @@ export function readSecret (path: string | 0, what: string): string {
   const problem = lines.length === 1
     ? `has a space before or after the ${what}; remove it, or use a variable if it belongs to the ${what}`
     : `must have the ${what} as its only line, but has ${lines.length} lines`
-  throw new CliError(`${path === 0 ? 'stdin' : path} ${problem}`, exitCode.usage)
+  throw usageError(`${path === 0 ? 'stdin' : path} ${problem}`)
 }
 
 /**

@@ -4,7 +4,7 @@ import { BrokerError } from '../client/errors/broker-error.ts'
 import { withoutUnit } from '../config/topic-config.ts'
 import { ErrorCode } from '../protocol/domain/error-code.ts'
 import type { ClientFlags } from './client-session.ts'
-import { CliError, exitCode } from './failure.ts'
+import { usageError } from './failure.ts'
 import { printNote } from './terminal/output.ts'
 
 export interface Setting {
@@ -31,7 +31,7 @@ export function settingsOf ({ set = [] }: Pick<ClientFlags, 'set'>, read = plain
 export function changesOf (flags: Pick<ClientFlags, 'set'>, read = plainValue): Change[] {
   const changes = settingsOf(flags, read).map(({ name, value }) => ({ name, value: value === '' ? null : value }))
   if (changes.length > 0) return changes
-  throw new CliError('no setting named; use --set NAME=VALUE, and repeat it for more', exitCode.usage)
+  throw usageError('no setting named; use --set NAME=VALUE, and repeat it for more')
 }
 
 export const changesAsText = (changes: readonly Change[]): string =>

@@ -7,7 +7,7 @@ import { check } from '../../client/errors/broker-error.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
 import type { Session } from '../client-session.ts'
 import { commandLine, shellWord } from '../command-line.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
 import { identify, securityFeature } from '../security/own-apis.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
@@ -48,7 +48,7 @@ export async function revoke ({ cluster, config }: Session, flags: AclFlags): Pr
   const principal = requirePrincipal(flags)
   const { all, role, operation, deny, host, dryRun } = flags
   if (all === true && ((role ?? operation ?? deny ?? host) !== undefined || patternsIn(flags).length > 0)) {
-    throw new CliError('--all removes every ACL of the user, so it takes no other selection', exitCode.usage)
+    throw usageError('--all removes every ACL of the user, so it takes no other selection')
   }
   const named = all === true ? undefined : aclsIn(flags, principal)
   const admin = new SecurityAdmin(cluster)
@@ -71,7 +71,7 @@ export async function revoke ({ cluster, config }: Session, flags: AclFlags): Pr
   }
   if (removed.length > 0) return
   const command = commandLine(`acl list --user ${shellWord(flags.user!)}`, config)
-  throw new CliError(`no ACL of ${principal} was removed; see ${command}`, exitCode.notFound)
+  throw notFoundError(`no ACL of ${principal} was removed; see ${command}`)
 }
 
 function printChange (flags: AclFlags, verb: string, acls: readonly WholeAcl[]): void {

@@ -4,7 +4,7 @@ import type { Acl, AclOperation } from '../../client/admin/acls.ts'
 import { principalOf } from '../../security/caller.ts'
 import type { ClientFlags } from '../client-session.ts'
 import { shellWord } from '../command-line.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { canonicalIp } from '../ip-address.ts'
 import { reject } from '../terminal/times.ts'
 import { aclsOfRole, clusterPattern, literal, type Pattern, patternOf, type Role } from './roles.ts'
@@ -28,8 +28,6 @@ export interface AclFlags extends ClientFlags {
 
 export type WholeAcl = { readonly [Field in keyof Acl]-?: NonNullable<Acl[Field]> }
 
-const usage = (message: string): CliError => new CliError(message, exitCode.usage)
-
 /** Returns the principal in `--user`. Its `User:` prefix is optional, since no local user's name has a colon. */
 export function principalIn ({ user }: AclFlags): string | undefined {
   if (user === undefined) return undefined
@@ -39,7 +37,7 @@ export function principalIn ({ user }: AclFlags): string | undefined {
 
 export function requirePrincipal (flags: AclFlags): string {
   const principal = principalIn(flags)
-  if (principal === undefined) throw usage('no user named; use --user NAME')
+  if (principal === undefined) throw usageError('no user named; use --user NAME')
   return principal
 }
 
@@ -59,7 +57,7 @@ function topicsIn ({ topic, literal }: AclFlags): string[] {
 
 export function patternsIn (flags: AclFlags): Pattern[] {
   const { group = [], tube = [], transactionalId = [], cluster } = flags
-  if ([...group, ...tube, ...transactionalId].includes('')) throw usage('the name of a resource is empty')
+  if ([...group, ...tube, ...transactionalId].includes('')) throw usageError('the name of a resource is empty')
   const pattern = flags.literal === true ? literal : patternOf
   return [
     ...[...topicsIn(flags), ...tube.map(tubeResource)].map(name => pattern('Topic', name)),
@@ -82,13 +80,15 @@ export function aclsIn (flags: AclFlags, principal: string): WholeAcl[] {
   const { role, deny } = flags
   const [patterns, operations] = [patternsIn(flags), operationsIn(flags)]
   if ((role === undefined) === (operations.length === 0)) {
-    throw usage('use either --role or --operation, as in --role producer --topic orders')
+    throw usageError('use either --role or --operation, as in --role producer --topic orders')
   }
   if (role === undefined && patterns.length === 0) {
-    throw usage('no resource named; use --topic, --group, --tube, --transactional-id or --cluster')
+    throw usageError('no resource named; use --topic, --group, --tube, --transactional-id or --cluster')
   }
   const notWithRole = (['deny', 'cluster', 'literal'] as const).find(flag => flags[flag] === true)
-  if (role !== undefined && notWithRole !== undefined) throw usage(`--${notWithRole} needs --operation, not --role`)
+  if (role !== undefined && notWithRole !== undefined) {
+    throw usageError(`--${notWithRole} needs --operation, not --role`)
+  }
   const acls = role === undefined
     ? patterns.flatMap(pattern => operations.map(operation => ({ principal, operation, ...pattern })))
     : aclsOfRole(role, { ...flags, principal, topic: topicsIn(flags) })

@@ -5,7 +5,7 @@ import { retryNames, settlementIdOf } from '../../client/retries/retry-names.ts'
 import { checkedPolicy } from '../../client/retries/retry-policy.ts'
 import { generatedIdPrefix } from '../../client/transactions/transactional-id.ts'
 import { userNameProblem } from '../../security/caller.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 
 export type Role =
   'producer' |
@@ -141,7 +141,7 @@ const isWholeName = (name: string): boolean => !name.endsWith(wildcard)
 function checkResources (role: Role, resources: RoleResources): void {
   const { needs, accepts } = usage[role]
   const reject = (problem: string): never => {
-    throw new CliError(`the role ${role} ${problem}`, exitCode.usage)
+    throw usageError(`the role ${role} ${problem}`)
   }
   const given = (Object.keys(resourceFlags) as ResourceFlag[]).filter(flag => (resources[flag]?.length ?? 0) > 0)
   const missing = needs.find(flags => !flags.some(flag => given.includes(flag)))

@@ -6,7 +6,7 @@ import { EndMarks } from '../../storage/objects/end-marks.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import type { Store } from '../../storage/objects/store.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
 import { printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { checkReplicas, tieredTopics } from './replica-checks.ts'
@@ -25,9 +25,7 @@ const roundsMax = 1000
 
 export async function checkArchive (session: Session, flags: CheckFlags, names: readonly string[]): Promise<void> {
   const { fromBackups, archive: archiveUrl } = flags
-  if (archiveUrl !== undefined && fromBackups === undefined) {
-    throw new CliError('--archive needs --from-backups', exitCode.usage)
-  }
+  if (archiveUrl !== undefined && fromBackups === undefined) throw usageError('--archive needs --from-backups')
   const topics = await tieredTopics(session, names)
   const stores = new Archives(openStore)
   try {
@@ -92,5 +90,5 @@ async function markedArchive (
 ): Promise<Store> {
   const archive = await stores.ofBrokers(named, store)
   if ((await Array.fromAsync(archive.list(`${clusterId}/${markerFolder}`))).length > 0) return archive
-  throw new CliError(`${archive.url} is not this cluster's archive; give its place with --archive`, exitCode.notFound)
+  throw notFoundError(`${archive.url} is not this cluster's archive; give its place with --archive`)
 }

@@ -16,7 +16,7 @@ import { replaceObject } from '../../storage/objects/objects.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import type { Store } from '../../storage/objects/store.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, notFoundError } from '../failure.ts'
 import { printLine, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { checkReplicas, tieredTopics } from './replica-checks.ts'
@@ -36,7 +36,7 @@ const requestsMax = 16
 export async function replaceStore (session: Session, flags: ReplaceFlags): Promise<void> {
   const { clusterId, brokers } = await new ClusterAdmin(session.cluster).status()
   const topics = await tieredTopics(session, [])
-  if (topics.length === 0) throw new CliError('there is no tiered topic', exitCode.notFound)
+  if (topics.length === 0) throw notFoundError('there is no tiered topic')
   const partitions = topics.flatMap(topic => topic.partitions.map(({ index }) => [topic, index] as const))
   const histories = await Array.fromAsync(inOrder(partitions, requestsMax, place => historyOf(session, ...place)))
   const [named, ...others] = new Set(histories.flatMap(({ stores }) => stores))

@@ -10,7 +10,7 @@ import type { CheckStep } from '../../protocol/domain/archive.ts'
 import { brokerIdOf, leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { describeLogDirs } from '../../protocol/apis/describe-log-dirs.ts'
 import { placeOf, type Session } from '../client-session.ts'
-import { CliError, describeFailure, exitCode } from '../failure.ts'
+import { CliError, describeFailure, exitCode, notFoundError } from '../failure.ts'
 
 const pollMsMax = 1000
 /** One job may wait five minutes for its turn, and then download an extent of several GiB. */
@@ -22,7 +22,7 @@ export async function tieredTopics ({ cluster }: Session, names: readonly string
     return (await cluster.effectiveSettings(topic.name, [tieringSetting])).get(tieringSetting) === 'true' ? [topic] : []
   }))).flat()
   const absent = names.find(name => !tiered.some(topic => topic.name === name))
-  if (absent !== undefined) throw new CliError(`there is no tiered topic ${absent}`, exitCode.notFound)
+  if (absent !== undefined) throw notFoundError(`there is no tiered topic ${absent}`)
   return tiered
 }
 

@@ -8,7 +8,7 @@ import { Cluster } from '../../client/cluster/cluster.ts'
 import { AccessError } from '../../client/errors/access-error.ts'
 import { ConnectionError } from '../../client/errors/connection-error.ts'
 import { clientConfig, placeOf, type Session } from '../client-session.ts'
-import { CliError, describeFailure, exitCode, type FailurePlace, withCaKey } from '../failure.ts'
+import { CliError, describeFailure, type FailurePlace, usageError, withCaKey } from '../failure.ts'
 import { credentialsOf, securityOptions } from '../profiles/profile.ts'
 import { chooseTarget } from '../profiles/target.ts'
 import { printJson, printLine } from '../terminal/output.ts'
@@ -51,7 +51,7 @@ export async function compareWithKafka ({ cluster, config, given }: Session, fla
 /** Only the flags name Kafka and its login, because the environment and the default profile are RingMQ's. */
 async function openKafka ({ kafka, kafkaProfile = '' }: CompareFlags, timeoutMs: number) {
   if (kafka === undefined && kafkaProfile === '') {
-    throw new CliError('name Kafka with --kafka HOST:PORT or --kafka-profile', exitCode.usage)
+    throw usageError('name Kafka with --kafka HOST:PORT or --kafka-profile')
   }
   try {
     const { brokers, profile } = chooseTarget(

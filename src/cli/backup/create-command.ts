@@ -11,7 +11,7 @@ import type { Store } from '../../storage/objects/store.ts'
 import { formatBytes, parseSize } from '../../base/text/units.ts'
 import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
 import { placeOf, type Session } from '../client-session.ts'
-import { CliError, describeFailure, exitCode } from '../failure.ts'
+import { CliError, describeFailure, exitCode, usageError } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { showProgress, warnOverProgress as warn } from '../terminal/progress.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
@@ -80,12 +80,12 @@ export async function createBackups (session: Session, flags: CreateFlags): Prom
 
 function parseFlags (flags: CreateFlags) {
   const { every, keep, rate, exclude = [], full, json, fromKafka = false, final: isFinal = false } = flags
-  if (isFinal && !fromKafka) throw new CliError('--final needs --from-kafka', exitCode.usage)
-  if (isFinal && every !== undefined) throw new CliError('--final cannot be used with --every', exitCode.usage)
+  if (isFinal && !fromKafka) throw usageError('--final needs --from-kafka')
+  if (isFinal && every !== undefined) throw usageError('--final cannot be used with --every')
   const { archive, withoutArchive, tier = [] } = flags
-  if (tier.length > 0 && !fromKafka) throw new CliError('--tier needs --from-kafka', exitCode.usage)
+  if (tier.length > 0 && !fromKafka) throw usageError('--tier needs --from-kafka')
   if ([archive !== undefined, withoutArchive, fromKafka].filter(Boolean).length > 1) {
-    throw new CliError('use only one of --archive, --without-archive and --from-kafka', exitCode.usage)
+    throw usageError('use only one of --archive, --without-archive and --from-kafka')
   }
   const everyMs = every === undefined ? undefined : parseSpan('--every', every)
   if (everyMs !== undefined && (everyMs < 1000 || everyMs > everyMsMax)) reject('--every', every!, '1s to 24d')

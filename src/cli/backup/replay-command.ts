@@ -12,7 +12,7 @@ import { BrokerError, isDenial } from '../../client/errors/broker-error.ts'
 import { metadata } from '../../protocol/apis/metadata.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { commandLine, shellWord } from '../command-line.ts'
-import { CliError, describeFailure, exitCode } from '../failure.ts'
+import { CliError, describeFailure, usageError } from '../failure.ts'
 import { printNote, printResult } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
@@ -39,12 +39,10 @@ const warn = (text: string): void => printNote(`warning: ${text}`)
 
 export async function replayTopic (session: Session, flags: ReplayFlags, [id]: readonly string[]): Promise<void> {
   const url = flags.store ?? flags.archive
-  if (url === undefined) {
-    throw new CliError('name the backups with --store, or an archive with --archive', exitCode.usage)
-  }
+  if (url === undefined) throw usageError('name the backups with --store, or an archive with --archive')
   const hasBackup = flags.store !== undefined
   if (hasBackup && flags.withoutDeleted === true) {
-    throw new CliError('--without-deleted applies only to a replay from the archive, without --store', exitCode.usage)
+    throw usageError('--without-deleted applies only to a replay from the archive, without --store')
   }
   const target = flags.as ?? requireTopic(session.config)
   const store = await openStore(url)

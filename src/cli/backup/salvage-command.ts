@@ -11,7 +11,7 @@ import type { Survivor } from '../../backup/salvage/survivor.ts'
 import { expandHome } from '../../config/home-path.ts'
 import { defaultArchiveFolder } from '../../config/tiering.ts'
 import { commandLine, shellWord } from '../command-line.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, usageError } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { plural, Table } from '../terminal/table.ts'
@@ -35,17 +35,14 @@ export async function salvage (flags: SalvageFlags): Promise<void> {
     const survivor = await Survivor.open(expandHome(flags.dataDir))
     return await upload(survivor, flags).finally(() => survivor.close())
   }
-  throw new CliError(
-    'run the salvage with --data-dir for each survivor, and then once with --finish',
-    exitCode.usage
-  )
+  throw usageError('run the salvage with --data-dir for each survivor, and then once with --finish')
 }
 
 async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
   const { uploadSurvivor } = await import('../../backup/salvage/upload.ts')
   survivor.clusterId ??= flags.cluster
   if (flags.cluster !== undefined && (flags.cluster !== survivor.clusterId || !/^[0-9a-f]{32}$/.test(flags.cluster))) {
-    throw new CliError(`${flags.cluster} is not the id of this folder's cluster`, exitCode.usage)
+    throw usageError(`${flags.cluster} is not the id of this folder's cluster`)
   }
   if (flags.archive !== undefined) printNote('note: --archive takes effect only with --finish')
   const ownFolder = defaultArchiveFolder(survivor.directory.path)

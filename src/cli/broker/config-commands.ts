@@ -7,7 +7,7 @@ import { checkInterfaces } from '../../broker/main/check-interfaces.ts'
 import { sizeBroker, thisMachine } from '../../broker/main/sizing.ts'
 import { type BrokerFlags, givenFlags, loadBrokerConfig } from './broker-command.ts'
 import { readConfigFile } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 
@@ -49,10 +49,7 @@ function load (path: string | undefined, flags: BrokerFlags): Loaded {
   const isClients = file !== undefined && isClientFile(file)
   const [flag] = isClients ? givenFlags(flags) : []
   if (flag !== undefined) {
-    throw new CliError(
-      `${settingFlag(flag[0])} is a setting of brokers, and ${path} is the configuration of a client`,
-      exitCode.usage
-    )
+    throw usageError(`${settingFlag(flag[0])} is a setting of brokers, and ${path} is the configuration of a client`)
   }
   const { warnings, ...loaded } = isClients
     ? { owner: 'client' as const, settings: clientSettings, ...loadClient({}, file, process.env) }

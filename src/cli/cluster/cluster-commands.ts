@@ -19,7 +19,7 @@ import {
   statusAsText
 } from './cluster-view.ts'
 import { disksOf } from '../disk-sizes.ts'
-import { CliError, exitCode, noSuchPartition } from '../failure.ts'
+import { CliError, exitCode, noSuchPartition, notFoundError, usageError } from '../failure.ts'
 import { printLine, printNote, printResult } from '../terminal/output.ts'
 import { type Coverage, Rebalancer } from '../../client/admin/rebalancer.ts'
 import { plural } from '../terminal/table.ts'
@@ -172,9 +172,7 @@ export async function movePartition (
 ): Promise<void> {
   const admin = new ClusterAdmin(session.cluster)
   const partition = parsePartition(partitionText)
-  if ((flags.to === undefined) === (flags.cancel !== true)) {
-    throw new CliError('specify either --to BROKER,… or --cancel', exitCode.usage)
-  }
+  if ((flags.to === undefined) === (flags.cancel !== true)) throw usageError('specify either --to BROKER,… or --cancel')
   if (flags.cancel === true) return await cancelMove(session, flags, topic, partition)
   const status = await admin.status()
   const wait = new Wait(session, flags, status)
@@ -213,7 +211,7 @@ async function cancelMove (session: Session, flags: ClusterFlags, topic: string,
 }
 
 async function awaitMove (wait: Wait, goals: readonly Goal[]): Promise<void> {
-  if (await wait.forMoves(goals) === 0) throw new CliError('the partition no longer exists', exitCode.notFound)
+  if (await wait.forMoves(goals) === 0) throw notFoundError('the partition no longer exists')
 }
 
 export async function transferLeader (
@@ -224,7 +222,7 @@ export async function transferLeader (
 ): Promise<void> {
   const admin = new ClusterAdmin(cluster)
   const partition = parsePartition(partitionText)
-  if (flags.to === undefined) throw new CliError('specify the new leader with --to BROKER', exitCode.usage)
+  if (flags.to === undefined) throw usageError('specify the new leader with --to BROKER')
   const status = await admin.status()
   const { nodeId } = findBroker(status, flags.to, flags)
   const label = nameOf(nodeId, status.brokers)
@@ -294,7 +292,7 @@ async function statusWith (admin: ClusterAdmin, id: number): Promise<ClusterStat
   return await retrying(joinMsMax, async () => {
     const status = await admin.status()
     if (status.brokers.some(({ nodeId, fenced }) => nodeId === id && !fenced)) return status
-    throw new CliError(`broker ${id} has not joined; start it, and repeat this command`, exitCode.notFound)
+    throw notFoundError(`broker ${id} has not joined; start it, and repeat this command`)
   }, error => error instanceof CliError)
 }
 
@@ -337,20 +335,18 @@ function findBroker (status: ClusterStatus, text: string, flags: ClusterFlags): 
   const found = matching(status, text, flags)
   const listed = (some: readonly BrokerStatus[]): string => some.map(({ nodeId }) => nameOf(nodeId, brokers)).join(', ')
   if (found.length > 1) {
-    throw new CliError(
+    throw usageError(
       `${JSON.stringify(text)} may be either of two brokers, ${
         listed(found)
-      }; add --id if it is the number, --name if it is the name`,
-      exitCode.usage
+      }; add --id if it is the number, --name if it is the name`
     )
   }
   if (found.length === 1) return found[0]!
   const kind = id ? 'with the number ' : byName ? 'with the name ' : ''
-  throw new CliError(
+  throw notFoundError(
     `there is no broker ${kind}${text} in the cluster, only ${listed(brokers)}${
       id ? '' : suggestion(text, brokers.map(({ name }) => name))
-    }; a broker joins when it starts with the discovery settings of the others`,
-    exitCode.notFound
+    }; a broker joins when it starts with the discovery settings of the others`
   )
 }
 
@@ -359,7 +355,7 @@ function matching (
   text: string,
   { id = false, name: byName = false }: ClusterFlags
 ): BrokerStatus[] {
-  if (id && byName) throw new CliError('--id and --name exclude each other', exitCode.usage)
+  if (id && byName) throw usageError('--id and --name exclude each other')
   return brokers.filter(({ nodeId, name }) => (!byName && String(nodeId) === text) || (!id && name === text))
 }
 
@@ -386,9 +382,7 @@ function parsePartition (text: string): number {
 
 function findPlace ({ partitions }: PlacementView, topic: string, partition: number): PartitionView {
   const ofTopic = [...partitions.values()]
-  if (ofTopic.length === 0) {
-    throw new CliError(`there is no topic ${topic}; see ${commandLine('topic list')}`, exitCode.notFound)
-  }
+  if (ofTopic.length === 0) throw notFoundError(`there is no topic ${topic}; see ${commandLine('topic list')}`)
   const place = ofTopic.find(place => place.partition === partition)
   if (place === undefined) throw noSuchPartition(topic, partition, ofTopic.length)
   return place

@@ -2,7 +2,7 @@
 import { alterTopicDefaults, topicDefaults } from '../../client/admin/topic-defaults.ts'
 import { ignoreDenial } from '../../client/errors/broker-error.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { changesAsText, changesOf } from '../setting-flags.ts'
 import { printJson, printResult } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
@@ -12,7 +12,7 @@ export async function defaults ({ cluster }: Session, flags: ClientFlags): Promi
   if (flags.set !== undefined) {
     const bare = flags.set.find(word => !word.includes('='))
     if (bare !== undefined) {
-      throw new CliError(`--set ${bare} has no value; write NAME=VALUE, or NAME= to remove a default`, exitCode.usage)
+      throw usageError(`--set ${bare} has no value; write NAME=VALUE, or NAME= to remove a default`)
     }
     // The units are converted later, when a broker's name for a setting has been resolved.
     const changes = changesOf(flags, (_, value) => value)

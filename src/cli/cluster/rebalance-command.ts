@@ -5,7 +5,7 @@ import { goalsOf, plannedIn, runningIn } from '../../client/admin/move-outcomes.
 import { type RebalancePlan, Rebalancer, replicasMax } from '../../client/admin/rebalancer.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { printNote, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
@@ -84,10 +84,10 @@ const fullLines = ({ brokers }: ClusterStatus): string[] =>
 
 function parse (flags: RebalanceFlags): { replicas: number | undefined, bytesPerSecond: number | undefined } {
   if (flags.cancel === true && (flags.execute ?? flags.dryRun ?? flags.replicas ?? flags.throttle) !== undefined) {
-    throw new CliError('--cancel excludes --execute, --dry-run, --replicas and --throttle', exitCode.usage)
+    throw usageError('--cancel excludes --execute, --dry-run, --replicas and --throttle')
   }
   if (flags.throttle !== undefined && flags.execute !== true) {
-    throw new CliError('--throttle needs --execute, also to change the rate of a running rebalance', exitCode.usage)
+    throw usageError('--throttle needs --execute, also to change the rate of a running rebalance')
   }
   const replicas = flags.replicas === undefined ? undefined : Number(flags.replicas)
   if (replicas !== undefined && !(Number.isInteger(replicas) && replicas >= 1 && replicas <= replicasMax)) {

@@ -15,7 +15,7 @@ import { type ClientFlags, requireTopic, type Session } from '../client-session.
 import { timelineOf } from '../../client/delayed/delayed-timeline.ts'
 import { contentErrorText, messageAsText, messagesAsText, partitionsAsText, topicsAsText } from './delay-view.ts'
 import { allChanges } from './all-changes.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, usageError } from '../failure.ts'
 import { groupHeaders, parseHeader } from '../terminal/headers.ts'
 import { contentAsJson, contentAsText, printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
@@ -61,15 +61,10 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
   const { at, level, idempotencyKey: keys = [], message: value, key, json } = flags
   const needsNoTime = (flags.hold ?? flags.cancel ?? flags.release) !== undefined && (at ?? level) === undefined
   const after = flags.delay ?? (needsNoTime ? '0s' : undefined)
-  if (value === undefined) throw new CliError('no text given; write it after the topic', exitCode.usage)
-  if (keys.length > 1) {
-    throw new CliError('a message can have only one idempotency key; use --idempotency-key once', exitCode.usage)
-  }
+  if (value === undefined) throw usageError('no text given; write it after the topic')
+  if (keys.length > 1) throw usageError('a message can have only one idempotency key; use --idempotency-key once')
   if ([after, at, level].filter(given => given !== undefined).length !== 1) {
-    throw new CliError(
-      'specify the delivery time with either --delay DURATION or --at TIME',
-      exitCode.usage
-    )
+    throw usageError('specify the delivery time with either --delay DURATION or --at TIME')
   }
   const number = level === undefined
     ? undefined
@@ -109,9 +104,8 @@ function conditionsOf (flags: DelayFlags): DelayConditions {
   }
   const problem = conditionsProblem(conditions, flags.at !== undefined)
   if (problem === undefined) return conditions
-  throw new CliError(
-    problem.message.replace(/ownId|idempotencyKey/, '--idempotency-key').replace('partitionBy', '--partition-by'),
-    exitCode.usage
+  throw usageError(
+    problem.message.replace(/ownId|idempotencyKey/, '--idempotency-key').replace('partitionBy', '--partition-by')
   )
 }
 
@@ -143,7 +137,7 @@ export async function rescheduleDelayed (session: Session, flags: DelayFlags, id
   const names = namesOf(session, flags, ids)
   const { at, delay: after } = flags
   if ((at === undefined) === (after === undefined)) {
-    throw new CliError('specify the delivery time with either --delay DURATION or --at TIME', exitCode.usage)
+    throw usageError('specify the delivery time with either --delay DURATION or --at TIME')
   }
   const atMs = at === undefined
     ? Math.round(systemClock.wallMs() + parseDelay(after!))
@@ -235,17 +229,16 @@ function namesOf (
 ): MessageName[] {
   const wrong = ids.find(id => parseMessageId(id) === undefined)
   if (wrong !== undefined) {
-    throw new CliError(
+    throw usageError(
       `${
         JSON.stringify(wrong)
       } is not a delayed message id like 4f1c22ab-0-17; for an idempotency key use: --topic NAME --idempotency-key ${
         shellWord(wrong)
-      }`,
-      exitCode.usage
+      }`
     )
   }
   if (ids.length + keys.length === 0) {
-    throw new CliError('no message named; use its id, or --topic NAME --idempotency-key KEY', exitCode.usage)
+    throw usageError('no message named; use its id, or --topic NAME --idempotency-key KEY')
   }
   return [...ids, ...keys.map(ownId => ({ topic: requireTopic(session.config), ownId, partitionBy }))]
 }

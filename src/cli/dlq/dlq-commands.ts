@@ -11,7 +11,7 @@ import type { RetryNames } from '../../client/retries/retry-names.ts'
 import { contentOf } from '../../console/schemas/wire.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { countsAsText, letterAsJson, letterAsText, type LetterCount, lettersAsText } from './dlq-view.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { notFoundError, usageError } from '../failure.ts'
 import { openDecoder } from '../messages/decoding.ts'
 import { KeySearch } from '../messages/key-search.ts'
 import type { MessageDecoder } from '../messages/message-decoder.ts'
@@ -97,9 +97,7 @@ export async function showDeadLetters (session: Session, flags: DlqFlags, ids: r
   if (flags.json === true) await printAsJson(letters, decoder)
   else for (const line of (await decoded(letters, decoder)).flatMap(letterAsText)) printLine(line)
   const missing = ids.filter(id => !letters.some(letter => letter.id === id))
-  if (missing.length > 0) {
-    throw new CliError(`${names.deadLetters} has no dead letter ${missing.join(', ')}`, exitCode.notFound)
-  }
+  if (missing.length > 0) throw notFoundError(`${names.deadLetters} has no dead letter ${missing.join(', ')}`)
 }
 
 async function printAsJson (letters: DeadLetter[], decoder: MessageDecoder | undefined): Promise<void> {
@@ -129,10 +127,7 @@ export async function settleDeadLetters (
   const filter: DeadLetterFilter = { key, error, ...ids.length > 0 ? { ids } : {} }
   const isFiltered = Object.values(filter).some(value => value !== undefined)
   if (all === isFiltered) {
-    throw new CliError(
-      `select dead letters with ${all ? 'either --all or a filter' : 'ids, --key, --error, or --all'}`,
-      exitCode.usage
-    )
+    throw usageError(`select dead letters with ${all ? 'either --all or a filter' : 'ids, --key, --error, or --all'}`)
   }
   const passes = choiceOf({ ...filter, key: undefined })
   // A team whose own dead letters are gone must not drop those of another by leaving out its group.
@@ -167,22 +162,18 @@ const rightsText = ({ cluster }: Session): string => cluster.isSecured ? ' that 
  * @throws CliError  the flags do not select exactly one topic and group
  */
 function one (session: Session, { topic, group }: DlqFlags, found: readonly RetryNames[]): RetryNames {
-  if (topic === undefined && group === undefined) throw new CliError('no topic named; use --topic NAME', exitCode.usage)
+  if (topic === undefined && group === undefined) throw usageError('no topic named; use --topic NAME')
   if (found.length === 1) return found[0]!
   const wanted = selectionText({ topic, group })
   if (found.length === 0) {
     const command = commandLine('dlq list', session.config)
-    throw new CliError(
-      `there are no dead letters${wanted}${rightsText(session)}; list them with: ${command}`,
-      exitCode.notFound
-    )
+    throw notFoundError(`there are no dead letters${wanted}${rightsText(session)}; list them with: ${command}`)
   }
   const choices = found.slice(0, 5).map(names => `--topic ${shellWord(names.topic)} --group ${shellWord(names.group)}`)
-  throw new CliError(
+  throw usageError(
     `there are several dead-letter topics${wanted}; choose one: ${choices.join(', or ')}${
       found.length > choices.length ? ', …' : ''
-    }`,
-    exitCode.usage
+    }`
   )
 }
 

@@ -7,7 +7,7 @@ import { byPartition, type Group, GroupAdmin, type GroupOffset, memberErrors } f
 import { positionsOf, readLag } from '../../client/admin/group-lag.ts'
 import { readRetries } from '../../client/admin/group-retries.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
-import { CliError, exitCode, noSuchPartition } from '../failure.ts'
+import { CliError, exitCode, noSuchPartition, notFoundError, usageError } from '../failure.ts'
 import { reject } from '../terminal/times.ts'
 import { changesAsText, groupAsJson, groupAsText, groupsAsJson, groupsAsText } from './group-view.ts'
 import { planReset, type ResetPartition, resetPartitionsOf, type Target } from '../../client/admin/offset-reset.ts'
@@ -51,7 +51,7 @@ export async function describeGroups (
   { group: names = [], json, exactAges = json }: GroupFlags
 ): Promise<void> {
   if (names.length === 0 || names.includes('')) {
-    throw new CliError('no group named; write one or more names after the command', exitCode.usage)
+    throw usageError('no group named; write one or more names after the command')
   }
   const admin = new GroupAdmin(session.cluster)
   const shown = []
@@ -81,10 +81,10 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
   const target = parseTarget(flags, systemClock.wallMs())
   const choices = flags.topic?.map(parseTopic)
   if ((choices === undefined) === (flags.allTopics !== true)) {
-    throw new CliError('specify either --topic TOPIC or --all-topics', exitCode.usage)
+    throw usageError('specify either --topic TOPIC or --all-topics')
   }
   const execute = flags.execute === true
-  if (execute && flags.dryRun === true) throw new CliError('--dry-run and --execute exclude each other', exitCode.usage)
+  if (execute && flags.dryRun === true) throw usageError('--dry-run and --execute exclude each other')
 
   const admin = new GroupAdmin(cluster)
   const group = await admin.find(name)
@@ -99,7 +99,7 @@ export async function resetOffsets (session: Session, flags: GroupFlags): Promis
     error => error instanceof BrokerError && error.canRetry
   )
   if (partitions.length === 0) {
-    throw new CliError(`group ${name} has no committed offsets; name a topic with --topic TOPIC`, exitCode.notFound)
+    throw notFoundError(`group ${name} has no committed offsets; name a topic with --topic TOPIC`)
   }
   const changes = partitions.map(partition => planReset(target, partition)).sort(byPartition)
   const offsets = changes.flatMap(({ topic, partition, after }) =>
@@ -138,10 +138,7 @@ async function partitionsToReset (
     const topic = topics.get(name)
     if (topic === undefined) {
       if (skipsGone) return []
-      throw new CliError(
-        `there is no topic ${name}; list the topics: ${commandLine('topic list', config)}`,
-        exitCode.notFound
-      )
+      throw notFoundError(`there is no topic ${name}; list the topics: ${commandLine('topic list', config)}`)
     }
     const missing = partitions?.find(index => topic.partitions[index] === undefined)
     if (missing !== undefined && !skipsGone) throw noSuchPartition(name, missing, topic.partitions.length)
@@ -179,7 +176,7 @@ async function deleteOffsets (
   const { id: name, type } = group
   if (type === 'share') {
     if (choices.some(({ partitions }) => partitions !== undefined)) {
-      throw new CliError("a share group's offsets can be deleted only for a whole topic", exitCode.usage)
+      throw usageError("a share group's offsets can be deleted only for a whole topic")
     }
     requireNoMembers(session, group, 'delete offsets')
   }
@@ -188,11 +185,10 @@ async function deleteOffsets (
   )
   const topics = choices.map(({ topic }) => topic).join(', ')
   if (offsets.length === 0) {
-    throw new CliError(
+    throw notFoundError(
       `group ${name} has no committed offsets of ${topics}; see ${
         commandLine(`group describe ${shellWord(name)}`, session.config)
-      }`,
-      exitCode.notFound
+      }`
     )
   }
   try {
@@ -206,9 +202,8 @@ async function deleteOffsets (
       )
     }
     if (code === 'UNKNOWN_TOPIC_OR_PARTITION') {
-      throw new CliError(
-        `${topics}: deleted, at least in part; brokers drop the offsets of deleted topics by themselves`,
-        exitCode.notFound
+      throw notFoundError(
+        `${topics}: deleted, at least in part; brokers drop the offsets of deleted topics by themselves`
       )
     }
     throw error
@@ -221,10 +216,7 @@ export const notShared = (name: string): CliError =>
 
 export function oneGroup ({ group = [] }: GroupFlags): string {
   if (group.length !== 1 || group[0] === '') {
-    throw new CliError(
-      `${group.length > 1 ? 'more than one group' : 'no group'} named; write one name after the command`,
-      exitCode.usage
-    )
+    throw usageError(`${group.length > 1 ? 'more than one group' : 'no group'} named; write one name after the command`)
   }
   return group[0]!
 }
@@ -233,10 +225,7 @@ export async function findGroup ({ config }: Session, admin: GroupAdmin, name: s
   const group = await admin.find(name)
   if (group !== undefined) return group
   const others = (await admin.list()).map(({ id }) => id)
-  throw new CliError(
-    `there is no group ${name}${suggestion(name, others)}; see ${commandLine('group list', config)}`,
-    exitCode.notFound
-  )
+  throw notFoundError(`there is no group ${name}${suggestion(name, others)}; see ${commandLine('group list', config)}`)
 }
 
 function requireNoMembers (session: Session, { id, state, members }: Group, purpose: string): void {

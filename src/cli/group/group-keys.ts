@@ -6,7 +6,7 @@ import { skipMessage } from '../../client/admin/skip-message.ts'
 import { lookupFailure } from '../../client/errors/broker-error.ts'
 import { clientOn } from '../../client/open-client.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { notFoundError, usageError } from '../failure.ts'
 import { bytesAsJson, bytesAsText, printJson, printLine, printResult } from '../terminal/output.ts'
 import { plural, tableText } from '../terminal/table.ts'
 import { findGroup, type GroupFlags, notShared, oneGroup } from './group-commands.ts'
@@ -67,7 +67,7 @@ export async function skip (session: Session, { topic, deadLetter, ...flags }: S
     throw lookupFailure(error, topic, 'Read', session.cluster.username)
   })
   if (found !== undefined && partition >= found.partitions.length) {
-    throw new CliError(`topic ${topic} has no partition ${partition}`, exitCode.notFound)
+    throw notFoundError(`topic ${topic} has no partition ${partition}`)
   }
   const skipped = await skipMessage(clientOn(session.cluster), group, { topic, partition, offset }, { deadLetter })
   const letter = skipped.deadLetterTopic === null ? 'no dead letter' : `a dead letter in ${skipped.deadLetterTopic}`
@@ -77,7 +77,7 @@ export async function skip (session: Session, { topic, deadLetter, ...flags }: S
 
 function wholeNumber (flag: string, text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text)
-  throw new CliError(`${flag} must be a number that "ringmq group keys" shows, not ${text}`, exitCode.usage)
+  throw usageError(`${flag} must be a number that "ringmq group keys" shows, not ${text}`)
 }
 
 async function findShareGroup (session: Session, flags: GroupFlags): Promise<Group> {

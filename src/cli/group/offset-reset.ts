@@ -1,6 +1,6 @@
 /** Parses the flags of `group reset-offsets` that say where the offsets move to. */
 import type { Target } from '../../client/admin/offset-reset.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { parseMoment, parseSpan, reject } from '../terminal/times.ts'
 
 export interface TargetFlags {
@@ -41,9 +41,7 @@ export function parseTarget (flags: TargetFlags, nowMs: number): Target {
   }
   if (toDatetime !== undefined) given.push({ kind: 'time', ms: parseMoment('--to-datetime', toDatetime) })
   if (byDuration !== undefined) given.push({ kind: 'time', ms: nowMs - parseSpan('--by-duration', byDuration) })
-  if (given.length !== 1) {
-    throw new CliError(`specify the new offsets with one of: ${flagNames.join(', ')}`, exitCode.usage)
-  }
+  if (given.length !== 1) throw usageError(`specify the new offsets with one of: ${flagNames.join(', ')}`)
   return given[0]!
 }
 

@@ -10,7 +10,7 @@ import type { Decision } from '../../client/half/transaction-state.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { allChanges } from '../delay/all-changes.ts'
 import { messageAsText } from '../delay/delay-view.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, usageError } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
@@ -76,9 +76,7 @@ export async function decideHalfMessages (
   ids: readonly string[]
 ): Promise<void> {
   const wrong = ids.find(id => parseMessageId(id) === undefined)
-  if (wrong !== undefined) {
-    throw new CliError(`${JSON.stringify(wrong)} is not a half message id like 4f1c22ab-0-17`, exitCode.usage)
-  }
+  if (wrong !== undefined) throw usageError(`${JSON.stringify(wrong)} is not a half message id like 4f1c22ab-0-17`)
   // Contact the cluster first, so that an unreachable one is reported at once rather than after all retries.
   await cluster.brokers()
   const { transactions } = clientOn(cluster)

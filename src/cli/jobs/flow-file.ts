@@ -5,25 +5,24 @@ import { suggestion } from '../../base/text/nearest.ts'
 import { decodeText } from '../../base/text/text-encoding.ts'
 import { flattenFlow, type FlowNode } from '../../client/jobs/flow-tree.ts'
 import type { NewJob } from '../../client/jobs/job-client.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { reject } from '../terminal/times.ts'
 import { parseJobShape, shapeFlags } from './job-arguments.ts'
 
 const fields = ['tube', 'body', 'children', ...shapeFlags]
-const errorOf = (problem: string): CliError => new CliError(problem, exitCode.usage)
 
 export function parseFlow (bytes: Uint8Array): NewJob[] {
   let tree: unknown
   try {
     tree = parseKeeping(decodeText(bytes), path => path.at(-1) === 'body')
   } catch (error) {
-    throw errorOf(`the flow is not JSON: ${(error as Error).message}`)
+    throw usageError(`the flow is not JSON: ${(error as Error).message}`)
   }
   const { onChildFailure = 'fail', ...root } = objectAt(tree, '')
   if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
     reject('onChildFailure', digitsOf(onChildFailure) ?? String(onChildFailure), 'fail, run')
   }
-  return flattenFlow(root, { read: readJob, errorOf }).map(job => ({ ...job, onChildFailure }))
+  return flattenFlow(root, { read: readJob, errorOf: usageError }).map(job => ({ ...job, onChildFailure }))
 }
 
 /** Checks that a node is an object and drops its null fields, since many serializers write null for "not set". */
@@ -31,7 +30,7 @@ function objectAt (node: unknown, path: string): Record<string, unknown> {
   if (typeof node === 'object' && node !== null && !Array.isArray(node) && digitsOf(node) === undefined) {
     return Object.fromEntries(Object.entries(node).filter(([, value]) => value !== null))
   }
-  throw errorOf(`${path.slice(0, -1) || 'the flow'} must be an object such as {"tube": "emails", "body": "hello"}`)
+  throw usageError(`${path.slice(0, -1) || 'the flow'} must be an object such as {"tube": "emails", "body": "hello"}`)
 }
 
 function readJob (node: unknown, path: string): FlowNode<NewJob> {
@@ -39,17 +38,17 @@ function readJob (node: unknown, path: string): FlowNode<NewJob> {
   if (ownId !== undefined) options.idempotencyKey ??= ownId
   const flags: Record<string, string> = {}
   for (const [name, value] of Object.entries(options)) {
-    if (name === 'onChildFailure') throw errorOf(`${path}${name}: only the root sets the policy of a flow`)
+    if (name === 'onChildFailure') throw usageError(`${path}${name}: only the root sets the policy of a flow`)
     if (!fields.includes(name)) {
       const advice = suggestion(name, fields) || `; the fields are ${fields.join(', ')}`
-      throw errorOf(`${path}${name} is not a field of a job${advice}`)
+      throw usageError(`${path}${name} is not a field of a job${advice}`)
     }
     const text = typeof value === 'string' || typeof value === 'number' ? String(value) : digitsOf(value)
-    if (text === undefined) throw errorOf(`${path}${name} must be a text or a number`)
+    if (text === undefined) throw usageError(`${path}${name} must be a text or a number`)
     flags[name] = text
   }
-  if (typeof tube !== 'string') throw errorOf(`${path}tube must be the name of a tube`)
-  if (!Array.isArray(children)) throw errorOf(`${path}children must be a list of jobs`)
+  if (typeof tube !== 'string') throw usageError(`${path}tube must be the name of a tube`)
+  if (!Array.isArray(children)) throw usageError(`${path}children must be a list of jobs`)
   const json = body instanceof JsonText ? body.text : ''
   const text = json.startsWith('"') ? JSON.parse(json) as string : json
   return { job: { ...parseJobShape(tube, flags, name => path + name), body: Buffer.from(text) }, children }

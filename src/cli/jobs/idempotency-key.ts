@@ -1,12 +1,10 @@
 /** Finds the job that `TUBE --idempotency-key KEY` names. */
 import type { JobClient } from '../../client/jobs/job-client.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { notFoundError } from '../failure.ts'
 import { parseJobShape } from './job-arguments.ts'
 
 export async function findByIdempotencyKey (client: JobClient, tube: string, idempotencyKey: string): Promise<number> {
   const id = await client.findId(tube, parseJobShape(tube, { idempotencyKey }).uniqueId!)
-  if (id === undefined) {
-    throw new CliError(`tube ${tube} has no job with the idempotency key ${idempotencyKey}`, exitCode.notFound)
-  }
+  if (id === undefined) throw notFoundError(`tube ${tube} has no job with the idempotency key ${idempotencyKey}`)
   return id
 }

@@ -4,7 +4,7 @@ import { fieldsFrom, type JobField, longestOf, type OptionName, optionNames } fr
 import { cutText } from '../../base/text/cut.ts'
 import type { JobToFinish, NewJob } from '../../client/jobs/job-client.ts'
 import type { ClientFlags } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
 import { flagOf } from './option-flags.ts'
 
@@ -43,10 +43,7 @@ const spanMaxMs = 3650 * 86_400_000
 export function checkTubes (names: readonly string[]): void {
   const wrong = names.find(name => !isTubeName(name))
   if (wrong !== undefined) {
-    throw new CliError(
-      `${JSON.stringify(wrong)} is not a valid tube name; allowed: 1 to ${jobBounds.tubeBytesMax} bytes`,
-      exitCode.usage
-    )
+    throw usageError(`${JSON.stringify(wrong)} is not a valid tube name; allowed: 1 to ${jobBounds.tubeBytesMax} bytes`)
   }
 }
 
@@ -63,10 +60,7 @@ export function parseJobShape (
   const { priority, delay, ttr, idempotencyKey, debounceId } = flags
   checkTubes([tube])
   if (idempotencyKey !== undefined && debounceId !== undefined) {
-    throw new CliError(
-      '--idempotency-key keeps the first job and --debounce-id the last; use one of them',
-      exitCode.usage
-    )
+    throw usageError('--idempotency-key keeps the first job and --debounce-id the last; use one of them')
   }
   return {
     tube,
@@ -95,13 +89,13 @@ function parseOption (option: JobField, flag: string, text: string | undefined):
 export function parseReport (
   { error, stack, result, progress }: JobsFlags
 ): Pick<JobToFinish, 'error' | 'stack' | 'value'> {
-  if (stack && !error) throw new CliError('--stack needs --error', exitCode.usage)
+  if (stack && !error) throw usageError('--stack needs --error')
   const [flag, text, bytesMax] = progress === undefined
     ? ['--result', result, jobBounds.resultBytesMax]
     : ['--progress', progress, jobBounds.progressBytesMax]
   const value = text === undefined ? undefined : Buffer.from(text)
   if (value !== undefined && value.length > bytesMax) {
-    throw new CliError(`${flag} has ${value.length} bytes; allowed: up to ${bytesMax}`, exitCode.usage)
+    throw usageError(`${flag} has ${value.length} bytes; allowed: up to ${bytesMax}`)
   }
   return {
     error: error === undefined ? undefined : cutText(error, jobBounds.errorBytesMax),
@@ -130,7 +124,7 @@ export const isJobId = (text: string): boolean => /^[1-9]\d{0,14}$/.test(text)
 
 export function parseJobIds (words: readonly string[]): number[] {
   const wrong = words.find(word => !isJobId(word))
-  if (wrong !== undefined) throw new CliError(`${JSON.stringify(wrong)} is not a job id like 17`, exitCode.usage)
+  if (wrong !== undefined) throw usageError(`${JSON.stringify(wrong)} is not a job id like 17`)
   return [...new Set(words.map(Number))]
 }
 

@@ -1,7 +1,7 @@
 /** `jobs cancel` ends unfinished jobs in any state, by their ids or by an idempotency key. */
 import { JobClient } from '../../client/jobs/job-client.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, usageError } from '../failure.ts'
 import { printJson, printLine } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { type JobsFlags, parseJobIds } from './job-arguments.ts'
@@ -15,9 +15,7 @@ export async function cancelJobs (
   { idempotencyKey, json }: JobsFlags,
   names: readonly string[]
 ): Promise<void> {
-  if (idempotencyKey !== undefined && names.length > 1) {
-    throw new CliError('--idempotency-key needs exactly one tube', exitCode.usage)
-  }
+  if (idempotencyKey !== undefined && names.length > 1) throw usageError('--idempotency-key needs exactly one tube')
   const client = new JobClient(cluster)
   const ids = idempotencyKey === undefined
     ? parseJobIds(names)

@@ -8,7 +8,7 @@ import { suggestion } from '../../base/text/nearest.ts'
 import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
 import { searchSteps } from '../../client/jobs/search-steps.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
 import { buriedAdvice, buriedAdviceForTube } from './buried-descendant.ts'
 import {
   checkText,
@@ -70,9 +70,8 @@ async function findTube (client: JobClient, target: TargetFlags, name: string): 
 
 async function throwUnknownTube (client: JobClient, target: TargetFlags, name: string): Promise<never> {
   const others = (await client.tubes()).map(({ name }) => name)
-  throw new CliError(
-    `tube ${name} has no jobs and no workers${suggestion(name, others)}; see ${commandLine('jobs stats', target)}`,
-    exitCode.notFound
+  throw notFoundError(
+    `tube ${name} has no jobs and no workers${suggestion(name, others)}; see ${commandLine('jobs stats', target)}`
   )
 }
 
@@ -88,7 +87,7 @@ export async function peekJobs (
   const client = new JobClient(cluster)
   const count = config.count < 0 ? defaultCount : config.count
   if (idempotencyKey !== undefined) {
-    if (state !== undefined) throw new CliError('--idempotency-key cannot be combined with --state', exitCode.usage)
+    if (state !== undefined) throw usageError('--idempotency-key cannot be combined with --state')
     return await peekJob(client, await findByIdempotencyKey(client, name, idempotencyKey), count, json)
   }
   // A number is a job id, unless --state shows that it is the name of a tube.
@@ -111,7 +110,7 @@ export async function peekJobs (
 
 async function peekJob (client: JobClient, id: number, count: number, json: boolean | undefined): Promise<void> {
   const job = await client.find(id)
-  if (job === undefined) throw new CliError(`there is no job ${id}`, exitCode.notFound)
+  if (job === undefined) throw notFoundError(`there is no job ${id}`)
   const children = job.children === 0 || count === 0 ? [] : (await client.childrenPage(id, 0, count)).jobs
   if (json === true) printJson({ ...seenAsJson(job), ...job.children > 0 && { children: children.map(statusAsJson) } })
   else {
@@ -181,7 +180,7 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
 async function findTubeToKick (client: JobClient, target: TargetFlags, name: string): Promise<TubeCounts> {
   if (isJobId(name) && (await client.tubes(name)).length === 0) {
     const kick = commandLine(`jobs kick --id ${name}`, target)
-    throw new CliError(`there is no tube ${name}; kick the job with this id with: ${kick}`, exitCode.notFound)
+    throw notFoundError(`there is no tube ${name}; kick the job with this id with: ${kick}`)
   }
   return await findTube(client, target, name)
 }
@@ -216,14 +215,13 @@ export async function finishJobs (
   const token = parseToken(flags.token)
   const report = parseReport(flags)
   if (token === 0 && (command === 'release' || command === 'touch' || report.value !== undefined)) {
-    throw new CliError(
-      'this needs the token of the reservation; use --token TOKEN, as printed by `jobs reserve --then keep`',
-      exitCode.usage
+    throw usageError(
+      'this needs the token of the reservation; use --token TOKEN, as printed by `jobs reserve --then keep`'
     )
   }
   const delayMs = flags.delay === undefined ? 0 : parseJobSpan('--delay', flags.delay)
   const { holdKey } = flags
-  if (holdKey === true && flags.delay === undefined) throw new CliError('--hold-key needs --delay', exitCode.usage)
+  if (holdKey === true && flags.delay === undefined) throw usageError('--hold-key needs --delay')
   const { to, past } = outcomes[command]
   const client = new JobClient(cluster)
   const debounced = command === 'kick' ? await debouncedAmong(client, ids) : []

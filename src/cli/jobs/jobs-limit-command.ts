@@ -4,7 +4,7 @@ import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { JobClient, type TubeLimits } from '../../client/jobs/job-client.ts'
 import { holdAsText, limitsAsText } from '../../client/jobs/tube-limits.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { printJson, printLine } from '../terminal/output.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
 import { checkTubes, type JobsFlags } from './job-arguments.ts'
@@ -34,8 +34,8 @@ export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: s
     // Without a burst, the rate is enforced strictly. Only --rate and --burst affect this; both set `changes.burst`.
     const named = { ...changes, ...changes.burst !== undefined && { isStrict: changes.burst === 0 } }
     const wanted = { ...unlimited, ...flags.clear !== true && tube?.limits, ...named }
-    if (wanted.burst > 0 && wanted.rate === 0) throw new CliError('--burst needs --rate', exitCode.usage)
-    if (wanted.keyBurst && !wanted.keyRate) throw new CliError('--key-burst needs --key-rate', exitCode.usage)
+    if (wanted.burst > 0 && wanted.rate === 0) throw usageError('--burst needs --rate')
+    if (wanted.keyBurst && !wanted.keyRate) throw usageError('--key-burst needs --key-rate')
     // The leader keeps the other limits, which somebody may just have changed. Older brokers take those that were read.
     await client.setLimits(name, { ...wanted, only: flags.clear === true ? [] : Object.keys(named) })
     tube = (await client.tubes(name))[0]

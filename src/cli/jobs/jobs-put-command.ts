@@ -9,7 +9,7 @@ import { isRejection } from '../../client/jobs/job-requests.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { JobClient, type NewJob } from '../../client/jobs/job-client.ts'
 import { placeOf, type Session } from '../client-session.ts'
-import { CliError, describeFailure, exitCode } from '../failure.ts'
+import { CliError, describeFailure, usageError } from '../failure.ts'
 import { openFile, readBytes } from '../terminal/input.ts'
 import { parseFlow } from './flow-file.ts'
 import { type JobsFlags, parseJobShape } from './job-arguments.ts'
@@ -29,11 +29,11 @@ export async function putJobs (
 ): Promise<void> {
   const { file, whole = false, idempotencyKey, debounceId } = flags
   if (text !== undefined && (file !== undefined || whole)) {
-    throw new CliError('a body argument cannot be combined with --file or --whole', exitCode.usage)
+    throw usageError('a body argument cannot be combined with --file or --whole')
   }
   if ((idempotencyKey ?? debounceId) !== undefined && text === undefined && !whole) {
     const flag = idempotencyKey === undefined ? '--debounce-id' : '--idempotency-key'
-    throw new CliError(`${flag} is for one job; give its text, or use --whole`, exitCode.usage)
+    throw usageError(`${flag} is for one job; give its text, or use --whole`)
   }
   const shape = parseJobShape(tube, flags)
   const path = file === undefined ? undefined : openFile(file).path

@@ -5,7 +5,7 @@ import { JobLease } from '../../client/jobs/job-lease.ts'
 import { holdAsText } from '../../client/jobs/tube-limits.ts'
 import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, usageError } from '../failure.ts'
 import { checkTubes, type JobsFlags, parseJobSpan, parseReport } from './job-arguments.ts'
 import { jobAsJson } from './jobs-view.ts'
 import { printNote } from '../terminal/output.ts'
@@ -30,15 +30,12 @@ export async function reserveJobs (
   const to = outcomes[then as keyof typeof outcomes]
   const countMax = config.count < 0 ? 1 : config.count
   if (to === 'ready' && countMax > 1) {
-    throw new CliError(
-      'with --then release, the same job would come again; see several jobs with: jobs peek',
-      exitCode.usage
-    )
+    throw usageError('with --then release, the same job would come again; see several jobs with: jobs peek')
   }
   const report = parseReport(flags)
-  if (report.value !== undefined && to !== 'deleted') throw new CliError('--result needs --then delete', exitCode.usage)
+  if (report.value !== undefined && to !== 'deleted') throw usageError('--result needs --then delete')
   if (report.error !== undefined && to !== 'buried' && to !== 'ready') {
-    throw new CliError('--error needs --then bury or --then release', exitCode.usage)
+    throw usageError('--error needs --then bury or --then release')
   }
   const waitMs = waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', waitTimeout)
 

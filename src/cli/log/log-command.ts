@@ -13,7 +13,7 @@ import {
 } from '../../storage/log/journal/journal-format.ts'
 import { offsetOfName, segmentPath } from '../../storage/log/segments/segment.ts'
 import { LogReport, type ReportFlags } from './log-report.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
 import { printResult } from '../terminal/output.ts'
 import { type SegmentFile, walkSegment } from './segment-walk.ts'
 import { isStdoutClosed } from '../terminal/stdout.ts'
@@ -102,7 +102,7 @@ interface Segments {
 /** @throws CliError  the path is not a segment or a folder with segments */
 async function findSegments (disk: Disk, path: string): Promise<Segments> {
   const status = statSync(path, { throwIfNoEntry: false })
-  if (status === undefined) throw new CliError(`there is no file or folder ${path}`, exitCode.notFound)
+  if (status === undefined) throw notFoundError(`there is no file or folder ${path}`)
   const directory = status.isDirectory() ? path : dirname(path)
   // A running broker keeps writing. Read the checkpoint first, so that it never points beyond the segments read next.
   const durable = (await readCheckpoint(disk, directory, 0))?.state.durable
@@ -112,20 +112,18 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
   if (status.isDirectory()) {
     if (bases.length > 0) return { directory, durable, markers, bases, chosen: bases }
     const [partition] = names.includes('topics') ? await disk.list(join(path, 'topics')) : []
-    throw new CliError(
+    throw usageError(
       `${path} has no segments; name the folder of a partition${
         partition === undefined ? '' : `, such as ${join(path, 'topics', partition)}`
-      }`,
-      exitCode.usage
+      }`
     )
   }
   const base = offsetOfName(basename(path), 'log')
   if (base === undefined) {
-    throw new CliError(
+    throw usageError(
       `${path} is not a segment; a segment is named after its base offset in 20 digits, such as ${
         basename(segmentPath('', 0, 'log'))
-      }`,
-      exitCode.usage
+      }`
     )
   }
   return { directory, durable, markers, bases, chosen: [base] }

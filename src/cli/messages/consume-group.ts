@@ -7,7 +7,7 @@ import type { ReadPosition } from '../../client/reader/topic-reader.ts'
 import { RingMQ } from '../../client/ringmq.ts'
 import { contentOf } from '../../console/schemas/wire.ts'
 import { requireTopic, type Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, usageError } from '../failure.ts'
 import { isStdoutClosed } from '../terminal/stdout.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { type ConsumeFlags, parseIsolation } from './consume-range.ts'
@@ -16,7 +16,7 @@ import type { MessagePrinter } from './message-printer.ts'
 
 export function checkGroupFlags (flags: ConsumeFlags): void {
   const other = (['from', 'offset', 'key', 'partition', 'until'] as const).find(name => flags[name] !== undefined)
-  if (other !== undefined) throw new CliError(`--group and --${other} exclude each other`, exitCode.usage)
+  if (other !== undefined) throw usageError(`--group and --${other} exclude each other`)
 }
 
 const needsConsumerGroup = (group: string): CliError =>

@@ -8,7 +8,7 @@ import { isReached } from '../../client/reader/find-offsets.ts'
 import { cutAt, offsetsFrom } from '../../client/reader/topic-extent.ts'
 import type { ReadPosition, ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { notFoundError, usageError } from '../failure.ts'
 import { KeySearch } from './key-search.ts'
 import type { MessageDecoder } from './message-decoder.ts'
 import type { SchemaFlags } from './schema-flags.ts'
@@ -46,13 +46,11 @@ export async function findRange (
   const { from, until, follow = false } = flags
   const name = requireTopic(config)
   if (internalTopic(name) !== undefined) {
-    throw new CliError(`${name} is an internal topic: its records are not messages and cannot be read`, exitCode.usage)
+    throw usageError(`${name} is an internal topic: its records are not messages and cannot be read`)
   }
   const isolation = parseIsolation(flags)
-  if (from !== undefined && flags.offset !== undefined) {
-    throw new CliError('--from and --offset exclude each other', exitCode.usage)
-  }
-  if (until !== undefined && follow) throw new CliError('--until and --follow exclude each other', exitCode.usage)
+  if (from !== undefined && flags.offset !== undefined) throw usageError('--from and --offset exclude each other')
+  if (until !== undefined && follow) throw usageError('--until and --follow exclude each other')
   const place = from === undefined ? undefined : parsePlace('--from', from)
   const untilMs = until === undefined ? undefined : Math.max(0, parseMoment('--until', until))
   const key = flags.key === undefined ? undefined : Buffer.from(flags.key)
@@ -116,7 +114,7 @@ export function parseIsolation ({ committed = false, isolation }: ConsumeFlags):
   const level = isolation.replace('_', '-')
   if (!Object.hasOwn(isolationLevels, level)) reject('--isolation', isolation, Object.keys(isolationLevels).join(', '))
   if (committed && level !== 'read-committed') {
-    throw new CliError(`--committed and --isolation ${isolation} exclude each other`, exitCode.usage)
+    throw usageError(`--committed and --isolation ${isolation} exclude each other`)
   }
   return level as Isolation
 }
@@ -147,9 +145,8 @@ async function startOf (
   if (!/^\d{1,15}$/.test(text)) reject('--offset', text, 'a number from 0, earliest, latest')
   const offset = Number(text)
   if (offset < start || (offset > end && !await isReached(cluster, topic, { partition, offset }))) {
-    throw new CliError(
-      `partition ${partition} holds offsets from ${start} up to ${end}, not ${offset}; use --from earliest or latest`,
-      exitCode.notFound
+    throw notFoundError(
+      `partition ${partition} holds offsets from ${start} up to ${end}, not ${offset}; use --from earliest or latest`
     )
   }
   return offset

@@ -5,7 +5,7 @@ import { Decoder } from '../../console/schemas/decoder.ts'
 import { decodeFrame, decodeWith, type Decoding } from '../../console/schemas/schema.ts'
 import { type Content, type Frame, frameOf, type Part } from '../../console/schemas/wire.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, usageError } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
 import { readSchemaFile, type SchemaFile } from './schema-files.ts'
 import type { SchemaFlags } from './schema-flags.ts'
@@ -29,9 +29,7 @@ export class MessageDecoder {
   failure: CliError | undefined
 
   static async open (session: Session, topic: string, flags: SchemaFlags): Promise<MessageDecoder> {
-    if (flags.messageType !== undefined && flags.schema === undefined) {
-      throw new CliError('--message-type needs --schema', exitCode.usage)
-    }
+    if (flags.messageType !== undefined && flags.schema === undefined) throw usageError('--message-type needs --schema')
     const decoder = new Decoder(openRegistry(session, flags) ?? registryAdvice, topic, session.config.timeoutMs / 2)
     return new MessageDecoder(decoder, await readSchemaFile(flags))
   }

@@ -6,7 +6,7 @@ import { keyWarning } from '../../console/schemas/stored-keys.ts'
 import { encodeKey } from '../../console/schemas/typed-key.ts'
 import { headerNames, type IdPlace, type Part } from '../../console/schemas/wire.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { printNote } from '../terminal/output.ts'
 import {
   continuesOnNextLine,
@@ -29,13 +29,13 @@ export async function openEncoder (
   plain: Envelope
 ): Promise<[Envelope, ParseLine | undefined]> {
   const problem = flagProblem(flags)
-  if (problem !== undefined) throw new CliError(problem, exitCode.usage)
+  if (problem !== undefined) throw usageError(problem)
   noteIdleFlags(flags)
   const { subject, subjectVersion, messageType } = flags
   const [registry, file] = [openRegistry(session, flags), await readSchemaFile(flags)]
   const headers = [...plain.headers]
   const encoderOf = async (part: Part, choice: SubjectChoice): Promise<Encode> => {
-    if (registry === undefined) throw new CliError(`a subject needs a registry; ${registryAdvice}`, exitCode.usage)
+    if (registry === undefined) throw usageError(`a subject needs a registry; ${registryAdvice}`)
     const encoder = await registry.encoder(choice, flags.schemaIdIn as IdPlace | undefined).catch((error: unknown) => {
       throw failureOf(error, `subject ${choice.subject} cannot be used`)
     })

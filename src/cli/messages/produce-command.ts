@@ -7,7 +7,7 @@ import { MessageTooLargeError } from '../../client/errors/message-too-large.ts'
 import { TopicWriter } from '../../client/producer/topic-writer.ts'
 import { settingVariable } from '../../config/config.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
-import { CliError, describeFailure, exitCode } from '../failure.ts'
+import { CliError, describeFailure, exitCode, notFoundError, usageError } from '../failure.ts'
 import { type InputFile, noteEncoding, openFile, readBytes } from '../terminal/input.ts'
 import { LineSplitter } from '../terminal/lines.ts'
 import { printNote, printResult } from '../terminal/output.ts'
@@ -30,16 +30,16 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   const compression = parseCompression(flags.compression ?? 'none')
   const acks = parseAcks(flags.acks ?? 'all')
   if (flags.file !== undefined && flags.message !== undefined) {
-    throw new CliError('a message text and --file exclude each other', exitCode.usage)
+    throw usageError('a message text and --file exclude each other')
   }
   const isTombstone = flags.tombstone === true
   if (isTombstone && (flags.key === undefined || (flags.file ?? flags.message) !== undefined)) {
-    throw new CliError('--tombstone needs --key, and excludes a message text and --file', exitCode.usage)
+    throw usageError('--tombstone needs --key, and excludes a message text and --file')
   }
   const file = flags.file === undefined ? undefined : openFile(flags.file)
   const hasText = file === undefined && (isTombstone || config.message !== '' || flags.message !== undefined)
   if (flags.idempotencyKey !== undefined && !hasText) {
-    throw new CliError('--idempotency-key names one message, so it needs a text instead of lines', exitCode.usage)
+    throw usageError('--idempotency-key names one message, so it needs a text instead of lines')
   }
   const plain = envelopeOf(flags)
   const [envelope, parse] = usesSchemas(flags)
@@ -111,16 +111,16 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
 async function openWriter (cluster: Session['cluster'], options: SinkOptions): Promise<Writer> {
   const { delay, messageGroup, partition, acks } = options
   const isPlain = delay === undefined && messageGroup === undefined
-  if (!isPlain && acks !== -1) throw new CliError('--delay and --message-group need --acks all', exitCode.usage)
+  if (!isPlain && acks !== -1) throw usageError('--delay and --message-group need --acks all')
   if (!isPlain && options.placeKey !== undefined) {
-    throw new CliError('--delay and --message-group need --key-hash murmur2', exitCode.usage)
+    throw usageError('--delay and --message-group need --key-hash murmur2')
   }
   if (messageGroup === '' || (messageGroup !== undefined && partition !== undefined)) {
-    throw new CliError('--message-group needs a name, and excludes --partition', exitCode.usage)
+    throw usageError('--message-group needs a name, and excludes --partition')
   }
   // Opening a TopicWriter validates the topic and the partition, so it is opened even if a ProducerSink is used.
   const writer = await TopicWriter.open(cluster, options).catch((error: unknown) => {
-    throw error instanceof RangeError ? new CliError(error.message, exitCode.notFound) : error
+    throw error instanceof RangeError ? notFoundError(error.message) : error
   })
   return isPlain ? writer : new (await import('./producer-sink.ts')).ProducerSink(cluster, options)
 }

@@ -2,7 +2,7 @@
 import { HeaderBlock } from '../../client/producer/header-block.ts'
 import type { RecordHeader } from '../../protocol/record/records.ts'
 import type { ClientFlags } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { parseHeader } from '../terminal/headers.ts'
 import { printNote } from '../terminal/output.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
@@ -121,7 +121,7 @@ function parseJsonLine (
       ...encoded([...headers.map(header => ({ key: header.name, value: bytesIn(header, 'value') })), ...flags.headers])
     }]
   } catch (error) {
-    throw new CliError(`line ${number} is not a message in JSON: ${(error as Error).message}`, exitCode.usage)
+    throw usageError(`line ${number} is not a message in JSON: ${(error as Error).message}`)
   }
 }
 

@@ -3,7 +3,7 @@ import { CodecError, FirstMessageError } from '../../console/schemas/codec.ts'
 import { RegistryError } from '../../console/schemas/registry-client.ts'
 import { Registry } from '../../console/schemas/registry.ts'
 import type { Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, usageError } from '../failure.ts'
 import { chooseRegistry } from '../profiles/registry-access.ts'
 import type { SchemaFlags } from './schema-flags.ts'
 
@@ -24,5 +24,5 @@ export function openRegistry (session: Session, flags: SchemaFlags): Registry | 
 export function failureOf (error: unknown, what: string): unknown {
   if (error instanceof RegistryError) return new CliError(error.message, exitCode[error.problem])
   const advice = error instanceof FirstMessageError ? '; --message-type chooses the message of a value' : ''
-  return error instanceof CodecError ? new CliError(`${what}: ${error.message}${advice}`, exitCode.usage) : error
+  return error instanceof CodecError ? usageError(`${what}: ${error.message}${advice}`) : error
 }

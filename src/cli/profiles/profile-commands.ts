@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import type { Given } from '../../config/setting.ts'
 import { isProperties } from '../arguments.ts'
 import { commandLine } from '../command-line.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, usageError } from '../failure.ts'
 import { printJson, printLine } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
@@ -41,7 +41,7 @@ export function addProfile (name: string, { from, broker, ifNotExists, ...flags 
     throw new CliError(`profile ${name} exists already; first use: ${commandLine(`profile remove ${name}`)}`)
   }
   if (from === undefined && broker === undefined) {
-    throw new CliError('no brokers named; use --broker HOST:PORT or --from FILE', exitCode.usage)
+    throw usageError('no brokers named; use --broker HOST:PORT or --from FILE')
   }
   // If the flags name an identity, no login keys are copied from --from, so the old login is not used by accident.
   const hasIdentity = (flags.username ?? flags.certFile ?? flags.keystoreFile ?? flags.tokenFile) !== undefined
@@ -55,7 +55,7 @@ export function addProfile (name: string, { from, broker, ifNotExists, ...flags 
   const { caFile, certFile, keyFile, keystoreFile, keyPasswordFile, passwordFile } = values
   const missing = [caFile, certFile, keyFile, keystoreFile, keyPasswordFile, passwordFile]
     .find(file => file !== '' && !existsSync(file))
-  if (missing !== undefined) throw new CliError(`there is no file ${missing}`, exitCode.usage)
+  if (missing !== undefined) throw usageError(`there is no file ${missing}`)
   saveProfile(name, values)
   const flag = name === 'default' ? '' : ` --profile ${name}`
   printLine(`saved profile ${name} in ${profilesPath()}; try it with: ${commandLine(`whoami${flag}`)}`)

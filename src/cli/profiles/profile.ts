@@ -2,7 +2,7 @@
 import type { SecurityOptions, TlsOptions } from '../../client/security/security-options.ts'
 import type { RegistryAccess } from '../../config/registry-settings.ts'
 import type { SaslMechanism } from '../../security/sasl/mechanisms.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { readSecret } from '../secret-files.ts'
 import { canPrompt, promptHidden } from '../terminal/prompt.ts'
 import { type Source, type TlsCredentials, tlsCredentials, type TlsSources } from './tls-credentials.ts'
@@ -92,6 +92,6 @@ async function secretOf (
   const [what, variable] = mechanism === 'OAUTHBEARER' ? ['token', 'RINGMQ_TOKEN'] : ['password', 'RINGMQ_PASSWORD']
   const text = process.env[variable] ||
     (what === 'password' && canPrompt() ? await promptHidden(`Password of ${username}: `) : '')
-  if (text === '') throw new CliError(`${label} has no ${what}; set ${variable}, or name a file in it`, exitCode.usage)
+  if (text === '') throw usageError(`${label} has no ${what}; set ${variable}, or name a file in it`)
   return { text }
 }

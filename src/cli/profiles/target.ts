@@ -7,7 +7,7 @@ import { expandHome } from '../../config/home-path.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { isProperties } from '../arguments.ts'
 import { brokerFlag, commandLine, shellWord } from '../command-line.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, usageError } from '../failure.ts'
 import { readText } from '../secret-files.ts'
 import { holdsProperties, readKafkaProperties } from './kafka-properties.ts'
 import {
@@ -42,7 +42,7 @@ export interface Target {
 
 export function chooseTarget ({ profile: flagged, commandConfig }: ProfileFlags, named: NamedBrokers): Target {
   if (flagged !== undefined && commandConfig !== undefined) {
-    throw new CliError("use either --profile or Kafka's properties, not both", exitCode.usage)
+    throw usageError("use either --profile or Kafka's properties, not both")
   }
   const word = commandConfig ?? flagged ?? (process.env.RINGMQ_PROFILE || undefined)
   if (word === undefined) return defaultTarget(named)
@@ -56,7 +56,7 @@ export function chooseTarget ({ profile: flagged, commandConfig }: ProfileFlags,
     (named.from === 'variable' && (flag === undefined || profile.brokers.length === 0))
   if (!isNamed) {
     if (profile.brokers.length > 0) return { brokers: profile.brokers, profile, flags }
-    throw new CliError(`${profile.label} has no bootstrap.servers; add --broker HOST:PORT`, exitCode.usage)
+    throw usageError(`${profile.label} has no bootstrap.servers; add --broker HOST:PORT`)
   }
   requireOwn(profile, named.list)
   return { brokers: named.list, profile, flags: `${flags} --broker ${named.list.join(',')}` }
@@ -97,20 +97,16 @@ export function findProfileValues (word: string): ProfileValues {
 }
 
 export const noSuchProfile = (name: string): CliError =>
-  new CliError(
-    `there is no profile ${name}${suggestion(name, savedProfileNames())}; see ${commandLine('profile list')}`,
-    exitCode.usage
-  )
+  usageError(`there is no profile ${name}${suggestion(name, savedProfileNames())}; see ${commandLine('profile list')}`)
 
 /** Throws a CliError if the profile's credentials are restricted to its own brokers, and `brokers` has another. */
 function requireOwn (profile: Profile, brokers: readonly string[]): void {
   // With TLS, only the host has to match, because the broker's certificate proves the host on any port.
   const foreign = foreignBroker(profile, brokers, profile.tls === undefined ? addressOf : hostOf)
   if (!profile.isBound || foreign === undefined) return
-  throw new CliError(
+  throw usageError(
     `${profile.label} is for ${profile.brokers.join(', ')}, so its credentials are not sent to ${foreign}; ` +
-      "add that broker to its broker_addrs, or use no profile: --profile ''",
-    exitCode.usage
+      "add that broker to its broker_addrs, or use no profile: --profile ''"
   )
 }
 

@@ -9,7 +9,7 @@ import {
   type Password,
   storeIn
 } from '../../net/tls/key-files.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, usageError } from '../failure.ts'
 import { readAs, readSecret } from '../secret-files.ts'
 
 /** A value that a profile contains, or the file that holds it. */
@@ -49,7 +49,7 @@ export function tlsCredentials (tls: TlsSources, profile: Origin): TlsCredential
   try {
     return { servername, checksHost, ca: authoritiesOf(tls, profile), ...identityOf(tls, profile) }
   } catch (error) {
-    throw error instanceof CliError ? error : new CliError((error as Error).message, exitCode.usage)
+    throw error instanceof CliError ? error : usageError((error as Error).message)
   }
 }
 

@@ -5,7 +5,7 @@ import { SecurityAdmin } from '../../client/admin/security-admin.ts'
 import { canHaveQuota } from '../../security/quota.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
 import { canonicalIp } from '../ip-address.ts'
 import { identify } from '../security/own-apis.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
@@ -31,7 +31,7 @@ const each = '*'
 export async function setQuota ({ cluster }: Session, flags: QuotaFlags): Promise<void> {
   const entity = entityIn(flags)
   const given = limits.filter(({ option }) => flags[option] !== undefined)
-  if (given.length === 0) throw new CliError(`no limit named; use ${flagsOf(limits)}`, exitCode.usage)
+  if (given.length === 0) throw usageError(`no limit named; use ${flagsOf(limits)}`)
   const values = Object.fromEntries(given.map(limit => [limit.key, parseLimit(limit, flags[limit.option]!)]))
   checkLimits(entity, given.filter(({ key }) => values[key] !== null))
   const admin = new SecurityAdmin(cluster)
@@ -64,7 +64,7 @@ export async function removeQuota ({ cluster, config }: Session, flags: QuotaFla
   const quota = (await admin.listQuotas()).find(isSame)
   if (quota === undefined) {
     const command = commandLine('quota list', config)
-    throw new CliError(`there is no quota for ${entityAsText(entity)}; see ${command}`, exitCode.notFound)
+    throw notFoundError(`there is no quota for ${entityAsText(entity)}; see ${command}`)
   }
   await admin.setQuotas(entity, Object.fromEntries(Object.keys(quota.values).map(key => [key, null])))
   printResult(flags, `removed for ${entityAsText(entity)}: ${valuesAsText(quota.values)}`)
@@ -72,7 +72,7 @@ export async function removeQuota ({ cluster, config }: Session, flags: QuotaFla
 
 function entityIn ({ user, clientId, ip }: QuotaFlags): QuotaEntity {
   if ((ip === undefined) === ((user ?? clientId) === undefined)) {
-    throw new CliError('name the clients with --user, --client-id or both, or else with --ip', exitCode.usage)
+    throw usageError('name the clients with --user, --client-id or both, or else with --ip')
   }
   const named = (name: string | undefined): string | null | undefined => name === each ? null : name
   const address = ip === undefined || ip === each ? ip : canonicalIp(ip) ?? reject('--ip', ip, "one IP address, or '*'")

@@ -22,7 +22,7 @@ import type { ScheduleName } from '../../client/schedules/schedule.ts'
 import { scheduledFlow } from '../../client/schedules/scheduled-flow.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { notFoundError, usageError } from '../failure.ts'
 import { checkTubes, parseJobShape } from '../jobs/job-arguments.ts'
 import { readFlow } from '../jobs/jobs-put-command.ts'
 import { flagOf } from '../jobs/option-flags.ts'
@@ -62,7 +62,6 @@ const tubeFlags = ['overlap', 'priority', 'ttr', ...ownOptions] as const
 /** The flags that cannot be combined with --flow, because the flow's JSON file describes its jobs itself. */
 const jobFlags = ['topic', 'message', 'key', 'priority', 'ttr', ...ownOptions] as const
 
-const usage = (text: string): CliError => new CliError(text, exitCode.usage)
 const ofTopics = ({ cluster }: Session): MessageSchedules =>
   new MessageSchedules(new TopicRouter(cluster), new Admission())
 
@@ -71,7 +70,7 @@ export async function setSchedule (session: Session, flags: ScheduleFlags, [name
   const place = requirePlace(session, { ...flags, ...flow && { tube: flow.tube } })
   const timing = parseTiming(flags, 'tube' in place ? 'jobs' : 'messages')
   const problem = scheduleNameProblem(name!) ?? timingProblem(timing)
-  if (problem !== undefined) throw usage(problem)
+  if (problem !== undefined) throw usageError(problem)
   const { message: value = '', key, header = [] } = flags
   const { cluster } = session
   let schedule: AnySchedule
@@ -178,33 +177,37 @@ async function callOn<T> (
   const result = 'topic' in place
     ? await calls.topic(ofTopics(session), { ...place, name }).catch((error: { code?: string }) => {
       if (error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
-      throw new CliError(`there is no topic ${place.topic}; for a schedule of jobs, use --tube`, exitCode.notFound)
+      throw notFoundError(`there is no topic ${place.topic}; for a schedule of jobs, use --tube`)
     })
     : await mayHaveJobs(session) && await calls.tube(new JobClient(session.cluster).schedules, place.tube)
   if (result !== false && result !== undefined) return { place, result }
   const list = commandLine('schedule list', session.config)
-  throw new CliError(`${placeText(place)} has no schedule ${name}; see ${list}`, exitCode.notFound)
+  throw notFoundError(`${placeText(place)} has no schedule ${name}; see ${list}`)
 }
 
 async function flowOf (flags: ScheduleFlags): Promise<ScheduledJob> {
   const misplaced = jobFlags.find(name => flags[name] !== undefined)
-  if (misplaced !== undefined) throw usage(`--flow and ${flagOf(misplaced)} exclude each other`)
+  if (misplaced !== undefined) throw usageError(`--flow and ${flagOf(misplaced)} exclude each other`)
   const jobs = await readFlow(flags.flow === '-' ? undefined : flags.flow)
   const { tube, uniqueId, delayMs } = jobs.at(-1)!
   if (uniqueId !== undefined || delayMs > 0) {
-    throw usage('the root of a scheduled flow cannot have idempotencyKey or delay')
+    throw usageError('the root of a scheduled flow cannot have idempotencyKey or delay')
   }
-  if (tube !== (flags.tube ?? tube)) throw usage(`the root of the flow is in tube ${tube}, and not in ${flags.tube}`)
+  if (tube !== (flags.tube ?? tube)) {
+    throw usageError(`the root of the flow is in tube ${tube}, and not in ${flags.tube}`)
+  }
   return scheduledFlow(jobs)
 }
 
 /** Returns the topic or tube that the flags select. --tube overrides a topic from the configuration file. */
 function placeOf ({ config: { topic, partition } }: Session, flags: ScheduleFlags): Place | undefined {
   const { tube } = flags
-  if (tube !== undefined && flags.topic !== undefined) throw usage('--topic and --tube exclude each other')
+  if (tube !== undefined && flags.topic !== undefined) throw usageError('--topic and --tube exclude each other')
   if (tube === undefined && topic === '') return undefined
   const misplaced = (tube === undefined ? tubeFlags : topicFlags).find(name => flags[name] !== undefined)
-  if (misplaced !== undefined) throw usage(`${flagOf(misplaced)} needs ${tube === undefined ? '--tube' : '--topic'}`)
+  if (misplaced !== undefined) {
+    throw usageError(`${flagOf(misplaced)} needs ${tube === undefined ? '--tube' : '--topic'}`)
+  }
   if (tube === undefined) return { topic, partition: partition < 0 ? undefined : partition }
   checkTubes([tube])
   return { tube }
@@ -212,7 +215,9 @@ function placeOf ({ config: { topic, partition } }: Session, flags: ScheduleFlag
 
 function requirePlace (session: Session, flags: ScheduleFlags): Place {
   const place = placeOf(session, flags)
-  if (place === undefined) throw usage('use --topic NAME for a schedule of messages, or --tube NAME for one of jobs')
+  if (place === undefined) {
+    throw usageError('use --topic NAME for a schedule of messages, or --tube NAME for one of jobs')
+  }
   return place
 }
 
@@ -221,7 +226,7 @@ const placeText = (place: Place): string => 'tube' in place ? `tube ${place.tube
 function parseTiming (flags: ScheduleFlags, kind: 'messages' | 'jobs'): Timing {
   const { cron, timeZone, every, everyOffset, window, missed, overlap } = flags
   if ((cron === undefined) === (every === undefined)) {
-    throw usage("specify the times with either --cron '0 9 * * *' or --every 5m")
+    throw usageError("specify the times with either --cron '0 9 * * *' or --every 5m")
   }
   const span = (flag: string, text?: string): number | undefined => text === undefined ? text : parseSpan(flag, text)
   return timingOf({

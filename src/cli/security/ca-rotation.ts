@@ -21,7 +21,7 @@ import { isListName } from '../../broker/credentials/tls-trust.ts'
 import { ClientTrust } from '../../net/tls/client-trust.ts'
 import { subjectOf } from '../../net/tls/subject.ts'
 import { hasSigned } from '../../net/tls/x509-fields.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, usageError } from '../failure.ts'
 import { type NewFile, readText, replaceFiles } from '../secret-files.ts'
 import { Authority } from './authority.ts'
 import { hostsIn, readCertificates } from './certificate-hosts.ts'
@@ -44,7 +44,7 @@ export async function addCa (dir: string, foreign: Certificates | undefined): Pr
     replaceFiles([{ path: nextCaKey, text: key }, publicFile(nextCa, cert)])
   } else {
     const unfit = foreign.find(({ ca, validToDate }) => !ca || validToDate.getTime() < systemClock.wallMs())
-    if (unfit !== undefined) throw new CliError(`--ca: ${subjectOf(unfit)} is no CA, or has expired`, exitCode.usage)
+    if (unfit !== undefined) throw usageError(`--ca: ${subjectOf(unfit)} is no CA, or has expired`)
     rmSync(nextCaKey, { force: true })
     replaceFiles([publicFile(nextCa, foreign.join(''))])
   }

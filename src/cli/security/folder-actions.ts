@@ -7,7 +7,7 @@ import { isUsableName } from '../../storage/disk/systems.ts'
 import { subjectOf } from '../../net/tls/subject.ts'
 import { secretFingerprint } from '../../security/secret-fingerprint.ts'
 import { commandLine, shellWord } from '../command-line.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, usageError } from '../failure.ts'
 import { createFiles, replaceFiles } from '../secret-files.ts'
 import { printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
@@ -46,7 +46,7 @@ export async function init (dir: string, hosts: readonly string[], { ifNotExists
 
 export async function renew (dir: string, hosts: readonly string[], { valid, only }: CertificateFlags): Promise<void> {
   const { brokerCert, brokerKey } = pathsIn(dir)
-  if (only === true && hosts.length === 0) throw new CliError('--only needs at least one host', exitCode.usage)
+  if (only === true && hosts.length === 0) throw usageError('--only needs at least one host')
   const added = parseHosts(hosts).map(({ host }) => host)
   const authority = openAuthority(expandHome(dir), next => next.hasIssued(String(readCertificate(brokerCert))))
   const kept = only === true ? [] : hostsIn(readCertificate(brokerCert))
@@ -87,7 +87,7 @@ export async function revoke (dir: string, path: string): Promise<void> {
   const certificate = readCertificate(expandHome(path))
   const authority = openAuthority(expandHome(dir), next => next.hasIssued(String(certificate)))
   if (!authority.hasIssued(certificate.toString()) || certificate.ca || hostsIn(certificate).length > 0) {
-    throw new CliError(`${path} is not a client certificate from ${ca}`, exitCode.usage)
+    throw usageError(`${path} is not a client certificate from ${ca}`)
   }
   const { signed, others } = listsIn(crl, [new X509Certificate(authority.identity.cert)])
   const text = await authority.revocationList([certificate.toString()], signed).catch((error: Error) => {
@@ -117,7 +117,7 @@ export function rotate (dir: string, step: RotationStep): void {
 }
 
 export async function rotateCa (dir: string, step: RotationStep, flags: { readonly ca?: string }): Promise<void> {
-  if (flags.ca !== undefined && step !== 'add') throw new CliError('--ca belongs to the step add', exitCode.usage)
+  if (flags.ca !== undefined && step !== 'add') throw usageError('--ca belongs to the step add')
   const { ca, brokerDir, brokerCa, nextCaKey } = pathsIn(dir)
   const command = (words: string, rest: string): string => commandLine(`security ${words} ${shellWord(dir)} ${rest}`)
   const printSteps = (result: string, shown: string, ...steps: readonly string[]): void => {

@@ -1,7 +1,7 @@
 /** Parses the dates and durations in flags, and formats durations for output. */
 import { parseIsoMoment } from '../../base/text/moment.ts'
 import { durationWarning, parseDuration } from '../../base/text/units.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { printNote } from './output.ts'
 
 export { spanAsText } from '../../base/text/span.ts'
@@ -29,7 +29,7 @@ export function parseSpan (flag: string, text: string): number {
 
 /** Throws the usage error for an invalid value of a flag, with a description of the allowed values. */
 export function reject (flag: string, text: string, allowed: string): never {
-  throw new CliError(`${flag}: ${JSON.stringify(text)} is not allowed; allowed: ${allowed}`, exitCode.usage)
+  throw usageError(`${flag}: ${JSON.stringify(text)} is not allowed; allowed: ${allowed}`)
 }
 
 /** Formats the UTC date of a time: `2026-12-31`. */

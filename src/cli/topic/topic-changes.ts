@@ -3,7 +3,7 @@ import { momentAsText, momentInNumber } from '../../base/text/moment.ts'
 import type { OffsetRange } from '../../client/cluster/cluster.ts'
 import { addPartitions, deleteBelow, previewDeletion } from '../../client/admin/topic-admin.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { usageError } from '../failure.ts'
 import { printJson, printNote, printResult } from '../terminal/output.ts'
 import { offsetsFrom } from '../../client/reader/topic-extent.ts'
 import { chosenPartitions, parsePlace, type Place } from '../messages/positions.ts'
@@ -20,9 +20,7 @@ const allowedLimits = 'an offset, a time such as 2026-12-31T18:00:00Z, or latest
 
 export async function addTopicPartitions ({ config, cluster }: Session, flags: TopicFlags): Promise<void> {
   const topic = requireTopic(config)
-  if (flags.partitions === undefined) {
-    throw new CliError('no number given; use --partitions N, where N is the new total', exitCode.usage)
-  }
+  if (flags.partitions === undefined) throw usageError('no number given; use --partitions N, where N is the new total')
   const { partitions } = config
   const warning = await addPartitions(cluster, topic, partitions)
   printResult(flags, `topic ${topic} has ${plural(partitions, 'partition')} now`, { topic, partitions })
@@ -48,9 +46,7 @@ interface Deletion {
 export async function deleteTopicRecords ({ config, cluster }: Session, flags: TopicFlags): Promise<void> {
   const { before, dryRun = false, json = false } = flags
   const name = requireTopic(config)
-  if (before === undefined) {
-    throw new CliError('select the messages with --before OFFSET or --before TIME', exitCode.usage)
-  }
+  if (before === undefined) throw usageError('select the messages with --before OFFSET or --before TIME')
   const place: Place = before === largestOffset
     ? { kind: 'offset', offset: Infinity }
     : parsePlace('--before', before, allowedLimits)
@@ -101,12 +97,11 @@ function checkOffset (text: string, offset: number, topic: string, ranges: Reado
   if (isTime || (isBeyondAll && offset >= secondsLeast && offset < Infinity)) {
     // A short number can be read in several ways, and the wrong one could delete everything.
     const time = ms === undefined || offset < wholeDateLeast ? 'TIME' : momentAsText(ms)
-    throw new CliError(
+    throw usageError(
       `--before ${text}: partition ${passed[0]![0]} of ${topic} has no such offset yet; ` +
         'a time looks like 2026-12-01T08:00:00Z; ' +
         `use --before ${time} for a time, or --before latest for all messages` +
-        (passed.length < ranges.size ? '; for an offset, choose a partition that has it with --partition' : ''),
-      exitCode.usage
+        (passed.length < ranges.size ? '; for an offset, choose a partition that has it with --partition' : '')
     )
   }
   printNote(

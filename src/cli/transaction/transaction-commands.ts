@@ -9,7 +9,7 @@ import {
   type TransactionInfo
 } from '../../client/admin/transaction-admin.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
 import { printJson, printLine, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { countPartitions, transactionAsJson, transactionAsText, transactionsAsText } from './transaction-view.ts'
@@ -42,7 +42,7 @@ export async function listTransactions (
 
 export async function describeTransactions (session: Session, { id: ids = [], json }: TransactionFlags): Promise<void> {
   if (ids.length === 0 || ids.includes('')) {
-    throw new CliError('no transactional id named; write one or more ids after the command', exitCode.usage)
+    throw usageError('no transactional id named; write one or more ids after the command')
   }
   const admin = new TransactionAdmin(session.cluster)
   const shown = []
@@ -62,9 +62,8 @@ export async function describeTransactions (session: Session, { id: ids = [], js
 export async function abortTransaction (session: Session, flags: TransactionFlags): Promise<void> {
   const { id: ids = [] } = flags
   if (ids.length !== 1 || ids[0] === '') {
-    throw new CliError(
-      `${ids.length > 1 ? 'more than one' : 'no'} transactional id named; write one id after the command`,
-      exitCode.usage
+    throw usageError(
+      `${ids.length > 1 ? 'more than one' : 'no'} transactional id named; write one id after the command`
     )
   }
   const admin = new TransactionAdmin(session.cluster)
@@ -104,10 +103,9 @@ async function findTransaction ({ config }: Session, admin: TransactionAdmin, id
   const transaction = await admin.find(id)
   if (transaction !== undefined) return transaction
   const others = (await admin.list([])).map(({ id }) => id)
-  throw new CliError(
+  throw notFoundError(
     `there is no transactional id ${shellWord(id)}${suggestion(id, others)}; see ${
       commandLine('transactions list --all', config)
-    }`,
-    exitCode.notFound
+    }`
   )
 }

@@ -5,7 +5,7 @@ import { iterationsMax, iterationsMin } from '../../security/sasl/scram-keys.ts'
 import { adminUser, principalOf, userNameProblem } from '../../security/caller.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine, shellWord } from '../command-line.ts'
-import { CliError, exitCode } from '../failure.ts'
+import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
 import { schedulesIn } from '../schedule/schedule-commands.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
@@ -26,7 +26,7 @@ export async function addUser (session: Session, flags: UserFlags, words: readon
   const { cluster, config } = session
   const name = words[0]!
   const problem = userNameProblem(name)
-  if (problem !== undefined) throw new CliError(problem, exitCode.usage)
+  if (problem !== undefined) throw usageError(problem)
   const iterations = iterationsOf(flags)
   const admin = new SecurityAdmin(cluster)
   // Check first, because Kafka's API would replace an existing user's password and lock out its programs.
@@ -94,7 +94,7 @@ async function findUser (admin: SecurityAdmin, { config }: Session, name: string
     throw new CliError(`${name} is defined by a file of the brokers; change it with: ${command}`, exitCode.rejected)
   }
   const similar = suggestion(name, users.map(({ name }) => name))
-  throw new CliError(`there is no user ${name}${similar}; see ${commandLine('user list', config)}`, exitCode.notFound)
+  throw notFoundError(`there is no user ${name}${similar}; see ${commandLine('user list', config)}`)
 }
 
 function iterationsOf ({ iterations: text }: UserFlags): number | undefined {

@@ -3,7 +3,7 @@ import { accessSync, constants, statfsSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, resolve } from 'node:path'
 import { formatBytes, parseSize } from '../../../base/text/units.ts'
-import { CliError, exitCode } from '../../failure.ts'
+import { usageError } from '../../failure.ts'
 import { reject } from '../../terminal/times.ts'
 import { type BenchFlags, benchOptions, wholeNumber } from '../options.ts'
 import { batchOf } from '../sample-batch.ts'
@@ -64,12 +64,11 @@ export function planScaling (flags: ScalingFlags, cores: number): Plan {
   const inFlightBytes = load.connections * load.inFlight * batchBytes
   // The warm-up, the measurement and the final writes each need disk space for one full set of requests in flight.
   if (3 * inFlightBytes > diskBytesMax) {
-    throw new CliError(
+    throw usageError(
       `this load needs at least ${formatBytes(3 * inFlightBytes)} in ${dir}, but may use ${
         formatBytes(diskBytesMax)
       }; ` +
-        'raise --disk-space, choose another --dir, or lower --connections',
-      exitCode.usage
+        'raise --disk-space, choose another --dir, or lower --connections'
     )
   }
   const messagesMax = Math.floor((diskBytesMax - inFlightBytes) / batchBytes) * load.batch
