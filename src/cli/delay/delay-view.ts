@@ -53,8 +53,8 @@ export function messagesAsText (messages: readonly DelayedMessage[], nowMs: numb
     due: ({ due }) => due?.toISOString() ?? unknown,
     '': ({ due }) => due === null ? '' : distanceAsText(due.getTime(), nowMs),
     size: ({ bytes }) => formatBytes(bytes),
-    ...messages.some(message => conditionsAsText(message) !== '') && { conditions: conditionsAsText }
-  })
+    conditions: conditionsAsText
+  }, ['conditions'])
 }
 
 function conditionsAsText ({ state, priority, cancels, releases, awaitsTransaction }: DelayedMessage): string {

@@ -9,26 +9,12 @@ import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-clie
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import { limitsAsText } from '../../client/jobs/tube-limits.ts'
 import { bytesAsJson } from '../terminal/output.ts'
-import { plural, Table } from '../terminal/table.ts'
+import { plural, tableText } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
 
 const notPaused = '-'
 /** Matches the prefix of a body that fits into a table row. */
 const bodyBeginning = /^[^]{0,60}/u
-
-interface Column<Row> {
-  readonly title: string
-  readonly cell: (row: Row) => string | number
-  /** Whether the column is left out if all its cells are 0 or empty. */
-  readonly isRare?: true
-}
-
-function tableOf<Row> (rows: readonly Row[], columns: ReadonlyArray<Column<Row>>): string {
-  const shown = columns.filter(({ cell, isRare }) => isRare !== true || rows.some(row => cell(row)))
-  const table = new Table(shown.map(({ title }) => title))
-  for (const row of rows) table.push(shown.map(({ cell }) => cell(row)))
-  return table.toString()
-}
 
 const heldTexts = {
   concurrency: 'concurrency',
@@ -39,27 +25,28 @@ const heldTexts = {
   pause: ''
 } as const
 
-export const tubesAsText = (tubes: readonly TubeCounts[], nowMs: number): string => tableOf(tubes, [
-  { title: 'tube', cell: tube => tube.name },
-  { title: 'ready', cell: tube => tube.ready },
-  { title: 'delayed', cell: tube => tube.delayed },
-  { title: 'reserved', cell: tube => tube.reserved },
-  { title: 'buried', cell: tube => tube.buried },
-  { title: 'blocked', cell: tube => tube.blocked, isRare: true },
-  { title: 'failed', cell: tube => tube.failed, isRare: true },
-  { title: 'done', cell: tube => tube.done, isRare: true },
-  { title: 'waiting', cell: tube => tube.waiting },
-  { title: 'paused until', cell: ({ pauseLeftMs }) => pauseLeftMs === 0 ? notPaused : pauseAsText(pauseLeftMs, nowMs) },
-  { title: 'limits', cell: ({ limits }) => limits === null ? '' : limitsAsText(limits), isRare: true },
-  { title: 'held by', cell: ({ heldBy }) => heldBy === undefined ? '' : heldTexts[heldBy], isRare: true },
-  { title: 'size', cell: ({ bytes }) => bytes < 0 ? '' : formatBytes(bytes), isRare: true }
-])
+export const tubesAsText = (tubes: readonly TubeCounts[], nowMs: number): string =>
+  tableText(tubes, {
+    tube: tube => tube.name,
+    ready: tube => tube.ready,
+    delayed: tube => tube.delayed,
+    reserved: tube => tube.reserved,
+    buried: tube => tube.buried,
+    blocked: tube => tube.blocked,
+    failed: tube => tube.failed,
+    done: tube => tube.done,
+    waiting: tube => tube.waiting,
+    'paused until': ({ pauseLeftMs }) => pauseLeftMs === 0 ? notPaused : pauseAsText(pauseLeftMs, nowMs),
+    limits: ({ limits }) => limits === null ? '' : limitsAsText(limits),
+    'held by': ({ heldBy }) => heldBy === undefined ? '' : heldTexts[heldBy],
+    size: ({ bytes }) => bytes < 0 ? '' : formatBytes(bytes)
+  }, ['blocked', 'failed', 'done', 'limits', 'held by', 'size'])
 
-export const keysAsText = ({ busiestKeys, keys }: TubeCounts): string => tableOf(busiestKeys, [
-  { title: keys > busiestKeys.length ? `busiest of ${keys} keys` : 'key', cell: ({ key }) => key },
-  { title: 'ready', cell: ({ ready }) => ready },
-  { title: 'reserved', cell: ({ reserved }) => reserved }
-])
+export const keysAsText = ({ busiestKeys, keys }: TubeCounts): string => tableText(busiestKeys, {
+  [keys > busiestKeys.length ? `busiest of ${keys} keys` : 'key']: ({ key }) => key,
+  ready: ({ ready }) => ready,
+  reserved: ({ reserved }) => reserved
+})
 
 export function tubeAsJson (tube: TubeCounts): object {
   const { name, ready, delayed, reserved, buried, blocked, failed, done, waiting, pauseLeftMs } = tube
@@ -73,33 +60,28 @@ export function tubeAsJson (tube: TubeCounts): object {
 export const pauseAsText = (leftMs: number, nowMs: number): string =>
   leftMs === endlessPauseMs ? 'further notice' : `${new Date(nowMs + leftMs).toISOString()} (in ${spanAsText(leftMs)})`
 
-export const jobsAsText = (jobs: readonly SeenJob[], nowMs: number): string => tableOf(jobs, [
-  { title: 'id', cell: job => job.id },
-  { title: 'state', cell: stateAsText },
-  { title: 'age', cell: job => ageAsText(job, nowMs) },
-  { title: 'attempts', cell: job => job.attempts },
-  { title: 'priority', cell: job => job.priority },
-  { title: 'key', cell: job => job.key, isRare: true },
-  { title: 'parent', cell: job => job.parent || '', isRare: true },
-  { title: 'size', cell: job => formatBytes(job.body.length) },
-  {
-    title: jobs[0]?.state === 'done' ? 'result' : 'body',
-    cell: job => job.resultDropped ? '(dropped)' : bodyAsText(job.body)
-  },
-  { title: 'last error', cell: job => beginningOf(job.lastError), isRare: true }
-])
+export const jobsAsText = (jobs: readonly SeenJob[], nowMs: number): string =>
+  tableText(jobs, {
+    id: job => job.id,
+    state: stateAsText,
+    age: job => ageAsText(job, nowMs),
+    attempts: job => job.attempts,
+    priority: job => job.priority,
+    key: job => job.key,
+    parent: job => job.parent || '',
+    size: job => formatBytes(job.body.length),
+    [jobs[0]?.state === 'done' ? 'result' : 'body']: job => job.resultDropped ? '(dropped)' : bodyAsText(job.body),
+    'last error': job => beginningOf(job.lastError)
+  }, ['key', 'parent', 'last error'])
 
-export const childrenAsText = (children: readonly JobStatus[]): string => tableOf(children, [
-  { title: 'child', cell: job => job.id },
-  { title: 'tube', cell: job => job.tube },
-  { title: 'state', cell: job => job.state === 'done' ? job.verdict : job.state },
-  {
-    title: 'result',
-    cell: job => job.resultDropped ? '(dropped)' : job.result ? bodyAsText(job.result) : '',
-    isRare: true
-  },
-  { title: 'last error', cell: job => beginningOf(job.lastError ?? ''), isRare: true }
-])
+export const childrenAsText = (children: readonly JobStatus[]): string =>
+  tableText(children, {
+    child: job => job.id,
+    tube: job => job.tube,
+    state: job => job.state === 'done' ? job.verdict : job.state,
+    result: job => job.resultDropped ? '(dropped)' : job.result ? bodyAsText(job.result) : '',
+    'last error': job => beginningOf(job.lastError ?? '')
+  }, ['result', 'last error'])
 
 /** Formats a job's summary, last error and progress. Its body or result is included only if it is text. */
 export function jobAsText (job: SeenJob, nowMs: number): string[] {

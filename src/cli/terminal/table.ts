@@ -27,13 +27,18 @@ export class Table {
   }
 }
 
-/** Formats rows as a table. `columns` maps the heading of each column to the function that returns its cell. */
+/**
+ * Formats rows as a table. `columns` maps the heading of each column to the function that returns its cell.
+ * @param rare  the headings of the columns that are left out if all their cells are 0 or empty
+ */
 export function tableText<Row> (
   rows: readonly Row[],
-  columns: Readonly<Record<string, (row: Row) => string | number>>
+  columns: Readonly<Record<string, (row: Row) => string | number>>,
+  rare: readonly string[] = []
 ): string {
-  const table = new Table(Object.keys(columns))
-  for (const row of rows) table.push(Object.values(columns).map(cellOf => cellOf(row)))
+  const shown = Object.entries(columns).filter(([heading, cellOf]) => !rare.includes(heading) || rows.some(cellOf))
+  const table = new Table(shown.map(([heading]) => heading))
+  for (const row of rows) table.push(shown.map(([, cellOf]) => cellOf(row)))
   return table.toString()
 }
 
