@@ -1,6 +1,6 @@
 /** `jobs cancel` ends unfinished jobs in any state, by their ids or by an idempotency key. */
 import { JobClient } from '../../client/jobs/job-client.ts'
-import type { Session } from '../client-session.ts'
+import type { ClientRun } from '../client-command.ts'
 import { CliError, exitCode, usageError } from '../failure.ts'
 import { printJson, printLine } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
@@ -10,11 +10,7 @@ import { findByIdempotencyKey } from './idempotency-key.ts'
 const reasonsMax = 10
 
 /** Throws a CliError if some jobs have already ended or do not exist. The first of them decides the exit code. */
-export async function cancelJobs (
-  { cluster }: Session,
-  { idempotencyKey, json }: JobsFlags,
-  names: readonly string[]
-): Promise<void> {
+export const cancelJobs: ClientRun<JobsFlags> = async ({ cluster }, { idempotencyKey, json }, names) => {
   if (idempotencyKey !== undefined && names.length > 1) throw usageError('--idempotency-key needs exactly one tube')
   const client = new JobClient(cluster)
   const ids = idempotencyKey === undefined

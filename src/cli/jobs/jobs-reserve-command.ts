@@ -4,7 +4,7 @@ import { type ClaimedJob, JobClient, type JobToFinish } from '../../client/jobs/
 import { JobLease } from '../../client/jobs/job-lease.ts'
 import { holdAsText } from '../../client/jobs/tube-limits.ts'
 import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
-import type { Session } from '../client-session.ts'
+import type { ClientRun } from '../client-command.ts'
 import { CliError, exitCode, usageError } from '../failure.ts'
 import { checkTubes, type JobsFlags, parseJobSpan, parseReport } from './job-arguments.ts'
 import { jobAsJson } from './jobs-view.ts'
@@ -19,11 +19,7 @@ const outcomes = { delete: 'deleted', bury: 'buried', release: 'ready', keep: un
 const batchJobsMax = 100
 const newline = Buffer.from('\n')
 
-export async function reserveJobs (
-  { cluster, config }: Session,
-  flags: JobsFlags,
-  tubes: readonly string[]
-): Promise<void> {
+export const reserveJobs: ClientRun<JobsFlags> = async ({ cluster, config }, flags, tubes) => {
   checkTubes(tubes)
   const { then = 'delete', waitTimeout, json = false } = flags
   if (!Object.hasOwn(outcomes, then)) reject('--then', then, Object.keys(outcomes).join(', '))

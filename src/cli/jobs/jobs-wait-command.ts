@@ -4,7 +4,7 @@ import { isRetriable, retrying } from '../../client/deadlines.ts'
 import { JobClient } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import { startTimer } from '../../client/timers.ts'
-import type { Session } from '../client-session.ts'
+import type { ClientRun } from '../client-command.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
@@ -25,11 +25,7 @@ const exitCodes = {
 } as const
 
 /** Throws a CliError if some jobs did not complete successfully. The first of them decides the exit code. */
-export async function waitForJobs (
-  { cluster, config }: Session,
-  flags: JobsFlags,
-  names: readonly string[]
-): Promise<void> {
+export const waitForJobs: ClientRun<JobsFlags> = async ({ cluster, config }, flags, names) => {
   const ids = parseJobIds(names)
   const waitMs = flags.waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', flags.waitTimeout)
   const client = new JobClient(cluster)

@@ -2,6 +2,7 @@
 import { TopicRouter } from '../../client/cluster/topic-router.ts'
 import { type OrderedTopic, orderedTopic, placedGroups } from '../../client/ordered/slot-list.ts'
 import { releaseSlots, type ReleaseSlotsOptions } from '../../client/ordered/slot-release.ts'
+import type { ClientRun } from '../client-command.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { printJson, printLine } from '../terminal/output.ts'
 import { plural, tableText } from '../terminal/table.ts'
@@ -31,11 +32,7 @@ function asText (topics: readonly OrderedTopic[]): string {
   })
 }
 
-export async function describeGroups (
-  { cluster, config }: Session,
-  { json }: ClientFlags,
-  messageGroups: readonly string[]
-): Promise<void> {
+export const describeGroups: ClientRun<ClientFlags> = async ({ cluster, config }, { json }, messageGroups) => {
   const groups = await placedGroups(cluster, requireTopic(config), messageGroups)
   if (json === true) return printJson(groups)
   for (const { messageGroup, slot, partition } of groups) {

@@ -20,6 +20,7 @@ import type { JobSchedules, ScheduledJob } from '../../client/schedules/job-sche
 import { MessageSchedules } from '../../client/schedules/message-schedules.ts'
 import type { ScheduleName } from '../../client/schedules/schedule.ts'
 import { scheduledFlow } from '../../client/schedules/scheduled-flow.ts'
+import type { ClientRun } from '../client-command.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
 import { notFoundError, usageError } from '../failure.ts'
@@ -133,11 +134,7 @@ const setPaused =
 export const pauseSchedule = setPaused(true)
 export const resumeSchedule = setPaused(false)
 
-export async function triggerSchedule (
-  session: Session,
-  flags: ScheduleFlags,
-  [name]: readonly string[]
-): Promise<void> {
+export const triggerSchedule: ClientRun<ScheduleFlags> = async (session, flags, [name]) => {
   const { place, result } = await callOn<number | Array<{ partition: number, offset: number }>>(session, flags, name!, {
     topic: (schedules, schedule) => schedules.trigger(schedule).then(sent => sent.length > 0 && sent),
     tube: (schedules, tube) => schedules.trigger(name!, tube)
@@ -147,11 +144,7 @@ export async function triggerSchedule (
   else for (const { partition, offset } of result) printLine(`sent to partition ${partition} at offset ${offset}`)
 }
 
-export async function deleteSchedule (
-  session: Session,
-  flags: ScheduleFlags,
-  [name]: readonly string[]
-): Promise<void> {
+export const deleteSchedule: ClientRun<ScheduleFlags> = async (session, flags, [name]) => {
   const { place } = await callOn(session, flags, name!, {
     topic: (schedules, schedule) => schedules.delete(schedule),
     tube: (schedules, tube) => schedules.delete(name!, tube)
