@@ -124,13 +124,13 @@ export async function queryDelayed (session: Session, flags: DelayFlags, ids: re
 export async function cancelDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
   const names = namesOf(session, flags, ids)
   const { producer } = await open(session)
-  showChanged(await allChanges(names.map(name => producer.cancel(name)), flags.json), 'cancelled', flags.json)
+  await showChanged(names.map(name => producer.cancel(name)), 'cancelled', flags.json)
 }
 
 export async function releaseDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
   const names = namesOf(session, flags, ids)
   const { producer } = await open(session)
-  showChanged(await allChanges(names.map(name => producer.release(name)), flags.json), 'released', flags.json)
+  await showChanged(names.map(name => producer.release(name)), 'released', flags.json)
 }
 
 export async function rescheduleDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
@@ -143,11 +143,7 @@ export async function rescheduleDelayed (session: Session, flags: DelayFlags, id
     ? Math.round(systemClock.wallMs() + parseDelay(after!))
     : parseMoment('--at', at)
   const { producer } = await open(session)
-  showChanged(
-    await allChanges(names.map(name => producer.reschedule(name, atMs)), flags.json),
-    'rescheduled',
-    flags.json
-  )
+  await showChanged(names.map(name => producer.reschedule(name, atMs)), 'rescheduled', flags.json)
 }
 
 export async function listDelayed (session: Session, flags: DelayFlags): Promise<void> {
@@ -257,11 +253,12 @@ function show (messages: readonly DelayedMessage[], json: boolean | undefined): 
 }
 
 /** Prints the messages that were changed, and throws a CliError that lists those that could no longer be. */
-function showChanged (
-  messages: readonly DelayedMessage[],
+async function showChanged (
+  changes: Array<Promise<DelayedMessage>>,
   change: 'rescheduled' | 'released' | 'cancelled',
   json: boolean | undefined
-): void {
+): Promise<void> {
+  const messages = await allChanges(changes, json)
   const wanted = change === 'cancelled' ? change : 'waiting'
   const done = messages.filter(({ state }) => state === wanted)
   show(json === true ? messages : done, json)
