@@ -13,7 +13,7 @@ import { metadata } from '../../protocol/apis/metadata.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, describeFailure, usageError } from '../failure.ts'
-import { printNote, printResult } from '../terminal/output.ts'
+import { printNote, printResult, printWarning } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
@@ -34,8 +34,6 @@ interface Original {
   readonly topic: StoredTopic
   readonly losses: readonly Loss[]
 }
-
-const warn = (text: string): void => printNote(`warning: ${text}`)
 
 export async function replayTopic (session: Session, flags: ReplayFlags, [id]: readonly string[]): Promise<void> {
   const url = flags.store ?? flags.archive
@@ -87,15 +85,15 @@ async function inArchive (
 ): Promise<Original> {
   const { asStoredTopic, findArchivedTopic, idOf } = await import('../../backup/salvage/archived-topics.ts')
   const clusterId = await clusterIdOf(cluster)
-  const found = await findArchivedTopic(store, id ?? requireTopic(config), id, warn, clusterId)
+  const found = await findArchivedTopic(store, id ?? requireTopic(config), id, printWarning, clusterId)
   if (found.clusterId !== clusterId) printNote(`note: the archived topic is of another cluster, ${found.clusterId}`)
   const skipsDeleted = flags.withoutDeleted === true
-  const { topic, losses, hasDeleted } = await asStoredTopic(store, found, skipsDeleted, warn)
+  const { topic, losses, hasDeleted } = await asStoredTopic(store, found, skipsDeleted, printWarning)
   if (hasDeleted) {
     printNote(`note: this ${skipsDeleted ? 'leaves out' : 'includes'} messages that had expired or been deleted`)
   }
   if (found.described === undefined) {
-    warn("the archive has no note of this topic's settings and deletions, nor of any further, empty partitions")
+    printWarning("the archive has no note of this topic's settings and deletions, nor of any further, empty partitions")
   }
   async function* archives () {
     yield store
@@ -142,7 +140,7 @@ async function inBackup (
     const lack = `backup ${manifest.id} has left history of ${name} in an archive`
     if (url === undefined) throw new BackupError('usage', `${lack} that it does not name; ${remedy}`)
     if ((await archives.ifPresent(url, remedy).next()).done === true) {
-      warn(`${lack}, but ${url} does not exist; ${remedy}`)
+      printWarning(`${lack}, but ${url} does not exist; ${remedy}`)
     }
   }
   const sources: HistorySources = {
@@ -173,7 +171,7 @@ async function replayInto (
     giveUp()
     process.exit(code)
   })
-  await replay.create(warn).catch((error: unknown) => {
+  await replay.create(printWarning).catch((error: unknown) => {
     release()
     throw error
   })

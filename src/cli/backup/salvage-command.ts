@@ -12,7 +12,7 @@ import { expandHome } from '../../config/home-path.ts'
 import { defaultArchiveFolder } from '../../config/tiering.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode, usageError } from '../failure.ts'
-import { printJson, printLine, printNote } from '../terminal/output.ts'
+import { printJson, printLine, printNote, printWarning } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { noteArchived } from './archive-note.ts'
@@ -25,8 +25,6 @@ export interface SalvageFlags extends StoreFlags {
   readonly cluster?: string
   readonly skipInterrupted?: boolean
 }
-
-const warn = (text: string): void => printNote(`warning: ${text}`)
 
 export async function salvage (flags: SalvageFlags): Promise<void> {
   if (flags.finish === true && flags.dataDir === undefined) return await finish(flags)
@@ -59,15 +57,15 @@ async function upload (survivor: Survivor, flags: SalvageFlags): Promise<void> {
   )
   const { broker, clusterId, metadata, partitions } = inventory
   if (survivor.clusterId === undefined) {
-    warn(
+    printWarning(
       `meta/identity is damaged or missing, so the folder counts as one of cluster ${clusterId}; ` +
         'if the other survivors show another id, repeat this command with that id as --cluster'
     )
   }
-  for (const { text } of damageOf(metadata)) warn(`the metadata: ${text}`)
+  for (const { text } of damageOf(metadata)) printWarning(`the metadata: ${text}`)
   for (const { copy, ...log } of partitions) {
     const name = copy.topic === '' ? keyOf(copy) : `${copy.topic} partition ${copy.partition}`
-    for (const { text } of damageOf(log)) warn(`${name}: ${text}`)
+    for (const { text } of damageOf(log)) printWarning(`${name}: ${text}`)
   }
   if (flags.json === true) return printJson({ broker, clusterId, partitions: count, uploadedBytes })
   printLine(
@@ -82,12 +80,11 @@ async function finish (flags: SalvageFlags): Promise<void> {
   const archive = flags.archive === undefined ? undefined : await openStore(flags.archive)
   // A bucket's URL keeps its options, and a folder's path becomes absolute.
   const named = archive && { store: archive, url: archive.url.startsWith('s3:') ? flags.archive! : archive.url }
-  const finished = await finishSalvage(store, flags.cluster, warn, undefined, flags.skipInterrupted, named).finally(
-    () => {
+  const finished = await finishSalvage(store, flags.cluster, printWarning, undefined, flags.skipInterrupted, named)
+    .finally(() => {
       store.close()
       archive?.close()
-    }
-  )
+    })
   const { manifest, avoidable, ...choices } = finished
   const { id, clusterId, metadata, securityMode, losses } = manifest
   const bytes = bytesOf(manifest)

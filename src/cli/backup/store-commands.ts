@@ -14,7 +14,7 @@ import { formatBytes } from '../../base/text/units.ts'
 import { readInventories } from '../../backup/salvage/inventory.ts'
 import { internalTopic } from '../../protocol/domain/internal-topics.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printJson, printLine, printNote } from '../terminal/output.ts'
+import { printJson, printLine, printNote, printWarning } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { noteArchived } from './archive-note.ts'
@@ -27,8 +27,6 @@ export interface StoreFlags {
 const originNotes = { cluster: '', kafka: 'from Kafka', salvage: 'salvaged', repair: 'repaired' }
 const repairNote = 'note: if the cluster is lost, "backup repair" makes a backup from the intact parts'
 
-const warn = (text: string): void => printNote(`warning: ${text}`)
-
 export async function list (flags: StoreFlags): Promise<void> {
   const store = await openStore(flags.store)
   const backups = []
@@ -36,7 +34,7 @@ export async function list (flags: StoreFlags): Promise<void> {
     for await (const backup of describeAll(store)) backups.push(backup)
     backups.sort((a, b) => a.id < b.id ? -1 : 1)
     // This is only a hint, so an unreadable inventory must not hide the backups.
-    for (const { broker, clusterId, backup } of await readInventories(store, undefined, warn).catch(() => [])) {
+    for (const { broker, clusterId, backup } of await readInventories(store, undefined, printWarning).catch(() => [])) {
       if (backup !== undefined) continue
       printNote(`note: the salvage of ${broker} of cluster ${clusterId} waits for "backup salvage --finish"`)
     }
@@ -75,7 +73,7 @@ export async function* describeAll (store: Store) {
     // The manifests are read afterwards, so a backup that is pruned meanwhile does not pass for a damaged one.
     const sizes = await listSizes(store, clusterId).catch((error: unknown) => {
       if (!(error instanceof BackupError)) throw error
-      warn(`the backups of cluster ${clusterId} are not checked for missing files: ${error.message}`)
+      printWarning(`the backups of cluster ${clusterId} are not checked for missing files: ${error.message}`)
       return undefined
     })
     for (const backup of backups) {
@@ -124,7 +122,7 @@ export async function verify (wanted: string | undefined, flags: StoreFlags): Pr
       await noteOtherClusters(store, clusterId, 'checking')
       const newest = await findRecoverable(store, undefined)
       if (isOnlySpare(newest)) {
-        warn(
+        printWarning(
           `the newer backup ${newest.id} has lost its manifest; unless it was removed on purpose, run "backup repair"`
         )
       }
@@ -163,7 +161,7 @@ export async function repair (wanted: string | undefined, flags: StoreFlags): Pr
     const bytes = await readManifest(store, backup).then(bytesOf, ifDamaged(() => 0))
     const { manifest: { id, clusterId, losses = [] }, source } = await withProgress(
       bytes,
-      onChecked => repairBackup(new CheckedReader(store, onChecked), backup, warn)
+      onChecked => repairBackup(new CheckedReader(store, onChecked), backup, printWarning)
     )
     if (flags.json === true) return printJson({ id, clusterId, losses })
     describeLosses(losses).forEach(printLine)

@@ -6,7 +6,7 @@ import { type RebalancePlan, Rebalancer, replicasMax } from '../../client/admin/
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
 import { usageError } from '../failure.ts'
-import { printNote, printResult } from '../terminal/output.ts'
+import { printResult, printWarning } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
 import { planAsText, progressLines, waitLines } from './cluster-view.ts'
@@ -30,7 +30,7 @@ export async function rebalance (session: Session, flags: RebalanceFlags): Promi
   let plan = await rebalancer.plan(replicas)
   const before = flags.wait === true ? await wait.reader.read() : undefined
   if (executed) plan = await rebalancer.execute(plan, bytesPerSecond)
-  if (plan.ignoredThrottle !== undefined) printNote(`warning: ${plan.ignoredThrottle}`)
+  if (plan.ignoredThrottle !== undefined) printWarning(plan.ignoredThrottle)
   const progress = await rebalancer.progress()
   console.log(
     flags.json === true

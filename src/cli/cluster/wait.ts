@@ -14,7 +14,7 @@ import { ConnectionError } from '../../client/errors/connection-error.ts'
 import type { MoveWait } from '../../protocol/domain/placement/move-waits.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printNote } from '../terminal/output.ts'
+import { printNote, printWarning } from '../terminal/output.ts'
 import { type Progress, showProgress, warnOverProgress } from '../terminal/progress.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
@@ -50,7 +50,7 @@ interface Remainder {
 export function reportCoverage ({ hiddenPartitions }: Coverage, hasWaited = false): void {
   if (hiddenPartitions === undefined) return
   if (hasWaited) throw new CliError(hiddenText('the plan', hiddenPartitions), exitCode.denied)
-  printNote(`warning: ${hiddenText('the plan', hiddenPartitions)}`)
+  printWarning(hiddenText('the plan', hiddenPartitions))
 }
 
 export class Wait {

@@ -10,6 +10,8 @@ export const printLine = (text: string): void => console.log(printable(text))
 
 export const printNote = (text: string): void => console.error(printable(text))
 
+export const printWarning = (text: string): void => printNote(`warning: ${text}`)
+
 export const printJson = (value: object): void => console.log(JSON.stringify(value, undefined, 2))
 
 /** Returns a JSON property for bytes: valid UTF-8 as text under `name`, anything else under `<name>Base64`. */

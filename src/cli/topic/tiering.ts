@@ -4,7 +4,7 @@ import { formatBytes } from '../../base/text/units.ts'
 import type { PartitionStorage } from '../../client/admin/topic-storage.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import { tieringSetting } from '../../config/tiering.ts'
-import { printLine, printNote } from '../terminal/output.ts'
+import { printLine, printNote, printWarning } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 
 const limits = ['retention.ms', 'local.retention.ms', 'local.retention.bytes']
@@ -41,9 +41,7 @@ export async function noteTiering (cluster: Cluster, topic: string, wasEnabled: 
   const tiering = await tieringOf(cluster, topic)
   if (tiering === undefined || tiering.isEnabled === wasEnabled) return
   if (wasEnabled) {
-    return printNote(
-      `warning: the archive of ${topic} is being deleted; only the messages on the brokers' disks remain`
-    )
+    return printWarning(`the archive of ${topic} is being deleted; only the messages on the brokers' disks remain`)
   }
   if (!tiering.hasLocalLimit) {
     printNote('note: archived messages also stay on disk until you set local.retention.ms or local.retention.bytes')

@@ -4,7 +4,7 @@ import type { OffsetRange } from '../../client/cluster/cluster.ts'
 import { addPartitions, deleteBelow, previewDeletion } from '../../client/admin/topic-admin.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { usageError } from '../failure.ts'
-import { printJson, printNote, printResult } from '../terminal/output.ts'
+import { printJson, printNote, printResult, printWarning } from '../terminal/output.ts'
 import { offsetsFrom } from '../../client/reader/topic-extent.ts'
 import { chosenPartitions, parsePlace, type Place } from '../messages/positions.ts'
 import { plural, Table } from '../terminal/table.ts'
@@ -24,7 +24,7 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
   const { partitions } = config
   const warning = await addPartitions(cluster, topic, partitions)
   printResult(flags, `topic ${topic} has ${plural(partitions, 'partition')} now`, { topic, partitions })
-  if (warning !== undefined) printNote(`warning: ${warning}`)
+  if (warning !== undefined) printWarning(warning)
 }
 
 /** A --before offset this large is probably a time. It is rejected unless some partition reaches that far. */
@@ -60,7 +60,7 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
       .filter(([partition, end]) => end > ranges.get(partition)!.start)
   )
   const warning = dryRun && planned.size > 0 ? await previewDeletion(cluster, name) : undefined
-  if (warning !== undefined) printNote(`warning: ${warning}`)
+  if (warning !== undefined) printWarning(warning)
   const starts = dryRun || planned.size === 0 ? planned : await deleteBelow(cluster, name, planned)
   const deletions = Array.from(starts, ([partition, newFirstOffset]) => ({
     partition,

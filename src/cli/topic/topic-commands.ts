@@ -6,7 +6,7 @@ import { tieringSetting } from '../../config/tiering.ts'
 import { topicSettings } from '../../config/topic-config.ts'
 import { BrokerError, ignoreDenial } from '../../client/errors/broker-error.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
-import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
+import { printJson, printLine, printNote, printResult, printWarning } from '../terminal/output.ts'
 import { plural, Table, tableText } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import { partitionSizes, sizeAsText, topicSize } from '../disk-sizes.ts'
@@ -38,12 +38,12 @@ async function warnOfOtherSettings ({ config, cluster }: Session, wanted: readon
   const topic = requireTopic(config)
   // The user may lack the right to read the settings, which must not fail the command.
   const found = await cluster.topicSettings(topic).catch(() => undefined)
-  if (found === undefined) return printNote(`warning: --set was not applied, and ${topic} may have other settings`)
+  if (found === undefined) return printWarning(`--set was not applied, and ${topic} may have other settings`)
   for (const { name, value } of wanted) {
     const actual = found.find(setting => setting.name === name)?.value
     if (actual === value) continue
-    printNote(
-      `warning: topic ${topic} keeps ${actual === undefined ? `the default of ${name}` : `${name}=${actual}`}; ` +
+    printWarning(
+      `topic ${topic} keeps ${actual === undefined ? `the default of ${name}` : `${name}=${actual}`}; ` +
         `change it with: ${commandLine(`topic alter ${topic} --set ${name}=${value}`, config)}`
     )
   }
