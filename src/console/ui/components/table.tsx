@@ -3,10 +3,12 @@ import { elementScroll, observeElementOffset, observeElementRect, Virtualizer } 
 import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useLayoutEffect, useMemo, useReducer, useRef, useState } from 'preact/hooks'
 import { useAddress } from '../state/address.ts'
+import type { Polled } from '../state/polling.ts'
 import { fairWidths, flexiblePixelsMin } from '../text/column-widths.ts'
 import { count, type Known } from '../text/format.ts'
 import { Empty, Time } from './basics.tsx'
 import { Icon } from './icon.tsx'
+import { Loaded } from './page.tsx'
 
 export interface Column<Row> {
   readonly title: string
@@ -113,6 +115,13 @@ export function Table<Row> (props: TableProps<Row>): VNode {
       </tbody>
     </table>
   </div>
+}
+
+/** A table of the items of a polled list, once they have loaded. */
+export function LoadedTable<Row> (
+  { from, ...table }: Omit<TableProps<Row>, 'rows'> & { from: Polled<{ readonly items: readonly Row[] }> }
+): VNode {
+  return <Loaded from={from}>{({ items }) => <Table {...table} rows={items} />}</Loaded>
 }
 
 /** A search box that sets the URL's `filter` parameter. Tables with a `textOf` prop then show only matching rows. */

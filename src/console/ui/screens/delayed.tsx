@@ -9,7 +9,15 @@ import { AddressForm, Input, momentOf, Row, Select } from '../components/fields.
 import { History } from '../components/history.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
-import { actionsColumn, Filter, linkColumn, numberColumn, Table, timeColumn } from '../components/table.tsx'
+import {
+  actionsColumn,
+  Filter,
+  linkColumn,
+  LoadedTable,
+  numberColumn,
+  Table,
+  timeColumn
+} from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
 import { api, link } from '../state/api.ts'
 import { usePolled } from '../state/polling.ts'
@@ -34,31 +42,28 @@ export function DelayedTopics (): VNode {
       <div class='toolbar'>
         <Filter label='Filter topics' />
       </div>
-      <Loaded from={totals}>
-        {({ items }) =>
-          <Table<DelayedTotals>
-            label='Topics with delayed messages'
-            rows={items}
-            keyOf={row => row.topic}
-            textOf={row => row.topic}
-            sort='Topic'
-            empty={noneWaiting}
-            columns={[
-              linkColumn('Topic', row => row.topic, row => link('topics', row.topic, 'delayed')),
-              numberColumn('Waiting', row => row.pending, { width: 92 }),
-              numberColumn('Size', row => row.pendingBytes, { format: bytes, isMinor: true }),
-              numberColumn('Delivered', row => row.delivered, { isMinor: true }),
-              numberColumn('Cancelled', row => row.cancelled, { isMinor: true }),
-              timeColumn('Next due', row => row.nextDueMs, { width: 140, isNumber: true, isMinor: true }),
-              numberColumn('Lateness', row => row.lateMs, {
-                width: 120,
-                cell: ({ lateMs }) =>
-                  lateMs >= 1000
-                    ? <Badge tone='bad'>{duration(lateMs)} late</Badge>
-                    : <Badge tone='good'>On time</Badge>
-              })
-            ]} />}
-      </Loaded>
+      <LoadedTable<DelayedTotals>
+        label='Topics with delayed messages'
+        from={totals}
+        keyOf={row => row.topic}
+        textOf={row => row.topic}
+        sort='Topic'
+        empty={noneWaiting}
+        columns={[
+          linkColumn('Topic', row => row.topic, row => link('topics', row.topic, 'delayed')),
+          numberColumn('Waiting', row => row.pending, { width: 92 }),
+          numberColumn('Size', row => row.pendingBytes, { format: bytes, isMinor: true }),
+          numberColumn('Delivered', row => row.delivered, { isMinor: true }),
+          numberColumn('Cancelled', row => row.cancelled, { isMinor: true }),
+          timeColumn('Next due', row => row.nextDueMs, { width: 140, isNumber: true, isMinor: true }),
+          numberColumn('Lateness', row => row.lateMs, {
+            width: 120,
+            cell: ({ lateMs }) =>
+              lateMs >= 1000
+                ? <Badge tone='bad'>{duration(lateMs)} late</Badge>
+                : <Badge tone='good'>On time</Badge>
+          })
+        ]} />
     </Card>
     <History plots={delayedPlots} />
   </Page>

@@ -6,7 +6,15 @@ import { Badge, Card, Empty, Facts, Segments } from '../components/basics.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
-import { actionsColumn, Filter, linkColumn, numberColumn, Table, timeColumn } from '../components/table.tsx'
+import {
+  actionsColumn,
+  Filter,
+  linkColumn,
+  LoadedTable,
+  numberColumn,
+  Table,
+  timeColumn
+} from '../components/table.tsx'
 import { useAddress } from '../state/address.ts'
 import { api, link, type Result } from '../state/api.ts'
 import { usePolled } from '../state/polling.ts'
@@ -22,28 +30,25 @@ export function Transactions (): VNode {
       title='Open transactions'
       hint='Read-committed consumers wait at the first message of an open transaction.'
       actions={<Filter label='Filter by id' />}>
-      <Loaded from={open}>
-        {({ items }) =>
-          <Table<Transaction>
-            label='Open transactions'
-            rows={items}
-            keyOf={row => row.id}
-            textOf={row => row.id}
-            sort='Started'
-            empty={
-              <Empty icon='good' title='No transaction is open'>
-                Most last only milliseconds. One that hangs appears here, and you can abort it.
-              </Empty>
-            }
-            columns={[
-              linkColumn('Transactional id', row => row.id, ({ id }) => hrefWith({ id })),
-              { title: 'State', width: 120, cell: row => <State transaction={row} /> },
-              { title: 'Topics', isMinor: true, value: row => row.topics.map(({ topic }) => topic).join(', ') },
-              timeColumn('Started', row => row.startedMs, { width: 150, isMinor: true }),
-              numberColumn('Timeout', row => row.timeoutMs, { format: duration, isMinor: true }),
-              actionsColumn(88, ({ id }) => <Abort id={id} />)
-            ]} />}
-      </Loaded>
+      <LoadedTable<Transaction>
+        label='Open transactions'
+        from={open}
+        keyOf={row => row.id}
+        textOf={row => row.id}
+        sort='Started'
+        empty={
+          <Empty icon='good' title='No transaction is open'>
+            Most last only milliseconds. One that hangs appears here, and you can abort it.
+          </Empty>
+        }
+        columns={[
+          linkColumn('Transactional id', row => row.id, ({ id }) => hrefWith({ id })),
+          { title: 'State', width: 120, cell: row => <State transaction={row} /> },
+          { title: 'Topics', isMinor: true, value: row => row.topics.map(({ topic }) => topic).join(', ') },
+          timeColumn('Started', row => row.startedMs, { width: 150, isMinor: true }),
+          numberColumn('Timeout', row => row.timeoutMs, { format: duration, isMinor: true }),
+          actionsColumn(88, ({ id }) => <Abort id={id} />)
+        ]} />
     </Card>
     <Halves />
     {query.id !== undefined && <Drawer id={query.id} />}

@@ -4,8 +4,7 @@ import type { Quota } from '../../../api/schemas/access.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Card, Empty } from '../../components/basics.tsx'
 import { Input, numberOf, Row, Select, type Values } from '../../components/fields.tsx'
-import { Loaded } from '../../components/page.tsx'
-import { actionsColumn, Filter, numberColumn, Table } from '../../components/table.tsx'
+import { actionsColumn, Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
 import { api } from '../../state/api.ts'
 import { useMe } from '../../state/me.ts'
 import { useSearchedList } from '../../state/search.ts'
@@ -46,33 +45,30 @@ export function Quotas (): VNode {
       <Filter label='Filter quotas' />
       <Opener kind='primary' icon='plus' dialog={<SetQuota />}>Add quota</Opener>
     </div>
-    <Loaded from={quotas}>
-      {({ items }) =>
-        <Table<Quota>
-          label='Quotas'
-          rows={items}
-          keyOf={quota => JSON.stringify(quota.entity)}
-          textOf={entityText}
-          sort='Applies to'
-          empty={
-            <Empty icon='overview' title='No quotas'>
-              Add one to slow down a client that would take more than its share of a broker.
-            </Empty>
-          }
-          columns={[
-            { title: 'Applies to', value: entityText },
-            ...limits.map(({ name, title, format }) =>
-              numberColumn<Quota>(title, quota => quota.values[name], { width: 136, format })
-            ),
-            actionsColumn(
-              80,
-              quota =>
-                <Opener label={`Edit the quota of ${entityText(quota)}`} dialog={<SetQuota quota={quota} />}>
-                  Edit
-                </Opener>
-            )
-          ]} />}
-    </Loaded>
+    <LoadedTable<Quota>
+      label='Quotas'
+      from={quotas}
+      keyOf={quota => JSON.stringify(quota.entity)}
+      textOf={entityText}
+      sort='Applies to'
+      empty={
+        <Empty icon='overview' title='No quotas'>
+          Add one to slow down a client that would take more than its share of a broker.
+        </Empty>
+      }
+      columns={[
+        { title: 'Applies to', value: entityText },
+        ...limits.map(({ name, title, format }) =>
+          numberColumn<Quota>(title, quota => quota.values[name], { width: 136, format })
+        ),
+        actionsColumn(
+          80,
+          quota =>
+            <Opener label={`Edit the quota of ${entityText(quota)}`} dialog={<SetQuota quota={quota} />}>
+              Edit
+            </Opener>
+        )
+      ]} />
   </Card>
 }
 

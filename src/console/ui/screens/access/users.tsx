@@ -4,8 +4,7 @@ import type { User } from '../../../api/schemas/access.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Notice } from '../../components/basics.tsx'
 import { Checkbox, Input } from '../../components/fields.tsx'
-import { Loaded } from '../../components/page.tsx'
-import { actionsColumn, Filter, linkColumn, Table } from '../../components/table.tsx'
+import { actionsColumn, Filter, linkColumn, LoadedTable } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { useSearchedList } from '../../state/search.ts'
 import { queryString } from '../../text/command.ts'
@@ -21,34 +20,31 @@ export function Users (): VNode {
       <Filter label='Filter users' />
       <Opener kind='primary' icon='plus' dialog={<AddUser existing={names} />}>Add user</Opener>
     </div>
-    <Loaded from={users}>
-      {({ items }) =>
-        <Table<User>
-          label='Users'
-          rows={items}
-          keyOf={user => user.name}
-          textOf={user => user.name}
-          sort='User'
-          empty={
-            <Empty icon='shield' title='No users yet'>
-              Add one for each application, then grant it rights. The first administrator is not listed.
-            </Empty>
-          }
-          columns={[
-            linkColumn('User', user => user.name, aclsLink),
-            {
-              title: 'Mechanisms',
-              isMinor: true,
-              cell: ({ credentials }) => credentials.map(({ mechanism }) => <Badge key={mechanism}>{mechanism}</Badge>)
-            },
-            actionsColumn(250, ({ name }) =>
-              <>
-                <Opener label={`Grant rights to ${name}`} dialog={<AddAcl principal={`User:${name}`} />}>Grant</Opener>
-                <Opener label={`Password of ${name}`} dialog={<ChangePassword name={name} />}>Password</Opener>
-                <Opener kind='danger' label={`Delete ${name}`} dialog={<DeleteUser name={name} />}>Delete</Opener>
-              </>)
-          ]} />}
-    </Loaded>
+    <LoadedTable<User>
+      label='Users'
+      from={users}
+      keyOf={user => user.name}
+      textOf={user => user.name}
+      sort='User'
+      empty={
+        <Empty icon='shield' title='No users yet'>
+          Add one for each application, then grant it rights. The first administrator is not listed.
+        </Empty>
+      }
+      columns={[
+        linkColumn('User', user => user.name, aclsLink),
+        {
+          title: 'Mechanisms',
+          isMinor: true,
+          cell: ({ credentials }) => credentials.map(({ mechanism }) => <Badge key={mechanism}>{mechanism}</Badge>)
+        },
+        actionsColumn(250, ({ name }) =>
+          <>
+            <Opener label={`Grant rights to ${name}`} dialog={<AddAcl principal={`User:${name}`} />}>Grant</Opener>
+            <Opener label={`Password of ${name}`} dialog={<ChangePassword name={name} />}>Password</Opener>
+            <Opener kind='danger' label={`Delete ${name}`} dialog={<DeleteUser name={name} />}>Delete</Opener>
+          </>)
+      ]} />
   </Card>
 }
 

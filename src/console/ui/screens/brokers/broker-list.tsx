@@ -3,8 +3,8 @@ import type { VNode } from 'preact'
 import type { Broker, ListedMove } from '../../../api/schemas/cluster.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Meter, Stat, Stats } from '../../components/basics.tsx'
-import { Loaded, Page } from '../../components/page.tsx'
-import { actionsColumn, numberColumn, Filter, Table } from '../../components/table.tsx'
+import { Page } from '../../components/page.tsx'
+import { actionsColumn, Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { useList, usePolled } from '../../state/polling.ts'
 import { useSearchedList } from '../../state/search.ts'
@@ -36,47 +36,44 @@ export function BrokerList (): VNode {
       <Stat label='Feature level'>{count(cluster?.featureLevel)}</Stat>
     </Stats>
     <Card>
-      <Loaded from={brokers}>
-        {({ items }) =>
-          <Table<Broker>
-            label='Brokers'
-            rows={items}
-            keyOf={broker => broker.id}
-            sort='Id'
-            columns={[
-              { title: 'Id', width: 60, value: broker => broker.id },
-              {
-                title: 'Name',
-                value: broker => broker.name,
-                cell: ({ id, name }) => <a href={link('brokers', id)}>{name || `Broker ${id}`}</a>
-              },
-              {
-                title: 'State',
-                width: 156,
-                value: broker => broker.state,
-                cell: broker => <BrokerBadges broker={broker} />
-              },
-              { title: 'Address', isMinor: true, value: ({ host, port }) => `${host}:${port}` },
-              { title: 'Version', width: 80, isMinor: true, value: broker => broker.version ?? unknown },
-              numberColumn('Leaders', broker => broker.leaders, { width: 80, isMinor: true }),
-              numberColumn('Replicas', broker => broker.replicas, { width: 84, isMinor: true }),
-              {
-                title: 'Threads busy',
-                width: 150,
-                isMinor: true,
-                cell: ({ threads }) =>
-                  threads.length === 0
-                    ? unknown
-                    : <Usage share={(sum(threads, thread => thread.busy) ?? NaN) / threads.length} />
-              },
-              {
-                title: 'Disk used',
-                width: 150,
-                isMinor: true,
-                cell: ({ disk }) => disk === null ? unknown : <Usage share={1 - disk.freeBytes / disk.totalBytes} />
-              }
-            ]} />}
-      </Loaded>
+      <LoadedTable<Broker>
+        label='Brokers'
+        from={brokers}
+        keyOf={broker => broker.id}
+        sort='Id'
+        columns={[
+          { title: 'Id', width: 60, value: broker => broker.id },
+          {
+            title: 'Name',
+            value: broker => broker.name,
+            cell: ({ id, name }) => <a href={link('brokers', id)}>{name || `Broker ${id}`}</a>
+          },
+          {
+            title: 'State',
+            width: 156,
+            value: broker => broker.state,
+            cell: broker => <BrokerBadges broker={broker} />
+          },
+          { title: 'Address', isMinor: true, value: ({ host, port }) => `${host}:${port}` },
+          { title: 'Version', width: 80, isMinor: true, value: broker => broker.version ?? unknown },
+          numberColumn('Leaders', broker => broker.leaders, { width: 80, isMinor: true }),
+          numberColumn('Replicas', broker => broker.replicas, { width: 84, isMinor: true }),
+          {
+            title: 'Threads busy',
+            width: 150,
+            isMinor: true,
+            cell: ({ threads }) =>
+              threads.length === 0
+                ? unknown
+                : <Usage share={(sum(threads, thread => thread.busy) ?? NaN) / threads.length} />
+          },
+          {
+            title: 'Disk used',
+            width: 150,
+            isMinor: true,
+            cell: ({ disk }) => disk === null ? unknown : <Usage share={1 - disk.freeBytes / disk.totalBytes} />
+          }
+        ]} />
     </Card>
     <Moves />
   </Page>
@@ -106,29 +103,26 @@ function Moves (): VNode {
       <p>The partition stays on the brokers that had it before the move.</p>
     </Action>
   return <Card title='Moving partitions' actions={<Filter label='Filter by topic' />}>
-    <Loaded from={moves}>
-      {({ items }) =>
-        <Table<ListedMove>
-          label='Moving partitions'
-          rows={items}
-          keyOf={move => `${move.topic} ${move.partition}`}
-          textOf={move => move.topic}
-          empty={
-            <Empty icon='transactions' title='No partition is moving'>
-              Open a broker to drain or fill it, or move one partition from its topic's page.
-            </Empty>
-          }
-          columns={[
-            ...moveColumns,
-            { title: 'Waits for', value: move => move.waitsFor?.text ?? '' },
-            actionsColumn(
-              96,
-              ({ topic, partition }) =>
-                <Opener label={`Cancel the move of ${topic} ${partition}`} dialog={cancel(topic, partition)}>
-                  Cancel
-                </Opener>
-            )
-          ]} />}
-    </Loaded>
+    <LoadedTable<ListedMove>
+      label='Moving partitions'
+      from={moves}
+      keyOf={move => `${move.topic} ${move.partition}`}
+      textOf={move => move.topic}
+      empty={
+        <Empty icon='transactions' title='No partition is moving'>
+          Open a broker to drain or fill it, or move one partition from its topic's page.
+        </Empty>
+      }
+      columns={[
+        ...moveColumns,
+        { title: 'Waits for', value: move => move.waitsFor?.text ?? '' },
+        actionsColumn(
+          96,
+          ({ topic, partition }) =>
+            <Opener label={`Cancel the move of ${topic} ${partition}`} dialog={cancel(topic, partition)}>
+              Cancel
+            </Opener>
+        )
+      ]} />
   </Card>
 }

@@ -3,8 +3,8 @@ import type { VNode } from 'preact'
 import type { GroupSummary } from '../../../api/schemas/groups.ts'
 import { Badge, Card, Empty } from '../../components/basics.tsx'
 import { lagColumns, lagTone } from '../../components/lag.tsx'
-import { Loaded, Page } from '../../components/page.tsx'
-import { type Column, Filter, numberColumn, Table } from '../../components/table.tsx'
+import { Page } from '../../components/page.tsx'
+import { type Column, Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { useSearchedList } from '../../state/search.ts'
 import { rate } from '../../text/format.ts'
@@ -27,31 +27,28 @@ export function GroupList (): VNode {
       <div class='toolbar'>
         <Filter label='Filter groups' />
       </div>
-      <Loaded from={groups}>
-        {({ items }) =>
-          <Table<GroupSummary>
-            label='Groups'
-            rows={items}
-            keyOf={group => group.name}
-            textOf={group => `${group.name} ${group.type} ${topicsOf(group)}`}
-            sort='Group'
-            empty={noGroups}
-            columns={[
-              groupName,
-              { title: 'Type', width: 96, isMinor: true, value: group => group.type },
-              {
-                title: 'State',
-                width: 184,
-                value: group => isFailing(group) ? 'Failing' : group.state,
-                cell: group => <GroupState group={group} />
-              },
-              { title: 'Topics', wraps: true, isMinor: true, value: topicsOf },
-              numberColumn('Members', group => group.members, { width: 92, isMinor: true }),
-              numberColumn('Arriving', group => group.inRate, { width: 92, format: rate, isMinor: true }),
-              numberColumn('Offsets read', group => group.outRate, { width: 116, format: rate, isMinor: true }),
-              ...lagColumns<GroupSummary>()
-            ]} />}
-      </Loaded>
+      <LoadedTable<GroupSummary>
+        label='Groups'
+        from={groups}
+        keyOf={group => group.name}
+        textOf={group => `${group.name} ${group.type} ${topicsOf(group)}`}
+        sort='Group'
+        empty={noGroups}
+        columns={[
+          groupName,
+          { title: 'Type', width: 96, isMinor: true, value: group => group.type },
+          {
+            title: 'State',
+            width: 184,
+            value: group => isFailing(group) ? 'Failing' : group.state,
+            cell: group => <GroupState group={group} />
+          },
+          { title: 'Topics', wraps: true, isMinor: true, value: topicsOf },
+          numberColumn('Members', group => group.members, { width: 92, isMinor: true }),
+          numberColumn('Arriving', group => group.inRate, { width: 92, format: rate, isMinor: true }),
+          numberColumn('Offsets read', group => group.outRate, { width: 116, format: rate, isMinor: true }),
+          ...lagColumns<GroupSummary>()
+        ]} />
     </Card>
   </Page>
 }

@@ -3,8 +3,8 @@ import type { VNode } from 'preact'
 import type { Job, Tube } from '../../../api/schemas/jobs.ts'
 import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
-import { Loaded, Page } from '../../components/page.tsx'
-import { Filter, type Column, numberColumn, Table } from '../../components/table.tsx'
+import { Page } from '../../components/page.tsx'
+import { type Column, Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { useSearchedList } from '../../state/search.ts'
 import { count, duration, type Known, rate, sum } from '../../text/format.ts'
@@ -21,43 +21,40 @@ export function TubeList (): VNode {
       <div class='toolbar'>
         <Filter label='Filter tubes' />
       </div>
-      <Loaded from={tubes}>
-        {({ items }) =>
-          <Table<Tube>
-            label='Tubes'
-            rows={items}
-            keyOf={tube => tube.name}
-            textOf={tube => tube.name}
-            sort='Tube'
-            empty={
-              <Empty icon='jobs' title='No jobs yet'>
-                A tube is a queue of jobs, each of which goes to one worker. It appears with its first job: choose “Put
-                job”.
-              </Empty>
-            }
-            columns={[
-              {
-                title: 'Tube',
-                wraps: true,
-                value: tube => tube.name,
-                cell: tube =>
-                  <>
-                    <a href={link('jobs', tube.name)}>{tube.name}</a>
-                    <Hold tube={tube} isShort />
-                    {tube.findings.some(({ code }) => code === 'no-workers') && <Badge tone='warning'>No worker</Badge>}
-                  </>
-              },
-              numberColumn('Ready', tube => tube.ready, { width: 84 }),
-              numberColumn('Reserved', tube => tube.reserved, { width: 92, isMinor: true }),
-              numberColumn('Delayed', tube => tube.delayed, { width: 92, isMinor: true }),
-              hasFailed && { ...troubleColumn('Child failed', 'failed'), width: 108, isMinor: true },
-              troubleColumn('Failed', 'buried'),
-              numberColumn('Longest wait', tube => tube.oldestReadyMs, { width: 112, format: duration, isMinor: true }),
-              numberColumn('Idle workers', tube => tube.waiting, { isMinor: true }),
-              numberColumn('Put', tube => tube.inRate, { width: 84, format: rate, isMinor: true }),
-              numberColumn('Finished', tube => tube.outRate, { width: 96, format: rate, isMinor: true })
-            ]} />}
-      </Loaded>
+      <LoadedTable<Tube>
+        label='Tubes'
+        from={tubes}
+        keyOf={tube => tube.name}
+        textOf={tube => tube.name}
+        sort='Tube'
+        empty={
+          <Empty icon='jobs' title='No jobs yet'>
+            A tube is a queue of jobs, each of which goes to one worker. It appears with its first job: choose “Put
+            job”.
+          </Empty>
+        }
+        columns={[
+          {
+            title: 'Tube',
+            wraps: true,
+            value: tube => tube.name,
+            cell: tube =>
+              <>
+                <a href={link('jobs', tube.name)}>{tube.name}</a>
+                <Hold tube={tube} isShort />
+                {tube.findings.some(({ code }) => code === 'no-workers') && <Badge tone='warning'>No worker</Badge>}
+              </>
+          },
+          numberColumn('Ready', tube => tube.ready, { width: 84 }),
+          numberColumn('Reserved', tube => tube.reserved, { width: 92, isMinor: true }),
+          numberColumn('Delayed', tube => tube.delayed, { width: 92, isMinor: true }),
+          hasFailed && { ...troubleColumn('Child failed', 'failed'), width: 108, isMinor: true },
+          troubleColumn('Failed', 'buried'),
+          numberColumn('Longest wait', tube => tube.oldestReadyMs, { width: 112, format: duration, isMinor: true }),
+          numberColumn('Idle workers', tube => tube.waiting, { isMinor: true }),
+          numberColumn('Put', tube => tube.inRate, { width: 84, format: rate, isMinor: true }),
+          numberColumn('Finished', tube => tube.outRate, { width: 96, format: rate, isMinor: true })
+        ]} />
     </Card>
   </Page>
 }

@@ -5,7 +5,7 @@ import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Facts, Notice, Time } from '../../components/basics.tsx'
 import { Dialog } from '../../components/dialog.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
-import { Filter, numberColumn, Table } from '../../components/table.tsx'
+import { Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
@@ -50,62 +50,59 @@ export function Schedules ({ of }: { of?: Target }): VNode {
         Create schedule
       </Opener>
     </div>
-    <Loaded from={list}>
-      {({ items }) =>
-        <Table<Schedule>
-          label='Schedules'
-          rows={items}
-          keyOf={keyOf}
-          textOf={({ name, topic, tube }) => `${name} ${topic ?? tube}`}
-          sort='Schedule'
-          empty={
-            <Empty icon='calendar' title='No schedules yet'>
-              The brokers can repeat a message or a job, such as a report at 9:00 on every weekday. Choose “Create
-              schedule”.
-            </Empty>
-          }
-          columns={[
-            {
-              title: 'Schedule',
-              wraps: true,
-              value: row => row.name,
-              cell: row => <a href={hrefWith({ schedule: keyOf(row) })}>{row.name}</a>
-            },
-            of === undefined && {
-              title: 'Sends to',
-              wraps: true,
-              isMinor: true,
-              value: row => row.topic ?? row.tube,
-              cell: row => <TargetLink schedule={row} />
-            },
-            { title: 'Timing', wraps: true, isMinor: true, cell: timingText },
-            {
-              title: 'Next run',
-              width: 148,
-              wraps: true,
-              value: row => row.nextRuns[0]?.atMs,
-              cell: row =>
-                row.suspension !== null
-                  ? <Badge tone='bad'>suspended</Badge>
-                  : row.isPaused
-                  ? <Badge tone='warning'>paused</Badge>
-                  : lateMs(row) >= lateMsMin
-                  ? <Badge tone='bad'>{duration(lateMs(row))} late</Badge>
-                  : row.nextRuns[0]?.localTime
-            },
-            {
-              title: 'Last run',
-              width: 190,
-              wraps: true,
-              value: row => row.lastRun?.atMs,
-              cell: ({ lastRun }) =>
-                <>
-                  {lastRun && <RunState run={lastRun} />} <Time ms={lastRun?.atMs} />
-                </>
-            },
-            numberColumn('Dropped', row => row.droppedTicks, { width: 100, isMinor: true })
-          ]} />}
-    </Loaded>
+    <LoadedTable<Schedule>
+      label='Schedules'
+      from={list}
+      keyOf={keyOf}
+      textOf={({ name, topic, tube }) => `${name} ${topic ?? tube}`}
+      sort='Schedule'
+      empty={
+        <Empty icon='calendar' title='No schedules yet'>
+          The brokers can repeat a message or a job, such as a report at 9:00 on every weekday. Choose “Create
+          schedule”.
+        </Empty>
+      }
+      columns={[
+        {
+          title: 'Schedule',
+          wraps: true,
+          value: row => row.name,
+          cell: row => <a href={hrefWith({ schedule: keyOf(row) })}>{row.name}</a>
+        },
+        of === undefined && {
+          title: 'Sends to',
+          wraps: true,
+          isMinor: true,
+          value: row => row.topic ?? row.tube,
+          cell: row => <TargetLink schedule={row} />
+        },
+        { title: 'Timing', wraps: true, isMinor: true, cell: timingText },
+        {
+          title: 'Next run',
+          width: 148,
+          wraps: true,
+          value: row => row.nextRuns[0]?.atMs,
+          cell: row =>
+            row.suspension !== null
+              ? <Badge tone='bad'>suspended</Badge>
+              : row.isPaused
+              ? <Badge tone='warning'>paused</Badge>
+              : lateMs(row) >= lateMsMin
+              ? <Badge tone='bad'>{duration(lateMs(row))} late</Badge>
+              : row.nextRuns[0]?.localTime
+        },
+        {
+          title: 'Last run',
+          width: 190,
+          wraps: true,
+          value: row => row.lastRun?.atMs,
+          cell: ({ lastRun }) =>
+            <>
+              {lastRun && <RunState run={lastRun} />} <Time ms={lastRun?.atMs} />
+            </>
+        },
+        numberColumn('Dropped', row => row.droppedTicks, { width: 100, isMinor: true })
+      ]} />
     {opened && <Drawer schedule={opened} isLate={lateMs(opened) >= lateMsMin} />}
   </Card>
 }

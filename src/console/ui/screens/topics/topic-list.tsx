@@ -5,8 +5,8 @@ import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
 import { lagColumns } from '../../components/lag.tsx'
 import { countColumn } from '../../components/message-count.tsx'
-import { Loaded, Page } from '../../components/page.tsx'
-import { Filter, numberColumn, Table } from '../../components/table.tsx'
+import { Page } from '../../components/page.tsx'
+import { Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { useSearchedList } from '../../state/search.ts'
@@ -46,40 +46,37 @@ export function TopicList (): VNode {
           Show internal topics
         </label>
       </div>
-      <Loaded from={topics}>
-        {({ items }) =>
-          <Table<TopicSummary>
-            label='Topics'
-            rows={items}
-            keyOf={topic => topic.name}
-            textOf={topic => topic.name}
-            sort='Name'
-            empty={
-              <Empty icon='topics' title='No topics yet'>
-                A topic stores messages in order. Create one, then produce a message from its page.
-              </Empty>
-            }
-            columns={[
-              {
-                title: 'Name',
-                wraps: true,
-                value: topic => topic.name,
-                cell: topic =>
-                  <>
-                    <a href={link('topics', topic.name)} title={topic.name}>{topic.name}</a>
-                    <TopicBadges topic={topic} />
-                  </>
-              },
-              numberColumn('Partitions', topic => topic.partitions, { width: 92, isMinor: true }),
-              numberColumn('Replicas', topic => topic.replicas, { width: 84, isMinor: true }),
-              { ...countColumn<TopicSummary>('Messages', topic => topic.stored), isMinor: true },
-              numberColumn('Size', topic => topic.totalBytes, { width: 92, format: bytes, isMinor: true }),
-              numberColumn('On disk', topic => topic.bytes, { width: 92, format: bytes, isMinor: true }),
-              numberColumn('In', topic => topic.inRate, { width: 84, format: rate, isMinor: true }),
-              numberColumn('Groups', topic => topic.groups.length, { width: 78, isMinor: true }),
-              ...lagColumns<TopicSummary>()
-            ]} />}
-      </Loaded>
+      <LoadedTable<TopicSummary>
+        label='Topics'
+        from={topics}
+        keyOf={topic => topic.name}
+        textOf={topic => topic.name}
+        sort='Name'
+        empty={
+          <Empty icon='topics' title='No topics yet'>
+            A topic stores messages in order. Create one, then produce a message from its page.
+          </Empty>
+        }
+        columns={[
+          {
+            title: 'Name',
+            wraps: true,
+            value: topic => topic.name,
+            cell: topic =>
+              <>
+                <a href={link('topics', topic.name)} title={topic.name}>{topic.name}</a>
+                <TopicBadges topic={topic} />
+              </>
+          },
+          numberColumn('Partitions', topic => topic.partitions, { width: 92, isMinor: true }),
+          numberColumn('Replicas', topic => topic.replicas, { width: 84, isMinor: true }),
+          { ...countColumn<TopicSummary>('Messages', topic => topic.stored), isMinor: true },
+          numberColumn('Size', topic => topic.totalBytes, { width: 92, format: bytes, isMinor: true }),
+          numberColumn('On disk', topic => topic.bytes, { width: 92, format: bytes, isMinor: true }),
+          numberColumn('In', topic => topic.inRate, { width: 84, format: rate, isMinor: true }),
+          numberColumn('Groups', topic => topic.groups.length, { width: 78, isMinor: true }),
+          ...lagColumns<TopicSummary>()
+        ]} />
     </Card>
   </Page>
 }
