@@ -2,8 +2,9 @@
  * Modal dialogs. An action's dialog is rendered at the root of the page, so it stays open when a data refresh removes
  * the table row whose button opened it.
  */
-import type { VNode } from 'preact'
+import type { ComponentChildren, VNode } from 'preact'
 import { useId, useLayoutEffect, useRef } from 'preact/hooks'
+import { useAddress } from '../state/address.ts'
 import { Store, useStore } from '../state/store.ts'
 import { Button, type Parent, type Tone } from './basics.tsx'
 import { Icon } from './icon.tsx'
@@ -83,4 +84,15 @@ export function Dialog (
     </header>
     {children}
   </dialog>
+}
+
+/** Shows the table row that a `parameter` of the URL's query names. Closing it removes that parameter. */
+export function Drawer (
+  { title, parameter, footer, children }: Parent & { title: string, parameter: string, footer: ComponentChildren }
+): VNode {
+  const { change } = useAddress()
+  return <Dialog kind='drawer' title={title} onClose={() => change({ [parameter]: undefined })}>
+    <div class='body'>{children}</div>
+    {footer && <footer>{footer}</footer>}
+  </Dialog>
 }

@@ -5,7 +5,7 @@ import { Action, onTopic, Opener } from '../components/action.tsx'
 import { Card, Empty, Facts, Time } from '../components/basics.tsx'
 import { BytesView, DecodeErrors, Excerpt, Headers, loadedBytesMax } from '../components/bytes.tsx'
 import { Code } from '../components/code.tsx'
-import { Dialog } from '../components/dialog.tsx'
+import { Drawer } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
 import { Filter, noMatch, numberColumn, Table, timeColumn } from '../components/table.tsx'
@@ -52,7 +52,7 @@ export function DeadLettersOfGroup ({ topic, group }: { topic: string, group: st
             <Errors box={box} errorsMax={50} />
             <Letters box={box} />
           </>}
-          {query.letter !== undefined && <Drawer key={query.letter} box={box} id={query.letter} />}
+          {query.letter !== undefined && <LetterDrawer key={query.letter} box={box} id={query.letter} />}
         </>}
     </Loaded>
   </Page>
@@ -125,8 +125,7 @@ function Letters ({ box: { topic, group } }: { box: DeadLetterBox }): VNode {
   </Card>
 }
 
-function Drawer ({ box, id }: { box: DeadLetterBox, id: string }): VNode {
-  const { change } = useAddress()
+function LetterDrawer ({ box, id }: { box: DeadLetterBox, id: string }): VNode {
   const found = usePolled(
     api('GET /dead-letters/:topic/:group/letters', {
       topic: box.topic,
@@ -143,36 +142,32 @@ function Drawer ({ box, id }: { box: DeadLetterBox, id: string }): VNode {
       offset,
       part
     })
-  return <Dialog kind='drawer' title={`Dead letter ${id}`} onClose={() => change({ letter: undefined })}>
-    <div class='body'>
-      <Loaded from={found}>
-        {({ items: [letter] }) =>
-          letter === undefined
-            ? <Empty icon='good' title='The letter is settled'>It was redriven or dropped.</Empty>
-            : <>
-              <div class='part'>
-                <h3>Last error</h3>
-                <Code label='Error' tone='bad' text={letter.error ?? 'No error was recorded.'} />
-              </div>
-              <Facts
-                facts={{
-                  Attempts: letter.attempts,
-                  'First failure': dateTime(letter.firstFailureMs),
-                  'Last failure': dateTime(letter.lastFailureMs),
-                  Original: <a href={`${link('topics', box.topic)}?message=${letter.partition}-${letter.offset}`}>
-                    Offset {letter.offset} of partition {letter.partition}
-                  </a>
-                }} />
-              <BytesView label='Value' bytes={letter.value} download={download('value')} />
-              <BytesView label='Key' bytes={letter.key} download={download('key')} />
-              <Headers headers={letter.headers} />
-            </>}
-      </Loaded>
-    </div>
-    {found.data?.items.length === 1 && <footer>
-      <Settle box={box} choice={{ ids: [id] }} what={`letter ${id}`} />
-    </footer>}
-  </Dialog>
+  const footer = found.data?.items.length === 1 && <Settle box={box} choice={{ ids: [id] }} what={`letter ${id}`} />
+  return <Drawer title={`Dead letter ${id}`} parameter='letter' footer={footer}>
+    <Loaded from={found}>
+      {({ items: [letter] }) =>
+        letter === undefined
+          ? <Empty icon='good' title='The letter is settled'>It was redriven or dropped.</Empty>
+          : <>
+            <div class='part'>
+              <h3>Last error</h3>
+              <Code label='Error' tone='bad' text={letter.error ?? 'No error was recorded.'} />
+            </div>
+            <Facts
+              facts={{
+                Attempts: letter.attempts,
+                'First failure': dateTime(letter.firstFailureMs),
+                'Last failure': dateTime(letter.lastFailureMs),
+                Original: <a href={`${link('topics', box.topic)}?message=${letter.partition}-${letter.offset}`}>
+                  Offset {letter.offset} of partition {letter.partition}
+                </a>
+              }} />
+            <BytesView label='Value' bytes={letter.value} download={download('value')} />
+            <BytesView label='Key' bytes={letter.key} download={download('key')} />
+            <Headers headers={letter.headers} />
+          </>}
+    </Loaded>
+  </Drawer>
 }
 
 function Settle (

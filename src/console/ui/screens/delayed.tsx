@@ -4,7 +4,7 @@ import type { DelayedMessage, DelayedTotals } from '../../api/schemas/pending.ts
 import { Action, onTopic, Opener } from '../components/action.tsx'
 import { Badge, Card, Empty, Facts, Time, type Tone } from '../components/basics.tsx'
 import { BytesView, Excerpt, excerptBytes, Headers, shownMax } from '../components/bytes.tsx'
-import { Dialog } from '../components/dialog.tsx'
+import { Drawer } from '../components/dialog.tsx'
 import { AddressForm, Input, momentOf, Row, Select } from '../components/fields.tsx'
 import { History } from '../components/history.tsx'
 import { Loaded, Page } from '../components/page.tsx'
@@ -133,56 +133,51 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
           <Pager cursor={cursor} />
         </>}
     </Loaded>
-    {query.id !== undefined && <Drawer topic={topic} id={query.id} />}
+    {query.id !== undefined && <DelayedDrawer topic={topic} id={query.id} />}
   </Card>
 }
 
-function Drawer ({ topic, id }: { topic: string, id: string }): VNode {
-  const { change } = useAddress()
+function DelayedDrawer ({ topic, id }: { topic: string, id: string }): VNode {
   const details = usePolled(api('GET /topics/:topic/delayed/:id', { topic, id, query: { truncate: shownMax } }))
-  return <Dialog kind='drawer' title={`Delayed message ${id}`} onClose={() => change({ id: undefined })}>
-    <div class='body'>
-      <Loaded from={details}>
-        {({ state, partition, dueMs, ownId, deliveredOffset, afterReleaseMs, history, ...message }) =>
-          <>
-            <Facts
-              facts={{
-                State: <Badge tone={tones[state]}>{state}</Badge>,
-                Partition: partition,
-                [dueLabel(state)]: dueMs !== null && dateTime(dueMs),
-                'Delay after release': afterReleaseMs !== undefined && duration(afterReleaseMs),
-                Priority: message.priority !== undefined && count(message.priority),
-                Size: bytes(message.bytes),
-                'Idempotency key': ownId,
-                Cancels: message.cancels,
-                Releases: message.releases,
-                'Delivered at': deliveredOffset !== null &&
-                  <a href={`${link('topics', topic)}?message=${partition}-${deliveredOffset}`}>
-                    Offset {deliveredOffset}
-                  </a>
-              }} />
-            {message.headers && <>
-              <BytesView label='Value' bytes={message.value ?? null} />
-              <BytesView label='Key' bytes={message.key ?? null} />
-              <Headers headers={message.headers} />
-            </>}
-            <ContentError code={message.contentError} />
-            <div class='part'>
-              <h3>History</h3>
-              <ol class='steps'>
-                {history.map((step, index) => <li key={index}>{sentence(step)}</li>)}
-                {isPending({ state }) && <li>
-                  {state === 'held' ? 'Unless it is released, it expires' : 'It is due'} <Time ms={dueMs} />.
-                </li>}
-              </ol>
-            </div>
+  const footer = details.data && isPending(details.data) && <Actions topic={topic} message={details.data} />
+  return <Drawer title={`Delayed message ${id}`} parameter='id' footer={footer}>
+    <Loaded from={details}>
+      {({ state, partition, dueMs, ownId, deliveredOffset, afterReleaseMs, history, ...message }) =>
+        <>
+          <Facts
+            facts={{
+              State: <Badge tone={tones[state]}>{state}</Badge>,
+              Partition: partition,
+              [dueLabel(state)]: dueMs !== null && dateTime(dueMs),
+              'Delay after release': afterReleaseMs !== undefined && duration(afterReleaseMs),
+              Priority: message.priority !== undefined && count(message.priority),
+              Size: bytes(message.bytes),
+              'Idempotency key': ownId,
+              Cancels: message.cancels,
+              Releases: message.releases,
+              'Delivered at': deliveredOffset !== null &&
+                <a href={`${link('topics', topic)}?message=${partition}-${deliveredOffset}`}>
+                  Offset {deliveredOffset}
+                </a>
+            }} />
+          {message.headers && <>
+            <BytesView label='Value' bytes={message.value ?? null} />
+            <BytesView label='Key' bytes={message.key ?? null} />
+            <Headers headers={message.headers} />
           </>}
-      </Loaded>
-    </div>
-    {details.data && isPending(details.data) && <footer>
-      <Actions topic={topic} message={details.data} />
-    </footer>}
-  </Dialog>
+          <ContentError code={message.contentError} />
+          <div class='part'>
+            <h3>History</h3>
+            <ol class='steps'>
+              {history.map((step, index) => <li key={index}>{sentence(step)}</li>)}
+              {isPending({ state }) && <li>
+                {state === 'held' ? 'Unless it is released, it expires' : 'It is due'} <Time ms={dueMs} />.
+              </li>}
+            </ol>
+          </div>
+        </>}
+    </Loaded>
+  </Drawer>
 }
 
 function ContentError ({ code }: { code: string | undefined }): VNode | null {

@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import type { HalfMessage, Transaction } from '../../api/schemas/pending.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'
 import { Badge, Card, Empty, Facts, Segments } from '../components/basics.tsx'
-import { Dialog } from '../components/dialog.tsx'
+import { Drawer } from '../components/dialog.tsx'
 import { Loaded, Page } from '../components/page.tsx'
 import { Pager } from '../components/pager.tsx'
 import {
@@ -51,7 +51,7 @@ export function Transactions (): VNode {
         ]} />
     </Card>
     <Halves />
-    {query.id !== undefined && <Drawer id={query.id} />}
+    {query.id !== undefined && <TransactionDrawer id={query.id} />}
   </Page>
 }
 
@@ -59,17 +59,12 @@ function State ({ transaction: { isHanging, state } }: { transaction: Transactio
   return isHanging ? <Badge tone='bad'>Hanging</Badge> : <Badge tone='info'>{state}</Badge>
 }
 
-function Drawer ({ id }: { id: string }): VNode {
-  const { change } = useAddress()
+function TransactionDrawer ({ id }: { id: string }): VNode {
   const details = usePolled(api('GET /transactions/:id', { id }))
-  return <Dialog kind='drawer' title={`Transaction ${id}`} onClose={() => change({ id: undefined })}>
-    <div class='body'>
-      <Loaded from={details}>{transaction => <Details transaction={transaction} />}</Loaded>
-    </div>
-    {details.data?.state === 'Ongoing' && <footer>
-      <Abort id={id} />
-    </footer>}
-  </Dialog>
+  const footer = details.data?.state === 'Ongoing' && <Abort id={id} />
+  return <Drawer title={`Transaction ${id}`} parameter='id' footer={footer}>
+    <Loaded from={details}>{transaction => <Details transaction={transaction} />}</Loaded>
+  </Drawer>
 }
 
 function Details ({ transaction }: { transaction: Result<'GET /transactions/:id'> }): VNode {

@@ -5,7 +5,7 @@ import type { Job, JobStatus } from '../../../api/schemas/jobs.ts'
 import { Badge, Facts, Notice, type Tone } from '../../components/basics.tsx'
 import { BytesView, Excerpt, excerptBytes } from '../../components/bytes.tsx'
 import { Code } from '../../components/code.tsx'
-import { Dialog } from '../../components/dialog.tsx'
+import { Drawer } from '../../components/dialog.tsx'
 import { Findings, Loaded } from '../../components/page.tsx'
 import { Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
@@ -52,16 +52,11 @@ export function JobResult ({ job }: { job: Job | JobStatus }): VNode {
 }
 
 export function JobDrawer ({ id }: { id: number }): VNode {
-  const { change } = useAddress()
   const details = usePolled(api('GET /jobs/:id', { id }))
-  return <Dialog kind='drawer' title={`Job ${id}`} onClose={() => change({ job: undefined })}>
-    <div class='body'>
-      <Loaded from={details}>{job => <Details job={job} />}</Loaded>
-    </div>
-    {details.data && details.data.state !== 'done' && <footer>
-      <JobActions job={details.data} />
-    </footer>}
-  </Dialog>
+  const footer = details.data && details.data.state !== 'done' && <JobActions job={details.data} />
+  return <Drawer title={`Job ${id}`} parameter='job' footer={footer}>
+    <Loaded from={details}>{job => <Details job={job} />}</Loaded>
+  </Drawer>
 }
 
 function Details ({ job }: { job: Job }): VNode {

@@ -5,7 +5,7 @@ import { Opener } from '../../components/action.tsx'
 import { Facts, Segments } from '../../components/basics.tsx'
 import { BytesView, Headers, isWhole, loadedBytesMax } from '../../components/bytes.tsx'
 import { Command } from '../../components/code.tsx'
-import { closeDialog, Dialog } from '../../components/dialog.tsx'
+import { closeDialog, Dialog, Drawer } from '../../components/dialog.tsx'
 import { Loaded } from '../../components/page.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, type QueryFor } from '../../state/api.ts'
@@ -28,31 +28,24 @@ export function MessageDrawer ({ topic, position }: { topic: string, position: s
   const loaded = usePolled(call, { isConstant: true })
   const download = (part: 'key' | 'value') =>
     api('GET /topics/:topic/partitions/:partition/messages/:offset/:part', { topic, partition, offset, part, query })
-  return <Dialog
-    kind='drawer'
-    title={`Message ${offset} of partition ${partition}`}
-    onClose={() => address.change({ message: undefined })}>
-    <div class='body'>
-      <Loaded from={loaded}>
-        {message =>
-          <>
-            <Facts facts={{ Topic: topic, Partition: partition, Offset: offset, Time: dateTime(message.timestamp) }} />
-            <BytesView label='Value' bytes={message.value} download={download('value')} />
-            <BytesView label='Key' bytes={message.key} download={download('key')} />
-            <Headers headers={message.headers} />
-            <details>
-              <summary>As a curl command</summary>
-              <Command call={call} />
-            </details>
-          </>}
-      </Loaded>
-    </div>
-    {loaded.data && <footer>
-      {isWhole(loaded.data)
-        ? <Opener icon='redo' dialog={<Resend topic={topic} message={loaded.data} />}>Resend</Opener>
-        : <p class='muted'>This message is too large to resend here.</p>}
-    </footer>}
-  </Dialog>
+  const footer = loaded.data && (isWhole(loaded.data)
+    ? <Opener icon='redo' dialog={<Resend topic={topic} message={loaded.data} />}>Resend</Opener>
+    : <p class='muted'>This message is too large to resend here.</p>)
+  return <Drawer title={`Message ${offset} of partition ${partition}`} parameter='message' footer={footer}>
+    <Loaded from={loaded}>
+      {message =>
+        <>
+          <Facts facts={{ Topic: topic, Partition: partition, Offset: offset, Time: dateTime(message.timestamp) }} />
+          <BytesView label='Value' bytes={message.value} download={download('value')} />
+          <BytesView label='Key' bytes={message.key} download={download('key')} />
+          <Headers headers={message.headers} />
+          <details>
+            <summary>As a curl command</summary>
+            <Command call={call} />
+          </details>
+        </>}
+    </Loaded>
+  </Drawer>
 }
 
 export function Export (

@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import type { Schedule } from '../../../api/schemas/schedules.ts'
 import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Facts, Notice, Time } from '../../components/basics.tsx'
-import { Dialog } from '../../components/dialog.tsx'
+import { Drawer } from '../../components/dialog.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
 import { Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
@@ -103,7 +103,7 @@ export function Schedules ({ of }: { of?: Target }): VNode {
         },
         numberColumn('Dropped', row => row.droppedTicks, { width: 100, isMinor: true })
       ]} />
-    {opened && <Drawer schedule={opened} isLate={lateMs(opened) >= lateMsMin} />}
+    {opened && <ScheduleDrawer schedule={opened} isLate={lateMs(opened) >= lateMsMin} />}
   </Card>
 }
 
@@ -114,8 +114,7 @@ function TargetLink ({ schedule: { topic, tube } }: { schedule: Schedule }): VNo
   </>
 }
 
-function Drawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }): VNode {
-  const { change } = useAddress()
+function ScheduleDrawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }): VNode {
   const { name, topic, partition, tube, isPaused, owner, suspension } = schedule
   const stored = usePolled<OfMessages | OfJobs>(
     topic === null
@@ -123,44 +122,42 @@ function Drawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }):
       : api('GET /topics/:topic/schedules/:name', { topic, name, query: { partition: partition! } }),
     { isBackground: true, isConstant: schedule.bytes > polledBytesMax }
   )
-  return <Dialog kind='drawer' title={`Schedule ${name}`} onClose={() => change({ schedule: undefined })}>
-    <div class='body'>
-      {suspension !== null && <Notice tone='bad' title='The schedule is suspended.'>
-        It does not run, because {suspension}. Restore the owner's rights, or edit the schedule to become its owner.
-      </Notice>}
-      {isLate && suspension === null && <Notice tone='bad' title='The next run is overdue.'>
-        A schedule waits while the disk or the queue is full or its owner is over its quota, and after an outage for its
-        last run. See the <a href={link('alerts')}>alerts</a>.
-      </Notice>}
-      <Facts
-        facts={{
-          'Sends to': <TargetLink schedule={schedule} />,
-          Partition: partition,
-          Owner: owner,
-          Timing: timingText(schedule),
-          Size: bytes(schedule.bytes),
-          'Catch-up window': duration(schedule.windowMs),
-          'Older runs': missedTexts[schedule.missed],
-          'If the last job is unfinished': tube !== null && overlapTexts[schedule.overlap],
-          'Dropped runs': count(schedule.droppedTicks)
-        }} />
-      <div class='part'>
-        <h3>Last run</h3>
-        <LastRun schedule={schedule} />
-      </div>
-      <div class='part'>
-        <h3>{isPaused ? 'Next runs if it is resumed' : 'Next runs'}</h3>
-        <Runs ticks={schedule.nextRuns} />
-      </div>
-      <Loaded from={stored}>{data => <Content schedule={data} />}</Loaded>
+  const buttons = <>
+    {stored.data && <Opener dialog={<SetSchedule schedule={stored.data} />}>Edit</Opener>}
+    <Opener dialog={<ControlSchedule schedule={schedule} action='trigger' />}>Run now</Opener>
+    <Opener dialog={<ControlSchedule schedule={schedule} action={isPaused ? 'resume' : 'pause'} />}>
+      {isPaused ? 'Resume' : 'Pause'}
+    </Opener>
+    <Opener kind='danger' dialog={<DeleteSchedule schedule={schedule} />}>Delete</Opener>
+  </>
+  return <Drawer title={`Schedule ${name}`} parameter='schedule' footer={buttons}>
+    {suspension !== null && <Notice tone='bad' title='The schedule is suspended.'>
+      It does not run, because {suspension}. Restore the owner's rights, or edit the schedule to become its owner.
+    </Notice>}
+    {isLate && suspension === null && <Notice tone='bad' title='The next run is overdue.'>
+      A schedule waits while the disk or the queue is full or its owner is over its quota, and after an outage for its
+      last run. See the <a href={link('alerts')}>alerts</a>.
+    </Notice>}
+    <Facts
+      facts={{
+        'Sends to': <TargetLink schedule={schedule} />,
+        Partition: partition,
+        Owner: owner,
+        Timing: timingText(schedule),
+        Size: bytes(schedule.bytes),
+        'Catch-up window': duration(schedule.windowMs),
+        'Older runs': missedTexts[schedule.missed],
+        'If the last job is unfinished': tube !== null && overlapTexts[schedule.overlap],
+        'Dropped runs': count(schedule.droppedTicks)
+      }} />
+    <div class='part'>
+      <h3>Last run</h3>
+      <LastRun schedule={schedule} />
     </div>
-    <footer>
-      {stored.data && <Opener dialog={<SetSchedule schedule={stored.data} />}>Edit</Opener>}
-      <Opener dialog={<ControlSchedule schedule={schedule} action='trigger' />}>Run now</Opener>
-      <Opener dialog={<ControlSchedule schedule={schedule} action={isPaused ? 'resume' : 'pause'} />}>
-        {isPaused ? 'Resume' : 'Pause'}
-      </Opener>
-      <Opener kind='danger' dialog={<DeleteSchedule schedule={schedule} />}>Delete</Opener>
-    </footer>
-  </Dialog>
+    <div class='part'>
+      <h3>{isPaused ? 'Next runs if it is resumed' : 'Next runs'}</h3>
+      <Runs ticks={schedule.nextRuns} />
+    </div>
+    <Loaded from={stored}>{data => <Content schedule={data} />}</Loaded>
+  </Drawer>
 }
