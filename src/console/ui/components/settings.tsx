@@ -1,13 +1,15 @@
 /** The table of the settings of a broker, topic or group, with the source of each value. */
-import type { ComponentChildren, VNode } from 'preact'
+import type { VNode } from 'preact'
 import type { Setting } from '../../api/schemas/common.ts'
 import { bytes, duration, unknown } from '../text/format.ts'
+import { Opener } from './action.tsx'
 import { Badge, Card, Empty } from './basics.tsx'
 import { Input } from './fields.tsx'
 import { actionsColumn, Filter, Table } from './table.tsx'
 
+/** `dialogOf` returns the dialog that edits a setting. Without it, the settings are read-only. */
 export function Settings (
-  { settings, action }: { settings: readonly Setting[], action?: (setting: Setting) => ComponentChildren }
+  { settings, dialogOf }: { settings: readonly Setting[], dialogOf?: (setting: Setting) => VNode }
 ): VNode {
   return <Card title='Settings' actions={<Filter label='Filter settings' />}>
     <Table<Setting>
@@ -38,7 +40,8 @@ export function Settings (
           isMinor: true,
           cell: ({ description }) => <span class='muted' title={description}>{description}</span>
         },
-        action !== undefined && actionsColumn(84, action)
+        dialogOf !== undefined &&
+        actionsColumn(84, setting => <Opener label={`Edit ${setting.name}`} dialog={dialogOf(setting)}>Edit</Opener>)
       ]} />
   </Card>
 }

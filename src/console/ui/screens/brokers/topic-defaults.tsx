@@ -1,7 +1,7 @@
 /** The cluster-wide defaults of topics. */
 import type { VNode } from 'preact'
 import type { Setting } from '../../../api/schemas/common.ts'
-import { Action, onCluster, Opener } from '../../components/action.tsx'
+import { Action, onCluster } from '../../components/action.tsx'
 import { Notice } from '../../components/basics.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
 import { SettingField, Settings } from '../../components/settings.tsx'
@@ -15,10 +15,7 @@ export function TopicDefaults (): VNode {
     about="They apply to all topics without a value of their own, and outrank the brokers' configuration."
     parent={{ title: 'Brokers', href: link('brokers') }}>
     <Loaded from={defaults}>
-      {({ settings }) =>
-        <Settings
-          settings={settings}
-          action={one => <Opener label={`Edit ${one.name}`} dialog={<EditDefault setting={one} />}>Edit</Opener>} />}
+      {({ settings }) => <Settings settings={settings} dialogOf={setting => <EditDefault setting={setting} />} />}
     </Loaded>
   </Page>
 }

@@ -84,10 +84,7 @@ function GroupSettings ({ group: { name, type } }: { group: GroupDetails }): VNo
     {({ settings }) =>
       <Settings
         settings={settings.filter(setting => setting.name.split('.').includes(type))}
-        action={setting =>
-          <Opener label={`Edit ${setting.name}`} dialog={<EditSetting group={name} setting={setting} />}>
-            Edit
-          </Opener>} />}
+        dialogOf={setting => <EditSetting group={name} setting={setting} />} />}
   </Loaded>
 }
 

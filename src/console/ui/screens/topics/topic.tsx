@@ -96,14 +96,10 @@ function TopicSettings ({ topic }: { topic: TopicDetails }): VNode {
   return <>
     <Settings
       settings={topic.settings}
-      action={setting =>
-        <Opener
-          label={`Edit ${setting.name}`}
-          dialog={setting.name === tieringSetting
-            ? <SwitchTiering topic={topic} />
-            : <EditSetting topic={topic.name} setting={setting} />}>
-          Edit
-        </Opener>} />
+      dialogOf={setting =>
+        setting.name === tieringSetting
+          ? <SwitchTiering topic={topic} />
+          : <EditSetting topic={topic.name} setting={setting} />} />
     {topic.settings.length > 0 && !['compacted', 'internal'].includes(topic.kind) && <Tiering topic={topic} />}
     <Card
       title='Delete'
