@@ -7,7 +7,7 @@ import { Excerpt, excerptBytes } from '../../components/bytes.tsx'
 import { AddressForm, Input, Row } from '../../components/fields.tsx'
 import { Icon } from '../../components/icon.tsx'
 import { Loaded } from '../../components/page.tsx'
-import { actionsColumn, numberColumn, Table } from '../../components/table.tsx'
+import { actionsColumn, linkColumn, numberColumn, Table, timeColumn } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api } from '../../state/api.ts'
 import { refreshAll, usePolled } from '../../state/polling.ts'
@@ -118,12 +118,7 @@ function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): V
     keyOf={job => job.id}
     empty={empty}
     columns={[
-      {
-        title: 'Job',
-        width: 96,
-        value: job => job.id,
-        cell: ({ id }) => <a href={hrefWith({ job: id })}>{id}</a>
-      },
+      linkColumn('Job', job => job.id, job => hrefWith({ job: job.id }), { width: 96 }),
       {
         title: 'State',
         width: 116,
@@ -145,11 +140,7 @@ function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): V
       { title: 'Last error', wraps: true, isMinor: true, cell: job => job.lastError },
       numberColumn('Attempts', job => job.attempts, { width: 88, isMinor: true }),
       !isDone && numberColumn('Priority', job => job.priority, { width: 84, isMinor: true }),
-      numberColumn(isDone ? 'Ended' : 'Put', job => job.createdMs, {
-        width: 144,
-        isMinor: true,
-        cell: job => <Time ms={job.createdMs} />
-      }),
+      timeColumn(isDone ? 'Ended' : 'Put', job => job.createdMs, { width: 144, isNumber: true, isMinor: true }),
       items.some(job => job.dueMs !== null) &&
       numberColumn('Due', job => job.dueMs, { width: 124, cell: job => job.dueMs !== null && <Time ms={job.dueMs} /> }),
       !isDone && { ...actionsColumn<Job>(154, job => <JobActions job={job} isShort />), isMinor: true }

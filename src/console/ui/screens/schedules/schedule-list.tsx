@@ -5,7 +5,7 @@ import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Facts, Notice, Time } from '../../components/basics.tsx'
 import { Drawer } from '../../components/dialog.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
-import { Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
+import { Filter, linkColumn, LoadedTable, numberColumn } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
@@ -63,12 +63,7 @@ export function Schedules ({ of }: { of?: Target }): VNode {
         </Empty>
       }
       columns={[
-        {
-          title: 'Schedule',
-          wraps: true,
-          value: row => row.name,
-          cell: row => <a href={hrefWith({ schedule: keyOf(row) })}>{row.name}</a>
-        },
+        linkColumn('Schedule', row => row.name, row => hrefWith({ schedule: keyOf(row) }), { wraps: true }),
         of === undefined && {
           title: 'Sends to',
           wraps: true,
