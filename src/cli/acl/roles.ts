@@ -54,17 +54,13 @@ const usage: Readonly<Record<Role, { needs: readonly ResourceFlag[][], accepts: 
   backup: { needs: [], accepts: [] }
 }
 
-export const clusterPattern: Pattern = {
-  resourceType: 'Cluster',
-  resourceName: clusterResource,
-  patternType: 'literal'
-}
-
 export const literal = (resourceType: Acl['resourceType'], resourceName: string): Pattern => ({
   resourceType,
   resourceName,
   patternType: 'literal'
 })
+
+export const clusterPattern = literal('Cluster', clusterResource)
 
 export const patternOf = (resourceType: Acl['resourceType'], name: string): Pattern =>
   name !== wildcard && name.endsWith(wildcard)

@@ -16,7 +16,6 @@ export interface RebalanceFlags extends ClientFlags, WaitFlags {
   readonly execute?: boolean
   readonly dryRun?: boolean
   readonly cancel?: boolean
-  readonly replicas?: string
   readonly throttle?: string
 }
 
