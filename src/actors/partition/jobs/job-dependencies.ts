@@ -20,7 +20,7 @@ import type { ExpiryMs } from '../../../base/timing/dates.ts'
 /** Selects the fields of the job queue's shared state that one component needs. */
 export type JobDependencies<Name extends keyof AllDependencies> = Pick<AllDependencies, Name>
 
-interface AllDependencies extends QueueHost {
+export interface AllDependencies extends QueueHost {
   readonly replica: PendingReplica
   readonly busy: BusySlots
   readonly access: JobAccess

@@ -35,7 +35,7 @@ import { JobEntries } from './queue/job-entries.ts'
 import { JobHistories } from './queue/job-histories.ts'
 import { followMemory, type JobLimits, jobLimitsOf } from './job-limits.ts'
 import type { QueueTime } from '../pending/queue-time.ts'
-import type { JobTables, QueueHost } from './job-dependencies.ts'
+import type { AllDependencies, JobTables, QueueHost } from './job-dependencies.ts'
 import { JobResponses } from './job-responses.ts'
 import { JobRuns } from './queue/job-runs.ts'
 import { JobViews } from './queue/job-views.ts'
@@ -137,123 +137,66 @@ export class JobQueue {
   #timeAt = Infinity
   #timer: TimerId | undefined
 
-  constructor (
-    options: JobQueueOptions,
-    busy: BusySlots,
-    time: QueueTime,
-    { isDiskFull, isDiskLow, expiryMs }: QueueHost
-  ) {
-    const { replica, reads, state, limits, featureLevel = () => featureRange.max } = options
-    const jobLimits = followMemory(options.jobLimits ?? jobLimitsOf(), options.stateMemory)
+  constructor (options: JobQueueOptions, busy: BusySlots, time: QueueTime, host: QueueHost) {
+    const { replica, reads, state, limits, stateMemory, featureLevel = () => featureRange.max } = options
+    const jobLimits = followMemory(options.jobLimits ?? jobLimitsOf(), stateMemory)
     const { onDebouncedKick = () => {} } = options
     this.#replica = replica
     this.#busy = busy
     const tables = this.#tables
     this.#time = time
     this.#hasManualClock = options.hasManualClock === true
-    const deadlineOf = (slot: number) => time.now + tables.slots.jobs!.ttrMs(slot)
-    const reservations = this.#reservations
-    const access = this.#access = new JobAccess(options.tubeRights)
-    const entries = this.#entries = new JobEntries(replica, busy, () => tables.slots)
-    const bodies = this.#bodies = new JobBodies(replica, reads, options.stateMemory?.isShortAnywhere)
-    const responses = this.#responses = new JobResponses(replica)
-    const histories = this.#histories = new JobHistories(jobLimits.historiesMax)
-    const progress = this.#progress = new Progress(() => jobLimits.progressBytesMax)
-    const receipts = this.#receipts = new Receipts(
-      { busy, jobLimits, tables, time, featureLevel, responses, entries, bodies, isDiskFull }
-    )
-    const inherited = this.#inherited = new InheritedReservations(
-      { replica, busy, tables, time, deadlineOf, featureLevel, entries, reservations, isDiskLow }
-    )
-    const claims: Claims = this.#claims = new Claims({
-      leftBytes: () => options.stateMemory?.leftBytes?.() ?? Infinity,
+    this.#access = new JobAccess(options.tubeRights)
+    this.#entries = new JobEntries(replica, busy, () => tables.slots)
+    this.#bodies = new JobBodies(replica, reads, stateMemory?.isShortAnywhere)
+    this.#responses = new JobResponses(replica)
+    this.#histories = new JobHistories(jobLimits.historiesMax)
+    this.#progress = new Progress(() => jobLimits.progressBytesMax)
+    const shared: AllDependencies = {
+      ...host,
       replica,
       busy,
-      access,
-      jobLimits,
-      tables,
-      time,
-      deadlineOf,
-      responses,
-      entries,
-      bodies,
-      reservations,
-      inherited,
-      recordUsage: limiter => limitSlots.recordUsage(limiter)
-    })
-    const results = this.#results = new Results(
-      { busy, jobLimits, tables, time, entries, isDiskLow, expiryMs, removed: (...job) => waiters.removed(...job) }
-    )
-    const statuses = new Statuses({
-      replica,
-      busy,
-      access,
-      tables,
-      time,
-      responses,
-      bodies,
-      histories,
-      progress,
-      results
-    })
-    const waiters: Waiters = this.#waiters = new Waiters({ jobLimits, tables, responses, statuses })
-    const views = this.#views = new JobViews({
-      usableBytes: () => options.stateMemory?.usableBytes?.() ?? Infinity,
-      replica,
-      busy,
-      access,
       jobLimits,
       tables,
       time,
       featureLevel,
-      responses,
-      bodies,
-      reservations,
-      histories,
-      progress,
-      results,
-      statuses
+      onDebouncedKick,
+      deadlineOf: slot => time.now + tables.slots.jobs!.ttrMs(slot),
+      access: this.#access,
+      entries: this.#entries,
+      bodies: this.#bodies,
+      responses: this.#responses,
+      reservations: this.#reservations,
+      histories: this.#histories,
+      progress: this.#progress
+    }
+
+    const receipts = this.#receipts = new Receipts(shared)
+    const inherited = this.#inherited = new InheritedReservations(shared)
+    const claims: Claims = this.#claims = new Claims({
+      ...shared,
+      inherited,
+      leftBytes: () => stateMemory?.leftBytes?.() ?? Infinity,
+      recordUsage: limiter => limitSlots.recordUsage(limiter)
     })
+    const results = this.#results = new Results({ ...shared, removed: (...job) => waiters.removed(...job) })
+    const statuses = new Statuses({ ...shared, results })
+    const waiters: Waiters = this.#waiters = new Waiters({ ...shared, statuses })
+    const usableBytes = () => stateMemory?.usableBytes?.() ?? Infinity
+    const views = this.#views = new JobViews({ ...shared, results, statuses, usableBytes })
     const refund: LimitSlots['refund'] = (tube, chargedAt) => limitSlots.refund(tube, chargedAt)
-    const changes = this.#changes = new JobChanges(
-      { jobLimits, tables, time, featureLevel, entries, bodies, histories, reservations, results, waiters, refund }
-    )
-    const cancellations = this.#cancellations = new Cancellations({ busy, tables, time, entries, changes })
-    const flowCancels = this.#flowCancels = new FlowCancels(
-      { replica, busy, access, tables, time, responses, entries, expiryMs, changes, receipts, statuses }
-    )
+    const changes = this.#changes = new JobChanges({ ...shared, results, waiters, refund })
+    const cancellations = this.#cancellations = new Cancellations({ ...shared, changes })
+    const flowCancels = this.#flowCancels = new FlowCancels({ ...shared, changes, receipts, statuses })
     const respond = this.#respondToPut.bind(this)
-    const newJobs = this.#newJobs = new NewJobs({
-      replica,
-      busy,
-      jobLimits,
-      tables,
-      time,
-      responses,
-      entries,
-      bodies,
-      state,
-      limits,
-      results,
-      flowCancels,
-      receipts,
-      respond,
-      stateMemory: options.stateMemory
-    })
-    this.runs = new JobRuns({ replica, access, tables, time, bodies, state, newJobs })
-    const pauses = this.#pauses = new Pauses(
-      { replica, busy, jobLimits, tables, time, responses, entries, newJobs, receipts }
+    const newJobs = this.#newJobs = new NewJobs(
+      { ...shared, state, limits, stateMemory, results, flowCancels, receipts, respond }
     )
-    const limitSlots = this.#limitSlots = new LimitSlots(
-      { replica, busy, jobLimits, tables, time, featureLevel, responses, entries, claims, newJobs, receipts }
-    )
+    this.runs = new JobRuns({ ...shared, state, newJobs })
+    const pauses = this.#pauses = new Pauses({ ...shared, newJobs, receipts })
+    const limitSlots = this.#limitSlots = new LimitSlots({ ...shared, claims, newJobs, receipts })
     const placement = this.placement = new Placement({
-      busy,
-      tables,
-      time,
-      deadlineOf,
-      reservations,
-      progress,
+      ...shared,
       inherited,
       claims,
       views,
@@ -265,27 +208,9 @@ export class JobQueue {
       receipts,
       limitSlots
     })
-    this.#commands = new JobCommands({
-      featureLevel,
-      statuses,
-      replica,
-      busy,
-      access,
-      onDebouncedKick,
-      tables,
-      time,
-      deadlineOf,
-      responses,
-      entries,
-      reservations,
-      progress,
-      inherited,
-      claims,
-      changes,
-      receipts,
-      processDue: out => this.#processDue(out)
-    })
-    const kicks = new Kicks({ replica, busy, tables, responses, changes, placement, onDebouncedKick })
+    const processDue = this.#processDue.bind(this)
+    this.#commands = new JobCommands({ ...shared, inherited, claims, changes, receipts, statuses, processDue })
+    const kicks = new Kicks({ ...shared, changes, placement })
     this.#handlers = {
       ...this.#commands.handlers,
       ...flowCancels.handlers,
