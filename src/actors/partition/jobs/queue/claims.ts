@@ -135,7 +135,7 @@ export class Claims {
 
   take (request: ClaimJobs, out: Outbox): void {
     this.#open.add(request)
-    const { token, waitMs } = request
+    const { waitMs } = request
     if (this.#isRepeated(request, out)) return
     const names = this.#readableTubes(request)
     // Reserving a job needs a log write. If the log is not writable, return an error: "no jobs" might be untrue.
@@ -144,19 +144,7 @@ export class Claims {
     }
     if (this.#isFull(names)) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
     const tubes = names.map(name => this.#options.tables.tubes.get(name))
-    const claim: Claim = {
-      request,
-      tubes,
-      limit: Math.min(Math.max(1, request.limit), claimJobsMax),
-      jobs: [],
-      bytes: 0,
-      pickedAt: 0,
-      open: 0,
-      isEnded: waitMs <= 0,
-      isAbandoned: false,
-      timer: undefined
-    }
-    this.#byToken.set(token, claim)
+    const claim = this.#begin(request, tubes, Math.min(Math.max(1, request.limit), claimJobsMax), waitMs <= 0)
     if (this.#fill(claim, out)) return
     if (claim.isEnded) return this.#lookAgain(claim, names, looksMax, out)
     this.#wait(claim, request, out)
@@ -172,19 +160,7 @@ export class Claims {
     this.#open.add(request)
     if (this.#isRepeated(request, out)) return
     if (this.#isFull([])) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
-    const claim: Claim = {
-      request,
-      tubes: [],
-      limit: 1,
-      jobs: [],
-      bytes: 0,
-      pickedAt: 0,
-      open: 0,
-      isEnded: true,
-      isAbandoned: false,
-      timer: undefined
-    }
-    this.#byToken.set(request.token, claim)
+    const claim = this.#begin(request, [], 1, true)
     if (slot === -1 || !this.#options.tables.tubes.canTake(slot)) return this.#settle(claim, out)
     this.#pick(claim, slot)
     this.#give(claim, [slot], out)
@@ -292,6 +268,23 @@ export class Claims {
     for (const timer of this.#rateTimers.values()) out.cancel(timer)
     this.#rateTimers.clear()
     for (const request of this.#open.takeAll()) respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+  }
+
+  #begin (request: ClaimJobs | ClaimJob, tubes: Claim['tubes'], limit: number, isEnded: boolean): Claim {
+    const claim: Claim = {
+      request,
+      tubes,
+      limit,
+      jobs: [],
+      bytes: 0,
+      pickedAt: 0,
+      open: 0,
+      isEnded,
+      isAbandoned: false,
+      timer: undefined
+    }
+    this.#byToken.set(request.token, claim)
+    return claim
   }
 
   #readableTubes (request: ClaimJobs): readonly string[] {
