@@ -1,7 +1,8 @@
-/** Reads the bodies of pending messages or jobs out of the log's files, with as few reads as possible. */
+/** Writes the bodies of slots to the log, and reads them out of its files with as few reads as possible. */
 import type { Effect, Message } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/ids.ts'
-import { isBody } from '../../../storage/pending/body.ts'
+import { bodyHeadBytes, finishBody, isBody } from '../../../storage/pending/body.ts'
+import type { EntryWriter } from '../../../storage/pending/entries.ts'
 import { isDelayed } from '../../../storage/pending/listing.ts'
 import { type PackShare, shareOf, unpack } from '../../../storage/pending/packs.ts'
 import type { BodyPlace, PendingSlots } from '../../../storage/pending/slots.ts'
@@ -169,4 +170,15 @@ function piecesOf (
     file.parts.push(part)
   }
   return { files, gapsBytes: gapsBytes + packsBytes }
+}
+
+/** Writes the body of the next entry, and returns its size. */
+export function writeBody (entries: EntryWriter, payload: Uint8Array, createdMs: number): number {
+  const bytes = bodyHeadBytes + payload.length
+  entries.reserve(bytes)
+  // This is the only time that a job's body is copied between the socket and the log's memory.
+  entries.bytes.set(payload, entries.end + bodyHeadBytes)
+  finishBody(entries.bytes, entries.end, entries.end + bytes, createdMs, 0, payload.length)
+  entries.end += bytes
+  return bytes
 }

@@ -4,13 +4,13 @@
  */
 import type { Offset } from '../../../../base/ids.ts'
 import { PendingStatus } from '../../../../protocol/domain/pending-status.ts'
-import { bodyHeadBytes, finishBody } from '../../../../storage/pending/body.ts'
 import { Changed, EntryWriter, type JobColumns } from '../../../../storage/pending/entries.ts'
 import type { PendingSlots } from '../../../../storage/pending/slots.ts'
 import { ControlType } from '../../../../protocol/record/control-types.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { BusySlots, SlotFree } from '../../pending/busy-slots.ts'
 import type { PendingReplica } from '../../pending/io.ts'
+import { writeBody } from '../../pending/slot-bodies.ts'
 import type { Due } from '../../../../storage/pending/deadlines.ts'
 
 /** The maximum total size of the bodies in a batch of new jobs. A message between brokers is limited to 32 MiB. */
@@ -57,12 +57,14 @@ export class JobEntries {
   }
 
   put (id: number, columns: JobColumns & Due, body: Uint8Array, createdMs: number): void {
-    writeJob(this.#step ?? this.#puts, id, columns, body, createdMs)
+    const puts = this.#step ?? this.#puts
+    puts.putJob(id, columns, writeBody(puts, body, createdMs))
   }
 
   /** Replaces all columns and the body of an existing job. */
   overwrite (slot: number, columns: JobColumns & Due, body: Uint8Array, createdMs: number, taken: SlotFree): void {
-    writeJob(this.#step ?? this.#overwrites, this.#slots().id(slot), columns, body, createdMs)
+    const overwrites = this.#step ?? this.#overwrites
+    overwrites.putJob(this.#slots().id(slot), columns, writeBody(overwrites, body, createdMs))
     this.#busy.wait(slot, taken)
   }
 
@@ -119,20 +121,4 @@ export class JobEntries {
   #append (entries: EntryWriter, type: number, timestampMs: number, out: Outbox): void {
     this.#replica.append(entries.frame(0, { type, offsets: 1, timestampMs }), out)
   }
-}
-
-function writeJob (
-  puts: EntryWriter,
-  id: number,
-  columns: JobColumns & Due,
-  body: Uint8Array,
-  createdMs: number
-): void {
-  const bytes = bodyHeadBytes + body.length
-  puts.reserve(bytes)
-  // This is the only time that the body is copied between the socket and the log's memory.
-  puts.bytes.set(body, puts.end + bodyHeadBytes)
-  finishBody(puts.bytes, puts.end, puts.end + bytes, createdMs, 0, body.length)
-  puts.end += bytes
-  puts.putJob(id, columns, bytes)
 }

@@ -13,14 +13,8 @@ import type { EntryWriter } from '../../../../storage/pending/entries.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { RunTemplate, SetSchedule, TemplateJob } from '../../messages.ts'
-import {
-  needsPacking,
-  type Rejection,
-  type Run,
-  type Runs,
-  type StartedRun,
-  writeBody
-} from '../../pending/schedules/runs.ts'
+import { needsPacking, type Rejection, type Run, type Runs, type StartedRun } from '../../pending/schedules/runs.ts'
+import { writeBody } from '../../pending/slot-bodies.ts'
 import type { JobAccess } from '../job-access.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
 import { atOnce, optionalColumnsOf } from '../job-slots.ts'

@@ -9,7 +9,7 @@ import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { ScheduleRetry } from '../../messages.ts'
 import type { ScheduleDependencies } from './dependencies.ts'
-import { writeBody } from './runs.ts'
+import { writeBody } from '../slot-bodies.ts'
 import type { DueMs, WallMs } from '../../../../base/timing/dates.ts'
 import { fixedDeadline } from '../../../../storage/pending/deadlines.ts'
 

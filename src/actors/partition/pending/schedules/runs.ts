@@ -2,7 +2,6 @@
 import type { Operation } from '../../../../protocol/domain/acl.ts'
 import { jobFields } from '../../../../protocol/domain/job-fields.ts'
 import type { Offset } from '../../../../base/ids.ts'
-import { bodyHeadBytes, finishBody } from '../../../../storage/pending/body.ts'
 import type { EntryWriter } from '../../../../storage/pending/entries.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'
 import type { RunTemplate, ScheduleRequest, SetSchedule } from '../../messages.ts'
@@ -64,13 +63,3 @@ export const needsPacking = (template: RunTemplate): boolean =>
 /** Returns the tubes that a scheduled job's descendants use, apart from the job's own tube. */
 export const flowTubesOf = ({ tube, descendants = [] }: RunTemplate): string[] =>
   [...new Set(descendants.map(job => job.tube))].filter(other => other !== tube)
-
-/** Writes the body of the next entry, and returns its size. */
-export function writeBody (entries: EntryWriter, payload: Uint8Array, createdMs: number): number {
-  const start = entries.end
-  entries.reserve(bodyHeadBytes)
-  entries.end += bodyHeadBytes
-  entries.body(payload)
-  finishBody(entries.bytes, start, entries.end, createdMs, 0, payload.length)
-  return entries.end - start
-}
