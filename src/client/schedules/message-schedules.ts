@@ -49,7 +49,7 @@ export class MessageSchedules {
    * schedule again after partitions were added could create a duplicate in another partition.
    */
   async set (name: string, message: RawMessage, timing: Timing): Promise<Schedule> {
-    return await this.#admit(async () => {
+    return await this.#admission.run(async () => {
       const { topic, key = null, value, headers = {} } = message
       const named = namedPartition(message, 'key')
       const { length } = await this.#partitions('Write', topic, named, true)
@@ -112,7 +112,7 @@ export class MessageSchedules {
 
   /** Lists the schedules of a topic, or of all topics that the client may read, by topic, partition and name. */
   async list (topic: string | undefined): Promise<Schedule[]> {
-    return await this.#admit(async () => {
+    return await this.#admission.run(async () => {
       if (topic !== undefined) return await this.#listTopic(topic)
       const { cluster } = this.#router
       const all = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topics(null)))
@@ -154,7 +154,7 @@ export class MessageSchedules {
     { topic, name, partition }: ScheduleName,
     ask: (place: { topic: string, partition: number, name: string }) => Promise<Page>
   ): Promise<Array<Page & { partition: number }>> {
-    return await this.#admit(async () =>
+    return await this.#admission.run(async () =>
       await askEach(
         await this.#partitions(right, topic, partition),
         partitionsAtOnce,
@@ -195,15 +195,6 @@ export class MessageSchedules {
       checkTopic(request.topic, errorCode, errorMessage, right, username)
       return response
     })
-  }
-
-  async #admit<T> (work: () => Promise<T>): Promise<T> {
-    this.#admission.enter(0)
-    try {
-      return await work()
-    } finally {
-      this.#admission.leave(0)
-    }
   }
 }
 
