@@ -16,13 +16,12 @@ import type { JobRequests } from '../jobs/job-requests.ts'
 import { retryTokens } from '../jobs/retry-tokens.ts'
 import {
   allPages,
-  type ScheduleApi,
-  type SchedulePage,
-  type ScheduleEntry,
   featureOf,
+  type ScheduleApi,
+  type ScheduleEntry,
+  type SchedulePage,
   stateOf,
-  wasFound,
-  tickOf
+  wasFound
 } from './schedule-pages.ts'
 import type { Schedule, ScheduleTick } from './schedule.ts'
 
@@ -138,17 +137,6 @@ function jobOf (job: ScheduledJob & Record<FieldName, unknown>): ScheduledJob {
   return { tube, body: Buffer.from(body), priority, ttrMs, ...presentFields(fieldsFrom(({ field }) => job[field])) }
 }
 
-function describe (
-  { name, tube, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, ...state }: ScheduleEntry
-): JobSchedule {
-  return {
-    name,
-    tube,
-    timing: timing as Timing,
-    nextRuns: nextTicks.map(tickOf),
-    lastRun: lastRun < 0 ? null : { ...tickOf(lastTick), jobId: lastRun },
-    droppedTicks,
-    bytes,
-    ...stateOf(state)
-  }
+function describe (entry: ScheduleEntry): JobSchedule {
+  return { name: entry.name, tube: entry.tube, ...stateOf(entry, { jobId: entry.lastRun }) }
 }

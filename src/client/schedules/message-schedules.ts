@@ -20,13 +20,12 @@ import { namedPartition } from '../producer/message-to-send.ts'
 import { warnOnce } from '../warnings.ts'
 import {
   allPages,
-  type ScheduleApi,
-  type SchedulePage,
-  type ScheduleEntry,
   featureOf,
+  type ScheduleApi,
+  type ScheduleEntry,
+  type SchedulePage,
   stateOf,
-  wasFound,
-  tickOf
+  wasFound
 } from './schedule-pages.ts'
 import type { Schedule, ScheduleName, ScheduleWithMessage } from './schedule.ts'
 
@@ -199,16 +198,5 @@ export class MessageSchedules {
 }
 
 function describe (topic: string, partition: number, entry: ScheduleEntry): Schedule {
-  const { name, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, ...state } = entry
-  return {
-    name,
-    topic,
-    partition,
-    timing: timing as Timing,
-    nextRuns: nextTicks.map(tickOf),
-    lastRun: lastRun < 0 ? null : { ...tickOf(lastTick), offset: lastRun },
-    droppedTicks,
-    bytes,
-    ...stateOf(state)
-  }
+  return { name: entry.name, topic, partition, ...stateOf(entry, { offset: entry.lastRun }) }
 }

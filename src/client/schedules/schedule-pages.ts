@@ -1,5 +1,6 @@
 /** Reads the responses of the schedule APIs, for topics and for tubes. */
 import { localTime } from '../../base/timing/zones.ts'
+import type { Timing } from '../../protocol/domain/schedules/timing.ts'
 import { levelFor } from '../../protocol/domain/versions.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import type { scheduleControl } from '../../protocol/apis/schedule-control.ts'
@@ -7,7 +8,7 @@ import type { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import type { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import type { scheduleSet } from '../../protocol/apis/schedule-set.ts'
 import type { OwnFeature } from '../cluster/extension-apis.ts'
-import type { Schedule, ScheduleTick } from './schedule.ts'
+import type { ScheduleTick } from './schedule.ts'
 
 export type ScheduleApi = typeof scheduleSet | typeof scheduleDelete | typeof scheduleList | typeof scheduleControl
 export type SchedulePage = ResponseToRead<typeof scheduleList>
@@ -35,14 +36,23 @@ export async function allPages (
   }
 }
 
-type ScheduleState = Pick<Schedule, 'isPaused' | 'owner' | 'suspension'>
-
-/** Returns a schedule's optional state fields, leaving out those that are false or empty. */
-export const stateOf = ({ isPaused, owner, suspension }: ScheduleState): ScheduleState => ({
-  ...isPaused && { isPaused },
-  ...owner && { owner },
-  ...suspension && { suspension }
-})
+/**
+ * Returns the fields that schedules of messages and of jobs share. Optional ones are left out if false or empty.
+ * @param run  identifies the message or job of the last run
+ */
+export function stateOf<Run> (entry: ScheduleEntry, run: Run) {
+  const { timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, isPaused, owner, suspension } = entry
+  return {
+    timing: timing as Timing,
+    nextRuns: nextTicks.map(tickOf),
+    lastRun: lastRun < 0 ? null : { ...tickOf(lastTick), ...run },
+    droppedTicks,
+    bytes,
+    ...isPaused && { isPaused },
+    ...owner && { owner },
+    ...suspension && { suspension }
+  }
+}
 
 export const tickOf = ({ atMs, utcOffsetMs }: ScheduleEntry['lastTick']): ScheduleTick => ({
   at: new Date(atMs),
