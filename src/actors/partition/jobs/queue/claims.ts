@@ -267,7 +267,7 @@ export class Claims {
     for (const { timer } of claims) if (timer !== undefined) out.cancel(timer)
     for (const timer of this.#rateTimers.values()) out.cancel(timer)
     this.#rateTimers.clear()
-    for (const request of this.#open.takeAll()) respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+    for (const request of this.#open.all) this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
   }
 
   #begin (request: ClaimJobs | ClaimJob, tubes: Claim['tubes'], limit: number, isEnded: boolean): Claim {
@@ -552,7 +552,8 @@ export class Claims {
   }
 
   #respond (request: ClaimJobs | ClaimJob, errorCode: number, jobs: readonly ClaimedJob[], out: Outbox): void {
-    if (this.#open.delete(request)) respond(request, errorCode, jobs, out)
+    if (!this.#open.delete(request)) return
+    out.tell<JobsClaimed>(request.replyTo, { kind: 'jobs-claimed', correlation: request.correlation, errorCode, jobs })
   }
 
   #leave (claim: Claim): void {
@@ -593,15 +594,6 @@ export class Claims {
     }
     for (const { claim, slot } of this.#picked) assert(claim.open > 0 && busy.has(slot), 'a picked job is locked')
   }
-}
-
-function respond (
-  { replyTo, correlation }: ClaimJobs | ClaimJob,
-  errorCode: number,
-  jobs: readonly ClaimedJob[],
-  out: Outbox
-): void {
-  out.tell<JobsClaimed>(replyTo, { kind: 'jobs-claimed', correlation, errorCode, jobs })
 }
 
 export function describe (slot: number, { slots }: PendingStore): Omit<ClaimedJob, 'body'> {
