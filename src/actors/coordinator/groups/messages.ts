@@ -71,16 +71,19 @@ export interface Joined extends Reply {
   }[]
 }
 
-/**
- * Requests the member's assignment. The leader's request carries the assignments of all members, and the replies wait
- * for it.
- */
-export interface SyncGroup extends Request {
-  readonly kind: 'sync-group'
+interface FromMember extends Request {
   readonly groupId: string
   readonly generation: number
   readonly memberId: string
   readonly instanceId: string | null
+}
+
+/**
+ * Requests the member's assignment. The leader's request carries the assignments of all members, and the replies wait
+ * for it.
+ */
+export interface SyncGroup extends FromMember {
+  readonly kind: 'sync-group'
   /** The protocol type that the member expects of the group. Null if the request version has no such field. */
   readonly protocolType: string | null
   readonly protocolName: string | null
@@ -95,12 +98,8 @@ export interface Synced extends Reply {
   readonly assignment: Uint8Array
 }
 
-export interface Heartbeat extends Request {
+export interface Heartbeat extends FromMember {
   readonly kind: 'heartbeat'
-  readonly groupId: string
-  readonly generation: number
-  readonly memberId: string
-  readonly instanceId: string | null
 }
 
 export interface HeartbeatTaken extends Reply {
@@ -133,13 +132,10 @@ export interface Left extends Reply {
 }
 
 /** Commits offsets. The coordinator has no topic metadata, so the sender must check that the partitions exist. */
-export interface OffsetCommit extends Request {
+export interface OffsetCommit extends FromMember {
   readonly kind: 'offset-commit'
-  readonly groupId: string
   /** The member's generation, or -1 from a consumer that assigns its own partitions. */
   readonly generation: number
-  readonly memberId: string
-  readonly instanceId: string | null
   readonly topics: readonly {
     readonly id: TopicId
     readonly partitions: readonly {
