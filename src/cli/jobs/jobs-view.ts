@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
 import { endlessPauseMs } from '../../protocol/domain/job-bounds.ts'
-import { fieldsFrom } from '../../protocol/domain/job-fields.ts'
+import { type FieldName, fieldsFrom } from '../../protocol/domain/job-fields.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-client.ts'
@@ -83,23 +83,15 @@ export const childrenAsText = (children: readonly JobStatus[]): string =>
     'last error': job => beginningOf(job.lastError ?? '')
   }, ['result', 'last error'])
 
+/** Has an entry for each option, so that a new one cannot be forgotten. The key stands with the job's other names. */
+const optionFacts = ({ keepFailedMs }: SeenJob): Record<Exclude<FieldName, 'key'>, string[]> => ({
+  keepMs: [],
+  keepFailedMs: keepFailedMs === 0 ? [] : [`cancelled if buried for ${spanAsText(keepFailedMs)}`]
+})
+
 /** Formats a job's summary, last error and progress. Its body or result is included only if it is text. */
 export function jobAsText (job: SeenJob, nowMs: number): string[] {
-  const {
-    id,
-    tube,
-    priority,
-    ttrMs,
-    attempts,
-    key,
-    parent,
-    body,
-    lastError,
-    stack,
-    progress,
-    debounceId,
-    keepFailedMs
-  } = job
+  const { id, tube, priority, ttrMs, attempts, key, parent, body, lastError, stack, progress, debounceId } = job
   const facts = [
     `job ${id}`,
     `tube ${tube}`,
@@ -112,7 +104,7 @@ export function jobAsText (job: SeenJob, nowMs: number): string[] {
     ...job.runKey === '' ? [] : [`schedule ${tickOfRunKey(job.runKey).name}`],
     ...job.ownId === '' ? [] : [`idempotency key ${job.ownId}`],
     ...debounceId === '' ? [] : [`debounce id ${debounceId}`],
-    ...keepFailedMs === 0 ? [] : [`cancelled if buried for ${spanAsText(keepFailedMs)}`],
+    ...Object.values(optionFacts(job)).flat(),
     ...parent === 0 ? [] : [`parent ${parent}`],
     job.resultDropped ? 'result dropped' : `${job.state === 'done' ? 'result ' : ''}${formatBytes(body.length)}`
   ]
