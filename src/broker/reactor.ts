@@ -397,7 +397,6 @@ class Reactor {
         }
       },
       onEvent: event => this.#report.runtimeEvent(event),
-      stats: () => ({ partitions: this.#partitions.gauges.count, connections: this.#metrics.at(metrics.connections) }),
       update: ({ securityFiles = {} }: ReactorInit) => this.#io.securityFiles.update(securityFiles),
       acceptPort: port => {
         const moves = this.#kafka?.connections.moves
