@@ -1,5 +1,5 @@
 /** The fields and codes that the APIs of consumer groups (KIP-848) and share groups (KIP-932) have in common. */
-import { leaderEndpoints } from './partition-fields.ts'
+import { leaderEndpoints } from './common-fields.ts'
 import { array, bool, int8, int16, int32, saturatedInt64, string, struct, uuid } from './schema.ts'
 
 export { AcknowledgeType } from './record/acknowledge-type.ts'

@@ -1,5 +1,5 @@
 /** The fields that the APIs for pending messages share, to identify a message and to describe it. */
-import { array, bool, byteString, int16, int32, int64, int8, string, uuid, zeroUuid } from './schema.ts'
+import { array, bool, byteString, type Fields, int16, int32, int64, int8, string, uuid, zeroUuid } from './schema.ts'
 
 /** A topic is identified by its name or, if the name is empty, by its id. */
 export const topicName = { name: string().or(''), topicId: uuid().or(zeroUuid) }
@@ -48,17 +48,13 @@ export const pendingMessage = {
   awaitsTransaction: bool().or(false).tagged(4)
 }
 
-export const messagesResponse = {
+/** A response with an error or these fields for each partition. */
+export const partitionResults = <const F extends Fields>(fields: F) => ({
   throttleTimeMs: int32().or(0),
-  topics: array({
-    ...topicName,
-    partitions: array({
-      index: int32(),
-      ...partitionError,
-      messages: array(pendingMessage).or([])
-    })
-  })
-}
+  topics: array({ ...topicName, partitions: array({ index: int32(), ...partitionError, ...fields }) })
+})
+
+export const messagesResponse = partitionResults({ messages: array(pendingMessage).or([]) })
 
 /** The request fields shared by the APIs that store messages for later delivery. */
 export const batchesStored = {

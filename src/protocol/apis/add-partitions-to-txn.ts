@@ -4,7 +4,7 @@
  * PRODUCER_FENCED, and 5 adds TRANSACTION_ABORTABLE.
  */
 import { defineApi } from '../api.ts'
-import { partitionErrorsByTopic, partitionsByTopic } from '../partition-fields.ts'
+import { partitionErrorsByTopic, partitionsByTopic } from '../common-fields.ts'
 import { array, bool, int16, int32, int64, string } from '../schema.ts'
 
 export const addPartitionsToTxn = defineApi({

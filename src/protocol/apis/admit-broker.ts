@@ -3,7 +3,8 @@
  * -1, and by `name` unless that is null. The request may be repeated. It needs feature level 14.
  */
 import { defineApi } from '../api.ts'
-import { bool, int16, int32, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { bool, int32, string } from '../schema.ts'
 
 export const admitBroker = defineApi({
   key: 10049,
@@ -16,9 +17,7 @@ export const admitBroker = defineApi({
     validateOnly: bool().or(false)
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     brokerId: int32().or(-1)
   }
 })

@@ -5,7 +5,7 @@
  * Version 1 lets a client forbid a change of the replication factor.
  */
 import { defineApi } from '../api.ts'
-import { partitionErrorMessagesByTopic } from '../partition-fields.ts'
+import { partitionErrorMessagesByTopic } from '../common-fields.ts'
 import { array, bool, int16, int32, string } from '../schema.ts'
 
 export const alterPartitionReassignments = defineApi({

@@ -1,6 +1,6 @@
 /** Chooses the folders of a broker's replicas. A broker has one folder, so only that one is accepted. */
 import { defineApi } from '../api.ts'
-import { partitionErrorsByTopic, partitionsByTopic } from '../partition-fields.ts'
+import { partitionErrorsByTopic, partitionsByTopic } from '../common-fields.ts'
 import { array, int32, string } from '../schema.ts'
 
 export const alterReplicaLogDirs = defineApi({

@@ -4,7 +4,8 @@
  */
 import { silenceFields } from '../alerts.ts'
 import { defineApi } from '../api.ts'
-import { array, int16, int32, int64, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, int64, string } from '../schema.ts'
 
 export const alterSilence = defineApi({
   key: 10052,
@@ -21,9 +22,7 @@ export const alterSilence = defineApi({
     comment: string().or('')
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     /** The silence as it was stored; empty if it was ended. */
     silences: array(silenceFields).or([])
   }

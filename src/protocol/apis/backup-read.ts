@@ -16,7 +16,8 @@
  * Since version 0.6.0, they include those below the request's `end` whose messages the log still has.
  */
 import { defineApi } from '../api.ts'
-import { bool, byteString, int16, int32, int64, string, uuid } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { bool, byteString, int32, int64, string, uuid } from '../schema.ts'
 
 export const backupRead = defineApi({
   key: 10024,
@@ -36,9 +37,7 @@ export const backupRead = defineApi({
     isHistory: bool().tagged(2)
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     firstOffset: int64().or(0),
     end: int64().or(0),
     bytes: int64().or(0),

@@ -8,6 +8,7 @@
  * `waitingMoves` counts the moves that do not advance, by their cause and the broker that they wait for, or -1.
  */
 import { defineApi } from '../api.ts'
+import { responseHead } from '../common-fields.ts'
 import { array, bool, int16, int32, int64, string, struct, uuid } from '../schema.ts'
 
 const member = {
@@ -25,9 +26,7 @@ export const clusterStatus = defineApi({
   flexibleSince: 0,
   request: {},
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     clusterId: string(),
     controllerId: int32().or(-1),
     term: int32().or(-1),

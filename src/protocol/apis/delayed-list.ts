@@ -4,7 +4,7 @@
  */
 import { defineApi } from '../api.ts'
 import { array, int32, int64 } from '../schema.ts'
-import { partitionError, pendingMessage, topicName } from '../pending-message.ts'
+import { partitionResults, pendingMessage, topicName } from '../pending-message.ts'
 
 export const delayedList = defineApi({
   key: 10030,
@@ -26,23 +26,15 @@ export const delayedList = defineApi({
       })
     })
   },
-  response: {
-    throttleTimeMs: int32().or(0),
-    topics: array({
-      ...topicName,
-      partitions: array({
-        index: int32(),
-        ...partitionError,
-        pending: int64().or(0),
-        pendingBytes: int64().or(0),
-        /** `delivered`, `cancelled` and `failed` count from when this broker became the partition's leader. */
-        delivered: int64().or(0),
-        cancelled: int64().or(0),
-        failed: int64().or(0),
-        /** The next due time in milliseconds since 1970, or -1 if nothing is pending. */
-        nextDueMs: int64().or(-1),
-        messages: array(pendingMessage).or([])
-      })
-    })
-  }
+  response: partitionResults({
+    pending: int64().or(0),
+    pendingBytes: int64().or(0),
+    /** `delivered`, `cancelled` and `failed` count from when this broker became the partition's leader. */
+    delivered: int64().or(0),
+    cancelled: int64().or(0),
+    failed: int64().or(0),
+    /** The next due time in milliseconds since 1970, or -1 if nothing is pending. */
+    nextDueMs: int64().or(-1),
+    messages: array(pendingMessage).or([])
+  })
 })

@@ -1,7 +1,7 @@
 /** Returns the state of pending messages, or the outcome of ended ones if the broker still remembers it. */
 import { defineApi } from '../api.ts'
-import { messagesRequest, partitionError, pendingMessage, topicName } from '../pending-message.ts'
-import { array, bool, byteString, int16, int32 } from '../schema.ts'
+import { messagesRequest, partitionResults, pendingMessage } from '../pending-message.ts'
+import { array, bool, byteString, int16 } from '../schema.ts'
 
 export const delayedQuery = defineApi({
   key: 10027,
@@ -13,24 +13,16 @@ export const delayedQuery = defineApi({
     /** Asks for keys, values and headers too. Such a request may name only one partition. */
     withContent: bool().or(false).tagged(0)
   },
-  response: {
-    throttleTimeMs: int32().or(0),
-    topics: array({
-      ...topicName,
-      partitions: array({
-        index: int32(),
-        ...partitionError,
-        messages: array({
-          ...pendingMessage,
-          /** A batch with the pending message as its only record. */
-          content: byteString().nullable().or(null).tagged(5),
-          /**
-           * Why the content is missing. A response holds 1 MiB of contents, or one larger message. The others get
-           * THROTTLING_QUOTA_EXCEEDED, and can be requested again at once.
-           */
-          contentError: int16().or(0).tagged(6)
-        }).or([])
-      })
-    })
-  }
+  response: partitionResults({
+    messages: array({
+      ...pendingMessage,
+      /** A batch with the pending message as its only record. */
+      content: byteString().nullable().or(null).tagged(5),
+      /**
+       * Why the content is missing. A response holds 1 MiB of contents, or one larger message. The others get
+       * THROTTLING_QUOTA_EXCEEDED, and can be requested again at once.
+       */
+      contentError: int16().or(0).tagged(6)
+    }).or([])
+  })
 })

@@ -1,7 +1,8 @@
 /** Lists the access control entries that match a filter. */
 import { aclEntry, aclFilter, aclResource } from '../acl.ts'
 import { defineApi } from '../api.ts'
-import { array, int16, int32, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array } from '../schema.ts'
 
 export const describeAcls = defineApi({
   key: 29,
@@ -10,9 +11,7 @@ export const describeAcls = defineApi({
   flexibleSince: 2,
   request: aclFilter,
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     resources: array({ ...aclResource, acls: array(aclEntry) }).or([])
   }
 })

@@ -1,7 +1,8 @@
 /** Lists the alerts that the broker reports, with its rules and webhooks. It needs Describe on the cluster. */
 import { silenceFields, webhookFields } from '../alerts.ts'
 import { defineApi } from '../api.ts'
-import { array, bool, int16, int32, int64, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, bool, int64, string } from '../schema.ts'
 
 export const describeAlerts = defineApi({
   key: 10051,
@@ -10,9 +11,7 @@ export const describeAlerts = defineApi({
   flexibleSince: 0,
   request: {},
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     /** The name of the broker. */
     broker: string().or(''),
     /** The firing and the past alerts; see domain/alert.ts. */

@@ -1,6 +1,7 @@
 /** Returns the version, threads, disk space and settings of the broker that receives the request. */
 import { defineApi } from '../api.ts'
-import { array, bool, int16, int32, int64, string, struct } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, bool, int32, int64, string, struct } from '../schema.ts'
 
 export const describeBroker = defineApi({
   key: 10058,
@@ -12,9 +13,7 @@ export const describeBroker = defineApi({
     withSettings: bool().or(false)
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     version: string().or(''),
     startedMs: int64().or(-1),
     threads: array({ connections: int32() }).or([]),

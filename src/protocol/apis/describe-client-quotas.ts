@@ -1,7 +1,8 @@
 /** Lists the client quotas whose entities match all components of a filter. */
 import { defineApi } from '../api.ts'
 import { quotaEntity } from '../quota.ts'
-import { array, bool, float64, int8, int16, int32, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, bool, float64, int8, string } from '../schema.ts'
 
 export const describeClientQuotas = defineApi({
   key: 48,
@@ -19,9 +20,7 @@ export const describeClientQuotas = defineApi({
     strict: bool()
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     entries: array({ entity: quotaEntity, values: array({ key: string(), value: float64() }) }).nullable()
   }
 })

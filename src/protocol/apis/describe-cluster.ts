@@ -3,7 +3,8 @@
  * list fenced brokers.
  */
 import { defineApi } from '../api.ts'
-import { array, bool, int8, int16, int32, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, bool, int8, int32, string } from '../schema.ts'
 
 export const describeCluster = defineApi({
   key: 60,
@@ -16,9 +17,7 @@ export const describeCluster = defineApi({
     includeFencedBrokers: bool().since(2).or(false)
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     endpointType: int8().since(1).or(1),
     clusterId: string(),
     controllerId: int32().or(-1),

@@ -3,7 +3,8 @@
  * topic, group or tube, or on the cluster. Without a `key`, the response has all series that the client may see.
  */
 import { defineApi } from '../api.ts'
-import { array, byteString, int16, int32, int64, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, byteString, int32, int64, string } from '../schema.ts'
 
 export const describeHistory = defineApi({
   key: 10050,
@@ -19,9 +20,7 @@ export const describeHistory = defineApi({
     key: string().nullable()
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     /** The time of each series' last value, in milliseconds since 1970, and the time between two values. */
     lastMs: int64().or(-1),
     stepMs: int32().or(0),

@@ -4,7 +4,7 @@
  * 0.6.0, a `checkStep` asks for its `check`, and for the place of the archive; see `checkSteps` in domain/archive.ts.
  */
 import { defineApi } from '../api.ts'
-import { partitionsByTopic } from '../partition-fields.ts'
+import { partitionsByTopic } from '../common-fields.ts'
 import { array, bool, int16, int32, int64, string, struct } from '../schema.ts'
 
 export const describeLogDirs = defineApi({

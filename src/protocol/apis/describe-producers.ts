@@ -1,6 +1,6 @@
 /** Returns the producer state of partitions, for tools that look for hanging transactions. */
 import { defineApi } from '../api.ts'
-import { partitionIndexesByTopic } from '../partition-fields.ts'
+import { partitionIndexesByTopic } from '../common-fields.ts'
 import { array, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
 
 export const describeProducers = defineApi({

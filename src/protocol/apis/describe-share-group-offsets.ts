@@ -1,7 +1,7 @@
 /** Returns the start offsets of share groups. A null `topics` requests all topics. Version 1 adds the lag. */
 import { defineApi } from '../api.ts'
 import { error } from '../group-fields.ts'
-import { partitionsByTopic } from '../partition-fields.ts'
+import { partitionsByTopic } from '../common-fields.ts'
 import { array, int32, int64, string, uuid, zeroUuid } from '../schema.ts'
 
 export const describeShareGroupOffsets = defineApi({

@@ -4,7 +4,7 @@
  */
 import { defineApi } from '../api.ts'
 import { error } from '../group-fields.ts'
-import { partitionsByTopic } from '../partition-fields.ts'
+import { partitionsByTopic } from '../common-fields.ts'
 import { array, bool, int16, int32, int64, string } from '../schema.ts'
 
 export const describeShareKeys = defineApi({

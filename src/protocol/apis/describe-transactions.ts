@@ -3,7 +3,7 @@
  * the end of the transaction.
  */
 import { defineApi } from '../api.ts'
-import { partitionsByTopic } from '../partition-fields.ts'
+import { partitionsByTopic } from '../common-fields.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'
 
 export const describeTransactions = defineApi({

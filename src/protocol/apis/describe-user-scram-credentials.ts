@@ -1,5 +1,6 @@
 /** Lists the SCRAM mechanisms that users have credentials for. It reveals neither salts nor keys. */
 import { defineApi } from '../api.ts'
+import { responseHead } from '../common-fields.ts'
 import { array, int8, int16, int32, string } from '../schema.ts'
 
 export const describeUserScramCredentials = defineApi({
@@ -12,9 +13,7 @@ export const describeUserScramCredentials = defineApi({
     users: array({ name: string() }).nullable()
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     results: array({
       user: string(),
       errorCode: int16(),

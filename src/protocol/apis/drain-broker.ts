@@ -3,7 +3,8 @@
  * response counts the replicas that are left. A client must not poll with it, because that would defeat an undo.
  */
 import { defineApi } from '../api.ts'
-import { bool, int16, int32, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { bool, int32 } from '../schema.ts'
 
 export const drainBroker = defineApi({
   key: 10061,
@@ -15,9 +16,7 @@ export const drainBroker = defineApi({
     drain: bool()
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     replicasLeft: int32().or(-1)
   }
 })

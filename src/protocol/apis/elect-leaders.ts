@@ -6,7 +6,7 @@
  * Version 1 adds the election type and a top-level error code.
  */
 import { defineApi } from '../api.ts'
-import { partitionErrorMessagesByTopic, partitionsByTopic } from '../partition-fields.ts'
+import { partitionErrorMessagesByTopic, partitionsByTopic } from '../common-fields.ts'
 import { int8, int16, int32 } from '../schema.ts'
 
 export const electLeaders = defineApi({

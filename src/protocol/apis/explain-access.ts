@@ -4,7 +4,8 @@
  */
 import { aclEntry, aclResource } from '../acl.ts'
 import { defineApi } from '../api.ts'
-import { array, bool, int16, int32, int8, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, bool, int8, string } from '../schema.ts'
 
 export const explainAccess = defineApi({
   key: 10063,
@@ -23,9 +24,7 @@ export const explainAccess = defineApi({
     isAttempt: bool().tagged(0)
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     /** The principal and host that the decision is about. */
     principal: string().or(''),
     host: string().or(''),

@@ -7,7 +7,7 @@
  * `replicaId` is -1 for consumers. Responses below version 10 must not contain zstd batches.
  */
 import { defineApi } from '../api.ts'
-import { leaderEndpoints, newLeader } from '../partition-fields.ts'
+import { leaderEndpoints, newLeader } from '../common-fields.ts'
 import {
   array,
   byteString,

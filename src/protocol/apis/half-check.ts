@@ -5,7 +5,7 @@
  */
 import { defineApi } from '../api.ts'
 import { array, byteString, int32, string } from '../schema.ts'
-import { partitionError, pendingMessage, topicName } from '../pending-message.ts'
+import { partitionResults, pendingMessage, topicName } from '../pending-message.ts'
 
 export const halfCheck = defineApi({
   key: 10021,
@@ -23,17 +23,9 @@ export const halfCheck = defineApi({
       partitions: array({ index: int32() })
     })
   },
-  response: {
-    throttleTimeMs: int32().or(0),
-    topics: array({
-      ...topicName,
-      partitions: array({
-        index: int32(),
-        ...partitionError,
-        messages: array(pendingMessage).or([]),
-        /** A batch with a record for each of `messages`, in their order. */
-        records: byteString().nullable().or(null)
-      })
-    })
-  }
+  response: partitionResults({
+    messages: array(pendingMessage).or([]),
+    /** A batch with a record for each of `messages`, in their order. */
+    records: byteString().nullable().or(null)
+  })
 })

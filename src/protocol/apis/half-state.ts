@@ -1,7 +1,7 @@
 /** Counts the half messages that still await a commit or rollback, and lists them by offset, in pages. */
 import { defineApi } from '../api.ts'
 import { array, bool, int32, int64 } from '../schema.ts'
-import { partitionError, pendingMessage, topicName } from '../pending-message.ts'
+import { partitionResults, pendingMessage, topicName } from '../pending-message.ts'
 
 export const halfState = defineApi({
   key: 10033,
@@ -22,18 +22,10 @@ export const halfState = defineApi({
       })
     })
   },
-  response: {
-    throttleTimeMs: int32().or(0),
-    topics: array({
-      ...topicName,
-      partitions: array({
-        index: int32(),
-        ...partitionError,
-        /** The number of undecided messages for which the broker still asks the producers to commit or roll back. */
-        prepared: int64().or(0),
-        inDoubt: int64().or(0),
-        messages: array(pendingMessage).or([])
-      })
-    })
-  }
+  response: partitionResults({
+    /** The number of undecided messages for which the broker still asks the producers to commit or roll back. */
+    prepared: int64().or(0),
+    inDoubt: int64().or(0),
+    messages: array(pendingMessage).or([])
+  })
 })

@@ -1,6 +1,7 @@
 /** Lists the audit events in one broker's memory, newest first. Requires the Alter permission on the cluster. */
 import { defineApi } from '../api.ts'
-import { array, int16, int32, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, int32, string } from '../schema.ts'
 
 export const listAudit = defineApi({
   key: 10056,
@@ -16,9 +17,7 @@ export const listAudit = defineApi({
     limit: int32()
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     /** The entries as lines of JSON, in the format of the audit log file. */
     lines: array(string()).or([])
   }

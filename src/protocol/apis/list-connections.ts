@@ -1,5 +1,6 @@
 /** Lists the connections of one broker's clients, the busiest first. It needs Describe on the cluster. */
 import { defineApi } from '../api.ts'
+import { responseHead } from '../common-fields.ts'
 import { array, bool, int16, int32, int64, string, struct } from '../schema.ts'
 
 /** The busiest 100 sources of traffic. A text is null if the source has several values of it. */
@@ -28,9 +29,7 @@ export const listConnections = defineApi({
     trafficOnly: bool().tagged(0)
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     /** The number of selected connections, including those above the limit. */
     total: int32().or(0),
     connections: array({

@@ -3,8 +3,8 @@
  * does not advance. It is sent only if the request has `withReasons`, because tagged fields break some clients.
  */
 import { defineApi } from '../api.ts'
-import { partitionIndexesByTopic } from '../partition-fields.ts'
-import { array, bool, int16, int32, string, struct } from '../schema.ts'
+import { partitionIndexesByTopic, responseHead } from '../common-fields.ts'
+import { array, bool, int32, string, struct } from '../schema.ts'
 
 export const listPartitionReassignments = defineApi({
   key: 46,
@@ -17,9 +17,7 @@ export const listPartitionReassignments = defineApi({
     withReasons: bool().tagged(10000)
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     topics: array({
       name: string(),
       partitions: array({

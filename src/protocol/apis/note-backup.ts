@@ -5,7 +5,8 @@
  * From level 15 on, the cluster also keeps a note for the store in `place`, instead of the notes that it `replaces`.
  */
 import { defineApi } from '../api.ts'
-import { array, int16, int32, int64, string, struct } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, int64, string, struct } from '../schema.ts'
 
 export const noteBackup = defineApi({
   key: 10039,
@@ -19,8 +20,6 @@ export const noteBackup = defineApi({
     place: struct({ store: string(), replaces: array(string()) }).nullable().tagged(0)
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable()
+    ...responseHead
   }
 })

@@ -1,6 +1,6 @@
 /** Deletes committed offsets of a group, except for topics that its members subscribe to. */
 import { defineApi } from '../api.ts'
-import { partitionErrorsByTopic } from '../partition-fields.ts'
+import { partitionErrorsByTopic } from '../common-fields.ts'
 import { array, int16, int32, string } from '../schema.ts'
 
 export const offsetDelete = defineApi({

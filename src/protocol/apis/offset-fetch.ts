@@ -4,7 +4,7 @@
  * requesting member, and 10 topic ids.
  */
 import { defineApi } from '../api.ts'
-import { partitionIndexesByTopic } from '../partition-fields.ts'
+import { partitionIndexesByTopic } from '../common-fields.ts'
 import { array, bool, int16, int32, int64, string, uuid, zeroUuid } from '../schema.ts'
 
 export const offsetFetch = defineApi({

@@ -8,7 +8,7 @@
  * Tag 10000 is RingMQ's own. A response has it only if the request has it, because not every client skips unknown tags.
  */
 import { defineApi } from '../api.ts'
-import { leaderEndpoints, newLeader } from '../partition-fields.ts'
+import { leaderEndpoints, newLeader } from '../common-fields.ts'
 import { array, bool, byteString, int16, int32, int64, string, uuid, zeroUuid } from '../schema.ts'
 
 export const produce = defineApi({

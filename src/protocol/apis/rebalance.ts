@@ -5,7 +5,8 @@
  * the request, with its moves if `listsMoves` is set. The request may be repeated. It needs feature level 15.
  */
 import { defineApi } from '../api.ts'
-import { array, bool, int16, int32, int64, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, bool, int32, int64, string } from '../schema.ts'
 
 const move = { topic: string(), partition: int32(), replicas: array(int32()) }
 
@@ -22,9 +23,7 @@ export const rebalance = defineApi({
     listsMoves: bool().or(false)
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     total: int32().or(0),
     left: int32().or(0),
     bytesPerSecond: int64().or(0),

@@ -3,6 +3,7 @@
  * milliseconds since 1970.
  */
 import { defineApi } from '../api.ts'
+import { responseHead } from '../common-fields.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'
 
 export const securityStatus = defineApi({
@@ -12,9 +13,7 @@ export const securityStatus = defineApi({
   flexibleSince: 0,
   request: {},
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     nodeId: int32().or(-1),
     /** The broker's `security.mode`: `off`, `migrate` or `on`. */
     mode: string().or(''),

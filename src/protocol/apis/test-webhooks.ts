@@ -1,7 +1,8 @@
 /** Makes the broker send a test alert to its webhooks, and waits for the results. It needs Alter on the cluster. */
 import { webhookFields } from '../alerts.ts'
 import { defineApi } from '../api.ts'
-import { array, int16, int32, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { array, string } from '../schema.ts'
 
 export const testWebhooks = defineApi({
   key: 10053,
@@ -13,9 +14,7 @@ export const testWebhooks = defineApi({
     name: string().nullable()
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     /** The name of the broker. */
     broker: string().or(''),
     webhooks: array(webhookFields).or([])

@@ -4,7 +4,7 @@
  * Kafka release yet.
  */
 import { defineApi } from '../api.ts'
-import { partitionErrorsByTopic } from '../partition-fields.ts'
+import { partitionErrorsByTopic } from '../common-fields.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'
 
 export const txnOffsetCommit = defineApi({

@@ -1,6 +1,7 @@
 /** Removes a broker from the cluster permanently. The broker must be stopped and must hold no replicas. */
 import { defineApi } from '../api.ts'
-import { int16, int32, string } from '../schema.ts'
+import { responseHead } from '../common-fields.ts'
+import { int32 } from '../schema.ts'
 
 export const unregisterBroker = defineApi({
   key: 64,
@@ -11,8 +12,6 @@ export const unregisterBroker = defineApi({
     brokerId: int32()
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable()
+    ...responseHead
   }
 })

@@ -7,6 +7,7 @@
  * error.
  */
 import { defineApi } from '../api.ts'
+import { responseHead } from '../common-fields.ts'
 import { array, bool, int8, int16, int32, string } from '../schema.ts'
 
 export const updateFeatures = defineApi({
@@ -25,9 +26,7 @@ export const updateFeatures = defineApi({
     validateOnly: bool().since(1).or(false)
   },
   response: {
-    throttleTimeMs: int32().or(0),
-    errorCode: int16(),
-    errorMessage: string().nullable(),
+    ...responseHead,
     results: array({
       name: string(),
       errorCode: int16(),

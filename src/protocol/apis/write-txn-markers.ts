@@ -3,7 +3,7 @@
  * `transactionVersion` (from version 2) is 2 if the producer gets a new epoch for each transaction.
  */
 import { defineApi } from '../api.ts'
-import { partitionErrorsByTopic, partitionIndexesByTopic } from '../partition-fields.ts'
+import { partitionErrorsByTopic, partitionIndexesByTopic } from '../common-fields.ts'
 import { array, bool, int8, int16, int32, int64 } from '../schema.ts'
 
 export const writeTxnMarkers = defineApi({

@@ -1,5 +1,8 @@
-/** The fields that several APIs have in common: lists of partitions, grouped by topic name, and their leaders. */
+/** The fields that several APIs have in common. */
 import { array, int16, int32, string, struct } from './schema.ts'
+
+/** The beginning of a response whose request can fail as a whole. */
+export const responseHead = { throttleTimeMs: int32().or(0), errorCode: int16(), errorMessage: string().nullable() }
 
 export const partitionsByTopic = array({ name: string(), partitions: array(int32()) })
 
