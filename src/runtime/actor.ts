@@ -122,7 +122,7 @@ export interface Actor<M extends Message = Message> {
    * Returns what the actor's next instance cannot learn from its files, as plain data. It is called when the actor
    * leaves its thread, between the last `receive` and `close`. See `ActorContext.handover`.
    */
-  handOver?(): unknown
+  exportState?(): unknown
   /**
    * Throws if the actor's state contradicts itself. Tests call it between two messages, and production never does, so
    * it may visit the whole state. It changes nothing.

@@ -56,12 +56,12 @@ t.test('another program holds the file: calls wait for it, and do not block', as
 
 t.test("starts, idle polls and reads need no write lock, and a put names the application's transaction", async t => {
   const folder = t.testdir()
-  for (const hasFeatures of [false, true]) {
-    const options = { path: join(folder, `${hasFeatures}.db`), clock: new VirtualClock(), timeout: 20 }
+  for (const isUpgraded of [false, true]) {
+    const options = { path: join(folder, `${isUpgraded}.db`), clock: new VirtualClock(), timeout: 20 }
     const [producer, worker] = [new SQLiteStorage(options), new SQLiteStorage(options)]
     await producer.open()
     await producer.put([newJob('a', { delayMs: hourMs })])
-    if (hasFeatures) {
+    if (isUpgraded) {
       await producer.setLimits('a', { concurrency: 1 })
       await producer.setSchedule({ name: 'rare', timing: timingOf({ every: '3650d' }, 'jobs'), job: newJob('a') })
     }

@@ -665,7 +665,7 @@ t.test('a request that still reaches an actor whose move has begun ends when the
 t.test('what an actor hands over reaches only the first attempt to start, and only after a clean close', async t => {
   const { system, scheduler, start } = setup()
   const leave = async (actor: number, close: () => Promise<void>): Promise<unknown> => {
-    await start(actor, Object.assign(new Probe(), { handOver: () => 'state', close }))
+    await start(actor, Object.assign(new Probe(), { exportState: () => 'state', close }))
     system.placement.set(id(actor), 0 as ThreadIndex, ActorState.moving)
     return await system.leave(id(actor))
   }
@@ -704,7 +704,7 @@ t.test('a crash is reported once, even if the actor is not restarted on this thr
 
 t.test('an actor that throws while it hands over still leaves', async t => {
   const { system, start } = setup()
-  await start(1, Object.assign(new Probe(), { handOver: () => assert(false, 'a bug') }))
+  await start(1, Object.assign(new Probe(), { exportState: () => assert(false, 'a bug') }))
   system.placement.set(id(1), 0 as ThreadIndex, ActorState.moving)
   t.equal(await system.leave(id(1)), undefined)
   await start(1, new Probe())

@@ -148,7 +148,7 @@ export class Maintenance {
     this.#options.tiering.step(out, now)
   }
 
-  handOver (): MovedMaintenance {
+  exportState (): MovedMaintenance {
     // A snapshot that is not saved yet is taken again after the next append.
     const bytesSinceSnapshot = this.#snapshot === undefined ? this.#bytesSinceSnapshot : snapshotBytes
     return { checkAt: this.#checkAt, recent: this.#recent, bytesSinceSnapshot }

@@ -57,7 +57,7 @@ export interface PartitionHandover {
   /** The log would otherwise forget it, and each backup would have to read the last batch. */
   readonly lastCrc: number
   readonly holds: ReadonlyMap<number, Hold> | undefined
-  /** See {@link ReplicaLifecycle.handOver}. */
+  /** See {@link ReplicaLifecycle.exportState}. */
   readonly ofThread: unknown
 }
 

@@ -220,8 +220,8 @@ export class PartitionFactory {
     )
     let closes = false
     const lifecycle = {
-      handOver: (): Handover['ofThread'] => ({
-        scrub: scans.handOver(opened.log),
+      exportState: (): Handover['ofThread'] => ({
+        scrub: scans.exportState(opened.log),
         hadScheduler: this.#Schedules !== undefined
       }),
       closing: (): void => {

@@ -40,7 +40,7 @@ export class Destinations {
   /** The clusters that the client has left, oldest first. It only returns to older ones, so it cannot alternate. */
   #former: Array<string | null> = []
   /** Whether no bootstrap address has led to the present cluster. */
-  #isStray = false
+  #isOutsideBootstrap = false
   #lookTimer: NodeJS.Timeout | undefined
 
   /** @param dial  opens a connection in the client's first pool, whose end aborts `closed` */
@@ -120,8 +120,8 @@ export class Destinations {
     const timer = this.#lookTimer = realTimers.setTimeout(async () => {
       if (this.#closed.aborted) return
       const found = await search(this.list.bootstrap, this.#dial, ({ clusterId, isInDoubt }) => {
-        if (clusterId === this.clusterId) this.#isStray = false
-        return clusterId !== null && !isInDoubt && (this.#isStray || this.#former.includes(clusterId))
+        if (clusterId === this.clusterId) this.#isOutsideBootstrap = false
+        return clusterId !== null && !isInDoubt && (this.#isOutsideBootstrap || this.#former.includes(clusterId))
       })
       if (timer !== this.#lookTimer || this.#former.length === 0) return // the cluster has changed meanwhile
       if (found === undefined) this.#lookBack(attempt + 1)
@@ -138,8 +138,8 @@ export class Destinations {
     )
     const index = this.#former.indexOf(clusterId)
     if (index >= 0) this.#former.length = index
-    else if (!this.#isStray) this.#former = [...this.#former, this.clusterId].slice(-formerMax)
-    this.#isStray = index < 0 && !this.#isBootstrap(address)
+    else if (!this.#isOutsideBootstrap) this.#former = [...this.#former, this.clusterId].slice(-formerMax)
+    this.#isOutsideBootstrap = index < 0 && !this.#isBootstrap(address)
     this.#lookBack(1)
     this.clusterId = clusterId
     this.list.replace(brokers)

@@ -105,7 +105,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 
   /** Returns the id of the existing job with the same topic and idempotency key (`uniqueId`), if there is one. */
-  holderOf ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined {
+  findUnique ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined {
     const record = uniqueId === undefined ? undefined : this.topics.get(topic)?.byIdempotencyKey.get(uniqueId)
     if (record === undefined || !this.#hasExpired(record)) return record?.id
     this.delete(record)

@@ -105,7 +105,7 @@ export class MemorySchedules implements ScheduleStore {
 
   put ({ jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): number | undefined {
     this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job, onChildFailure !== undefined), 0))
-    if (this.nodes.holderOf(jobs.at(-1)!) !== undefined) return undefined
+    if (this.nodes.findUnique(jobs.at(-1)!) !== undefined) return undefined
     const id = onChildFailure === undefined
       ? this.nodes.insert(jobs[0]!).id
       : this.nodes.insertFlow(jobs, onChildFailure)

@@ -98,7 +98,7 @@ export class MemoryStorage implements JobStorage {
   async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job), 0))
     return jobs.map(job => {
-      const known = this.#jobs.holderOf(job)
+      const known = this.#jobs.findUnique(job)
       return { id: known ?? this.#jobs.insert(job).id, isNew: known === undefined }
     })
   }
@@ -194,7 +194,7 @@ export class MemoryStorage implements JobStorage {
 
   async addFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): Promise<AddedJob> {
     this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job, true), 0))
-    const known = this.#jobs.holderOf(jobs.at(-1)!)
+    const known = this.#jobs.findUnique(jobs.at(-1)!)
     return { id: known ?? this.#jobs.insertFlow(jobs, policy), isNew: known === undefined }
   }
 
@@ -208,7 +208,7 @@ export class MemoryStorage implements JobStorage {
 
   async findId (topic: string, uniqueId: string): Promise<number | undefined> {
     this.#jobs.removeExpired()
-    return this.#jobs.holderOf({ topic, uniqueId })
+    return this.#jobs.findUnique({ topic, uniqueId })
   }
 
   async setPaused (topic: string, isPaused: boolean): Promise<void> {

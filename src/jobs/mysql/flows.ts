@@ -65,7 +65,7 @@ export class MySQLFlows {
     await this.#tables.upgrade()
     const { topic, uniqueId } = jobs.at(-1)!
     return await this.#database.transact(async session => {
-      const known = uniqueId === undefined ? undefined : await this.#puts.holderOf(session, topic, uniqueId)
+      const known = uniqueId === undefined ? undefined : await this.#puts.findUnique(session, topic, uniqueId)
       return { id: known ?? await this.insert(session, jobs, onChildFailure), isNew: known === undefined }
     })
   }

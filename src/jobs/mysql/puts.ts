@@ -89,7 +89,7 @@ export class MySQLPuts {
     const added: AddedJob[] = []
     for (const group of statementsOf(jobs, bytesMax)) {
       const [{ topic, body, uniqueId }] = group as [JobRow]
-      const known = uniqueId === undefined || areNew ? undefined : await this.holderOf(session, topic, uniqueId)
+      const known = uniqueId === undefined || areNew ? undefined : await this.findUnique(session, topic, uniqueId)
       if (known !== undefined) {
         added.push({ id: known, isNew: false })
         continue
@@ -110,7 +110,7 @@ export class MySQLPuts {
   }
 
   /** Returns the id of the unfinished job or the kept result that has this idempotency key. */
-  async holderOf (session: Session, topic: string, uniqueId: string): Promise<number | undefined> {
+  async findUnique (session: Session, topic: string, uniqueId: string): Promise<number | undefined> {
     const key = [Buffer.from(topic), Buffer.from(uniqueId)]
     const job = `SELECT id FROM ${this.#tables.jobs} WHERE topic = ? AND unique_id = ? FOR UPDATE`
     const [known] = this.#tables.isUpgraded

@@ -5,7 +5,7 @@
 import { afterRun, planTrigger } from '../../protocol/domain/schedules/progression.ts'
 import { schedulesMax } from '../../protocol/domain/schedules/timing.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { hashedIdRange, dueRanges, freeId, rowOf, scheduleOf, shiftMs } from '../schedules/rows.ts'
+import { hashedIdRange, dueRanges, freeId, rowOf, scheduleOf, hidingOffsetMs } from '../schedules/rows.ts'
 import {
   chosen,
   jobsOf,
@@ -57,8 +57,8 @@ export class MySQLSchedules {
     this.#puts = puts
     this.#flows = flows
     const firstAt = (shift: number): string => `SELECT MIN(due_ms) - ${shift} AS first_ms FROM ${tables.schedules}
-      WHERE topic IN (?) AND due_ms >= ${shift} AND due_ms < ${shift + shiftMs} GROUP BY topic`
-    this.nextTick = `(SELECT MIN(first_ms) FROM (${firstAt(0)} UNION ALL ${firstAt(shiftMs)}
+      WHERE topic IN (?) AND due_ms >= ${shift} AND due_ms < ${shift + hidingOffsetMs} GROUP BY topic`
+    this.nextTick = `(SELECT MIN(first_ms) FROM (${firstAt(0)} UNION ALL ${firstAt(hidingOffsetMs)}
       UNION ALL SELECT 0 FROM ${tables.schedules} FORCE INDEX (by_since) WHERE topic IN (?) AND (${isDueBy('since')})
     ) AS ticks)`
   }
@@ -140,7 +140,7 @@ export class MySQLSchedules {
     // Select without locking, because a locking read that has to sort would lock all schedules that are due.
     const due = await this.#database.rows(
       `SELECT name FROM ${schedules} WHERE topic IN (?) AND (${isDueBy('due')} OR ${isDueBy('since')})
-      ORDER BY due_ms MOD ${shiftMs}, name LIMIT ${sweepStepsMax} OFFSET ${this.ticking.offset(scope)}`,
+      ORDER BY due_ms MOD ${hidingOffsetMs}, name LIMIT ${sweepStepsMax} OFFSET ${this.ticking.offset(scope)}`,
       [topics]
     )
     try {
@@ -196,7 +196,7 @@ export class MySQLSchedules {
   /** Puts the job or flow of one run and returns its id, or undefined if a job already has its idempotency key. */
   async #put (session: Session, schedule: Schedule, tickMs: number): Promise<number | undefined> {
     const { jobs, onChildFailure } = runOf(schedule, await this.#template(session, schedule), tickMs)
-    if (await this.#puts.holderOf(session, schedule.topic, jobs.at(-1)!.uniqueId!) !== undefined) return undefined
+    if (await this.#puts.findUnique(session, schedule.topic, jobs.at(-1)!.uniqueId!) !== undefined) return undefined
     const id = onChildFailure === undefined
       ? (await this.#puts.insert(session, jobs, true))[0]!
       : await this.#flows.insert(session, jobs, onChildFailure)

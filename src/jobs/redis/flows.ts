@@ -175,7 +175,7 @@ export const puttingFlow = `
 -- Reads the arguments from this index on: the failure policy, the root's unique id or '', and for each job what jobAt
 -- reads, and the index of its parent or ''. Returns the id of the root, or of the job that has its unique id.
 local function putFlow (first, isRun)
-  local known = holderOf(ARGV[first + 1])
+  local known = findUnique(ARGV[first + 1])
   if known then return known end
   local children = {}
   for i = first + 2, #ARGV, 8 do

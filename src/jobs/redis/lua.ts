@@ -76,7 +76,7 @@ export const script = (flags: '' | 'allow-oom' | 'no-writes', ...parts: readonly
 /** The functions that store a new job. */
 export const putting = `
 -- Returns the id of the job or the result that has this unique id.
-local function holderOf (unique, at)
+local function findUnique (unique, at)
   at = at or keys
   local id = unique ~= '' and redis.call('HGET', at.unique, unique)
   -- An earlier version of this library deletes jobs but leaves their unique ids behind.

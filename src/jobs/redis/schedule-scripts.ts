@@ -12,7 +12,7 @@
  * The client computes the run times, so a script changes a schedule's record only by compare-and-set.
  */
 import { schedulesMax } from '../../protocol/domain/schedules/timing.ts'
-import { dueRanges, shiftMs } from '../schedules/rows.ts'
+import { dueRanges, hidingOffsetMs } from '../schedules/rows.ts'
 import { sweepStepsMax } from '../schedules/ticking.ts'
 import { puttingFlow, referring } from './flows.ts'
 import { putting, script } from './lua.ts'
@@ -33,8 +33,9 @@ end
 
 local function nextTick ()
   local first
-  for _, shift in ipairs({ 0, ${shiftMs} }) do
-    local due = redis.call('ZRANGEBYSCORE', base .. 'due', shift, shift + ${shiftMs}, 'WITHSCORES', 'LIMIT', 0, 1)[2]
+  for _, shift in ipairs({ 0, ${hidingOffsetMs} }) do
+    local last = shift + ${hidingOffsetMs}
+    local due = redis.call('ZRANGEBYSCORE', base .. 'due', shift, last, 'WITHSCORES', 'LIMIT', 0, 1)[2]
     if due then first = math.min(first or math.huge, due - shift) end
   end
   return first
@@ -137,7 +138,7 @@ return { now, found }
     putting,
     puttingFlow,
     `
-if holderOf(ARGV[7]) then return ${keyIsTaken} end
+if findUnique(ARGV[7]) then return ${keyIsTaken} end
 if ARGV[6] ~= '' then
   putFlow(6, true)
 else

@@ -79,7 +79,7 @@ local ids = {}
 for i = 1, #ARGV, 8 do
   local at, id, job, body, delay = jobAt(i)
   if ARGV[i + 1] == base and not job.debounce then at = keys end
-  local known = holderOf(ARGV[i + 7], at)
+  local known = findUnique(ARGV[i + 7], at)
   if not known then put(at, id, job, body, delay, ARGV[i + 7]) end
   if job.debounce then
     ${removing}
@@ -308,7 +308,7 @@ return found
   ),
 
   /** Takes an idempotency key. Returns the id of its job, or nil. */
-  findId: script('no-writes', putting, 'return holderOf(ARGV[1])'),
+  findId: script('no-writes', putting, 'return findUnique(ARGV[1])'),
 
   /** Returns the counts of delayed, ready, reserved, buried, blocked and failed jobs, and of all jobs and results. */
   countJobs: script(

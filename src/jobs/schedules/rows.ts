@@ -28,7 +28,7 @@ export interface ScheduleRow extends Position {
  * An offset that hides a schedule from older RingMQ versions. It is added to the stored `dueMs` and subtracted from
  * `sinceMs`. It is more than twice the latest possible run time, so shifted times never look like real ones.
  */
-export const shiftMs = 1e15
+export const hidingOffsetMs = 1e15
 const timingFields = 7
 
 /**
@@ -36,9 +36,9 @@ const timingFields = 7
  * back. The bounds are inclusive, and are expressions that work in both SQL and Lua.
  */
 export const dueRanges = (now: string): Array<readonly [time: 'due' | 'since', from: string, to: string]> =>
-  [shiftMs, 0].flatMap(shift => [
+  [hidingOffsetMs, 0].flatMap(shift => [
     ['due', `${shift}`, `${now} + ${shift}`] as const,
-    ['since', `${now} + ${skewMsMax + 1} - ${shift}`, `${shiftMs / 2 - shift}`] as const
+    ['since', `${now} + ${skewMsMax + 1} - ${shift}`, `${hidingOffsetMs / 2 - shift}`] as const
   ])
 
 const digest = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 24)
@@ -59,7 +59,7 @@ export function rowOf (schedule: Schedule): ScheduleRow {
   const { cron, everyMs } = table.timing
   const formerMs = dueMs <= sinceMs ? dueMs : 0
   const shownMs = formerMs === 0 ? dueMs : cron === '' ? table.after(sinceMs - everyMs, 0).dueMs : sinceMs
-  const shift = shiftMs * (isPaused ? 2 : Number(isPacked || id !== name))
+  const shift = hidingOffsetMs * (isPaused ? 2 : Number(isPacked || id !== name))
   const more = [Number(isPacked), lastRun, lastTickMs, backlogMs, freshMs, formerMs, id === name ? '' : name]
   const rule = [ruleOf(table.timing), ...more].join('|')
   return { id, topic, rule, dueMs: shownMs + shift, utcOffsetMs, sinceMs: sinceMs - shift, lastRun, droppedTicks }
@@ -69,8 +69,8 @@ export function scheduleOf (row: ScheduleRow): Schedule {
   const { id, topic, rule, utcOffsetMs, lastRun, droppedTicks } = row
   const more = rule.split('|').slice(timingFields)
   const [packed, run, tickMs = 0, backlogMs = 0, freshMs = 0, formerMs = 0] = more.splice(0, 6).map(Number)
-  const shifts = Math.floor(row.dueMs / shiftMs)
-  const [dueMs, sinceMs] = [row.dueMs - shifts * shiftMs, row.sinceMs + shifts * shiftMs]
+  const shifts = Math.floor(row.dueMs / hidingOffsetMs)
+  const [dueMs, sinceMs] = [row.dueMs - shifts * hidingOffsetMs, row.sinceMs + shifts * hidingOffsetMs]
   return {
     id,
     name: more.join('|') || id,

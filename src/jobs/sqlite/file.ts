@@ -84,13 +84,13 @@ export class SQLiteFile {
   }
 
   /** Whether the file's schema was upgraded to support results, flows, fairness keys, limits and schedules. */
-  get hasFeatures (): boolean {
+  get isUpgraded (): boolean {
     return this.#schema!.version >= featuresVersion
   }
 
   /** Upgrades the schema. Older RingMQ versions then cannot use the file, so validate the user's request first. */
-  requireFeatures (): void {
-    if (this.hasFeatures) return
+  upgrade (): void {
+    if (this.isUpgraded) return
     addFeatures(this.#database!, this.#schema!)
     this.#followSchema(this.#schema!)
   }
@@ -100,10 +100,10 @@ export class SQLiteFile {
     return this.#schema!.version >= keyLimitsVersion
   }
 
-  /** Upgrades the schema further than {@link requireFeatures}. */
+  /** Upgrades the schema further than {@link upgrade}. */
   requireKeyLimits (): void {
     if (this.hasKeyLimits) return
-    this.requireFeatures()
+    this.upgrade()
     addKeyLimits(this.#database!)
     this.#followSchema(this.#schema!)
   }

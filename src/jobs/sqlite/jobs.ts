@@ -98,10 +98,10 @@ export class SQLiteJobs {
     const now = this.nowMs = this.#clock.wallMs()
     const file = this.#file
     if (now < file.latestMs) {
-      for (const rows of file.hasFeatures ? [hasDeadline, 'is_expiring = 1'] : [hasDeadline]) {
+      for (const rows of file.isUpgraded ? [hasDeadline, 'is_expiring = 1'] : [hasDeadline]) {
         file.updateIfAny('{jobs}', 'rank = ? + wait_ms', `${rows} AND rank > ? + wait_ms`, now)
       }
-      if (file.hasFeatures) file.updateIfAny('ringmq_limits', 'at_ms = ?', 'at_ms > ?', now)
+      if (file.isUpgraded) file.updateIfAny('ringmq_limits', 'at_ms = ?', 'at_ms > ?', now)
       if (file.hasKeyLimits) file.updateIfAny('ringmq_key_usages', 'at_ms = ?', 'at_ms > ?', now)
     }
     file.latestMs = now
@@ -139,7 +139,7 @@ export class SQLiteJobs {
   }
 
   reserve (id: number, token: string): StoredJob {
-    const sql = this.#file.hasFeatures ? reservingWithOptions : reserving
+    const sql = this.#file.isUpgraded ? reservingWithOptions : reserving
     const row = this.#file.get<Row>(sql, this.nowMs, token, id)!
     return row.trace === null ? this.#stored(row) : { ...this.#stored(row), trace: row.trace }
   }
@@ -203,7 +203,7 @@ export class SQLiteJobs {
     const sql = `
       UPDATE {jobs} SET state = 'ready', rank = priority, token = NULL, crashes = crashes + (state = 'reserved'),
         last_error = iif(state = 'reserved', ?, last_error), stack = iif(state = 'reserved', NULL, stack)
-      WHERE id IN (${overdue}) ${this.#file.hasFeatures ? "AND state = 'delayed' AND key IS NULL" : ''}`
+      WHERE id IN (${overdue}) ${this.#file.isUpgraded ? "AND state = 'delayed' AND key IS NULL" : ''}`
     return this.#file.run(sql, expiredText, this.nowMs, sweepJobsMax)
   }
 
@@ -235,7 +235,7 @@ export class SQLiteJobs {
 
   failed (topic: string, count: number): JobInfo[] {
     const sql = `SELECT * FROM {jobs} WHERE topic = ? AND state = 'blocked' AND buried_descendants > 0 ${limit}`
-    return this.#file.hasFeatures ? this.#file.all<SeenRow>(sql, topic, count).map(row => this.#seen(row)) : []
+    return this.#file.isUpgraded ? this.#file.all<SeenRow>(sql, topic, count).map(row => this.#seen(row)) : []
   }
 
   /** Returns one page of a search. Scans in id order, because any other order could miss a job that changes state. */

@@ -41,7 +41,7 @@ export class SQLiteLimits {
   }
 
   of (topic: string): Limited {
-    if (!this.#file.hasFeatures) return unlimited
+    if (!this.#file.isUpgraded) return unlimited
     const sql = `
       SELECT limits, tokens, at_ms AS atMs, starts
       FROM ringmq_limits LEFT JOIN ringmq_windows USING (topic, limits) WHERE topic = ?`
@@ -64,7 +64,7 @@ export class SQLiteLimits {
       if (before !== unlimited) this.#file.run('DELETE FROM ringmq_limits WHERE topic = ?', topic)
       return
     }
-    this.#file.requireFeatures()
+    this.#file.upgrade()
     const { count } = this.#file.get<{ count: number }>('SELECT count(*) AS count FROM ringmq_limits')!
     if (before === unlimited && count >= limitedTopicsMax) throw tooManyLimits()
     if (limits.keyRate !== undefined) this.#file.requireKeyLimits()

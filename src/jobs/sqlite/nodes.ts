@@ -1,4 +1,4 @@
-/** The results, flows and fairness keys of jobs in a SQLite file. A finished job's result replaces its body. */
+/** The jobs of a SQLite file as nodes of flows, with their results and fairness keys. A result replaces the body. */
 import { bufferOf } from '../../base/buffers.ts'
 import {
   admitResult,
@@ -62,10 +62,10 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   /** Returns the id of the existing job with the same topic and idempotency key (`uniqueId`), if there is one. */
-  holderOf ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined {
+  findUnique ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined {
     if (uniqueId === undefined) return undefined
     const id = this.#file.get<Head>('SELECT id FROM {jobs} WHERE topic = ? AND unique_id = ?', topic, uniqueId)?.id
-    if (id === undefined || !this.#file.hasFeatures || this.node(id) !== undefined) return id
+    if (id === undefined || !this.#file.isUpgraded || this.node(id) !== undefined) return id
     this.#removeFinished(id)
     return undefined
   }
@@ -74,7 +74,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     if ((job.key ?? job.keepMs ?? job.keepFailedMs ?? job.debounceId ?? relatives) === undefined) {
       return this.#jobs.insert(job)
     }
-    this.#file.requireFeatures()
+    this.#file.upgrade()
     const { topic, priority, delayMs, ttrMs, uniqueId = null, key = null, keepMs = null } = job
     const { id = null, parent = null, policy = null, children = 0 } = relatives ?? {}
     const isBlocked = debounce(this, job) || children > 0
@@ -108,7 +108,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
 
   /** Inserts a tree of jobs, and returns the id of its root, which is the last job of the list. */
   insertFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): number {
-    this.#file.requireFeatures()
+    this.#file.upgrade()
     const lastId = this.#file.get<Head>("SELECT seq AS id FROM sqlite_sequence WHERE name = '{jobs}'")?.id ?? 0
     const counts = childCounts(jobs)
     for (const [index, job] of jobs.entries()) {
@@ -135,7 +135,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   node (id: number): SQLiteNode | undefined {
-    return this.#file.hasFeatures ? this.#file.get(fullNode, id, this.#jobs.nowMs) : this.#file.get(plainNode, id)
+    return this.#file.isUpgraded ? this.#file.get(fullNode, id, this.#jobs.nowMs) : this.#file.get(plainNode, id)
   }
 
   childIds ({ id }: SQLiteNode): number[] {

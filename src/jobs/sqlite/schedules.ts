@@ -4,7 +4,7 @@
 import { bufferOf } from '../../base/buffers.ts'
 import type { ScheduledJobs } from '../../protocol/domain/scheduled-jobs.ts'
 import type { ScheduleStore } from '../schedules/local-schedules.ts'
-import { hashedIdRange, dueRanges, rowOf, scheduleOf, type ScheduleRow, shiftMs } from '../schedules/rows.ts'
+import { hashedIdRange, dueRanges, rowOf, scheduleOf, type ScheduleRow, hidingOffsetMs } from '../schedules/rows.ts'
 import type { Schedule, Template } from '../schedules/schedule.ts'
 import { sweepStepsMax } from '../schedules/ticking.ts'
 import type { NewFlowJob } from '../storage/storage-features.ts'
@@ -47,15 +47,15 @@ export class SQLiteSchedules implements ScheduleStore {
   }
 
   get count (): number {
-    if (!this.#file.hasFeatures) return 0
+    if (!this.#file.isUpgraded) return 0
     return this.#file.get<{ count: number }>('SELECT count(*) AS count FROM ringmq_schedules')!.count
   }
 
   get nextTickMs (): number {
     const sql = 'SELECT min(due_ms) AS ms FROM ringmq_schedules WHERE due_ms >= ? AND due_ms < ?'
     const firstAt = (shift: number): number =>
-      (this.#file.get<{ ms: number | null }>(sql, shift, shift + shiftMs)!.ms ?? Infinity) - shift
-    return Math.min(firstAt(0), firstAt(shiftMs))
+      (this.#file.get<{ ms: number | null }>(sql, shift, shift + hidingOffsetMs)!.ms ?? Infinity) - shift
+    return Math.min(firstAt(0), firstAt(hidingOffsetMs))
   }
 
   all (): Schedule[] {
@@ -88,7 +88,7 @@ export class SQLiteSchedules implements ScheduleStore {
   set (schedule: Schedule, { priority, ttrMs, key, keepMs, body }: Template): void {
     const { id, topic } = schedule
     if (this.get(id) === undefined) this.#checkCapacity()
-    this.#file.requireFeatures()
+    this.#file.upgrade()
     const sql = 'REPLACE INTO ringmq_schedules VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)'
     this.#file.run(sql, id, ...valuesOf(schedule), topic, priority, ttrMs, key ?? null, keepMs ?? null, body)
   }
@@ -106,7 +106,7 @@ export class SQLiteSchedules implements ScheduleStore {
 
   put ({ jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): number | undefined {
     this.#checkCapacity()
-    if (this.nodes.holderOf(jobs.at(-1)!) !== undefined) return undefined
+    if (this.nodes.findUnique(jobs.at(-1)!) !== undefined) return undefined
     const id = onChildFailure === undefined
       ? this.nodes.insert(jobs[0]!)
       : this.nodes.insertFlow(jobs, onChildFailure)
@@ -115,7 +115,7 @@ export class SQLiteSchedules implements ScheduleStore {
   }
 
   #select (where: string, ...values: string[]): Schedule[] {
-    return this.#file.hasFeatures ? this.#file.all<ScheduleRow>(`${selection} ${where}`, ...values).map(scheduleOf) : []
+    return this.#file.isUpgraded ? this.#file.all<ScheduleRow>(`${selection} ${where}`, ...values).map(scheduleOf) : []
   }
 }
 

@@ -123,7 +123,7 @@ export class SQLiteStorage implements JobStorage {
       for (const job of jobs) this.#file.checkNames(job.topic, job.key, job.debounceId)
       return jobs.map(job => {
         if (job.debounceId !== undefined) this.#successors.add('')
-        const known = this.#nodes.holderOf(job)
+        const known = this.#nodes.findUnique(job)
         return { id: known ?? this.#nodes.insert(job), isNew: known === undefined }
       })
     })
@@ -132,7 +132,7 @@ export class SQLiteStorage implements JobStorage {
   async claim (wanted: readonly string[], count: number, token: string): Promise<StoredJob[]> {
     return await this.#transact(() => {
       const topics = wanted.filter(topic => !this.#control.isPaused(topic))
-      return this.#file.hasFeatures && topics.some(topic => this.#limits.applyTo(topic))
+      return this.#file.isUpgraded && topics.some(topic => this.#limits.applyTo(topic))
         ? this.#limits.claim(topics, count, token)
         : this.#jobs.claim(topics, count, token)
     })
@@ -144,7 +144,7 @@ export class SQLiteStorage implements JobStorage {
       const { isDone, isCancelled } = await this.#transact(() => {
         let isCancelled = false
         if (holdsKey(outcome)) this.#file.requireKeyLimits()
-        const isDone = this.#file.hasFeatures
+        const isDone = this.#file.isUpgraded
           ? this.#nodes.settle(job.id, token, outcome, () => (isCancelled = true))
           : this.#jobs.finish(job.id, token, outcome)
         return { isDone, isCancelled }
@@ -170,7 +170,7 @@ export class SQLiteStorage implements JobStorage {
   async sweep (topics: readonly string[] = []): Promise<number> {
     return await this.#transact(() => {
       const count = this.#jobs.sweep()
-      if (!this.#file.hasFeatures) return this.#jobs.nextDeadlineMs()
+      if (!this.#file.isUpgraded) return this.#jobs.nextDeadlineMs()
       for (const id of this.#jobs.overdue(sweepJobsMax - count)) this.#passDeadline(id)
       this.#control.unblockSuccessors()
       return Math.min(
@@ -208,7 +208,7 @@ export class SQLiteStorage implements JobStorage {
     return await this.#transact(() => {
       this.#checkCapacity()
       for (const job of jobs) this.#file.checkNames(job.topic, job.key)
-      const known = this.#nodes.holderOf(jobs.at(-1)!)
+      const known = this.#nodes.findUnique(jobs.at(-1)!)
       return { id: known ?? this.#nodes.insertFlow(jobs, onChildFailure), isNew: known === undefined }
     })
   }
@@ -222,7 +222,7 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async findId (topic: string, uniqueId: string): Promise<number | undefined> {
-    return await this.#transact(() => this.#nodes.holderOf({ topic, uniqueId }))
+    return await this.#transact(() => this.#nodes.findUnique({ topic, uniqueId }))
   }
 
   async setPaused (topic: string, isPaused: boolean): Promise<void> {
@@ -295,7 +295,7 @@ export class SQLiteStorage implements JobStorage {
 
   #hasCapacity (): boolean {
     if (this.#file.usedBytes <= this.#bytesMax) return true
-    if (this.#file.hasFeatures) this.#nodes.removeExpired()
+    if (this.#file.isUpgraded) this.#nodes.removeExpired()
     return this.#file.usedBytes <= this.#bytesMax
   }
 

@@ -97,9 +97,9 @@ export class MetadataCache {
 
   /** Whether other brokers may know of topics and leaders that this one will not hear of. */
   get isInDoubt (): boolean {
-    const { self, isBehind, isInformed } = this.#cluster
+    const { self, isBehind, hasCurrentMetadata } = this.#cluster
     const own = this.#brokers.get(self)
-    return isBehind === true || own?.fenced === true || (own?.unfit !== undefined && isInformed !== true)
+    return isBehind === true || own?.fenced === true || (own?.unfit !== undefined && hasCurrentMetadata !== true)
   }
 
   /** The cluster's feature level in the first metadata that this cache received. */

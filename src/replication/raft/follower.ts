@@ -101,7 +101,7 @@ export class Follower {
     const conflict = this.#conflict(from, message.endOffset, message.entryTerm)
     if (conflict !== none) {
       if (log.full) this.#stuckEnd = log.endOffset
-      if (conflict < this.#raft.highWatermark) io.stray(conflict)
+      if (conflict < this.#raft.highWatermark) io.diverged(conflict)
       else io.truncate(conflict)
       return
     }

@@ -26,7 +26,9 @@ export function handoverOf (raft: Raft): RaftHandover | undefined {
   if (leading === undefined) {
     return { ...common, inSync: raft.inSync.announced, role: { verified: raft.verified, isAsleep: raft.quiescent } }
   }
-  const followers = leading.progress.values().filter(({ standing }) => standing.isInSync).map(({ member }) => member)
+  const followers = leading.progress.values().filter(({ syncStatus }) => syncStatus.isInSync).map(({ member }) =>
+    member
+  )
   const { termStart, readRound, hasInherited } = leading
   return { ...common, inSync: [self, ...followers], role: { termStart, readRound, hasInherited } }
 }

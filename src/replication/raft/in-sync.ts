@@ -26,7 +26,7 @@ export class InSyncSet {
   readonly lagTicksMax: number
   /** The set that a leader last announced, without the members that have been down since. A new leader inherits it. */
   announced: readonly MemberId[] = []
-  /** Grows whenever the standing of a follower changes, so that nothing has to compare sets at each tick. */
+  /** Grows whenever the status of a follower changes, so that nothing has to compare sets at each tick. */
   version = 0
 
   constructor (lagTicksMax = Infinity) {
@@ -68,8 +68,8 @@ const stalledTimeouts = 4
 /** A follower cannot append if it has ignored this many probes, and stored nothing meanwhile. One may be lost. */
 const ignoredProbesMax = 3
 
-/** Where one follower stands with the leader of one term. */
-export class Standing {
+/** Whether one follower is in sync and keeps up, as the leader of one term judges it. */
+export class SyncStatus {
   /** The ticks by which the follower trailed when it was last caught up, and all ticks since. */
   behindTicks = 0
   readonly #lag: Lag

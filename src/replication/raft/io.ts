@@ -108,7 +108,7 @@ export interface RaftIo {
    * Reports that the leader has a different log entry at `offset`, although this member considers its own committed.
    * @throws if the group syncs every write, in which case such a conflict is a bug
    */
-  stray(offset: Offset): void
+  diverged(offset: Offset): void
   /** Truncates the log at `end`. The log is not writable until the truncation completes. */
   truncate(end: Offset): void
   /** Whether replication to this follower is throttled for now. The leader asks again after each response. */

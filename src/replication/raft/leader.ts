@@ -104,7 +104,7 @@ export class Leader {
   isStuck (ticksMax: number): boolean {
     return !hasQuorum(
       this.#raft.configurations.current,
-      member => member === this.#raft.self || this.#progress.get(member)!.standing.behindTicks < ticksMax
+      member => member === this.#raft.self || this.#progress.get(member)!.syncStatus.behindTicks < ticksMax
     )
   }
 
@@ -145,7 +145,7 @@ export class Leader {
     const isDone = usesTimers && this.#checkDone()
     if (usesTimers && !isDone) { for (const one of this.#progress.values()) this.#stepHeartbeatTimer(one, stepTicks) }
     if (this.#ticks % heartbeatTicks !== 0 && !isDone) return
-    for (const { standing } of this.#progress.values()) standing.passed(heartbeatTicks)
+    for (const { syncStatus } of this.#progress.values()) syncStatus.passed(heartbeatTicks)
     this.#membership.converge()
     // The membership change may have made this leader step down.
     if (this.#raft.leading !== this) return
@@ -181,9 +181,9 @@ export class Leader {
 
   #sleep (): void {
     this.#heartbeats(true)
-    for (const { timer, standing } of this.#progress.values()) {
+    for (const { timer, syncStatus } of this.#progress.values()) {
       if (timer !== undefined) timer.silentTicks = 0
-      standing.slept()
+      syncStatus.slept()
     }
     this.#idle = 0
     this.#raft.sleep()
@@ -202,8 +202,8 @@ export class Leader {
     }
     for (const progress of this.#progress.values()) {
       // Only a response lets a follower join the in-sync set, so one that has everything is asked again.
-      const { standing, match, member } = progress
-      if (!standing.isInSync && match === endOffset && !this.#raft.isDown(member)) progress.heard = false
+      const { syncStatus, match, member } = progress
+      if (!syncStatus.isInSync && match === endOffset && !this.#raft.isDown(member)) progress.heard = false
     }
     for (const { down, heard, whole } of this.#progress.values()) if (!down && !(heard && whole)) return false
     return this.#canSleep()
@@ -329,8 +329,8 @@ export class Leader {
   /** Notes the size of an appended batch. */
   grew (bytes: number): void {
     if (this.#progress.size === 0) return
-    for (const { inflights, standing } of this.#progress.values()) {
-      if (standing.isInSync) inflights.backlogBytes += bytes
+    for (const { inflights, syncStatus } of this.#progress.values()) {
+      if (syncStatus.isInSync) inflights.backlogBytes += bytes
     }
   }
 
@@ -487,7 +487,7 @@ export class Leader {
 
   #onHeartbeatResponse (progress: Progress, message: HeartbeatResponse): void {
     // Only the heartbeats that were sent after the probing began have no `sentEnd`.
-    if (progress.state === 'probe' && message.sentEnd === 0) progress.standing.ignoredProbe()
+    if (progress.state === 'probe' && message.sentEnd === 0) progress.syncStatus.ignoredProbe()
     // If the follower was sent a snapshot to replace its log, send an empty append to see whether that worked. Only a
     // rejection makes the leader resend the snapshot. A follower that is not done, or has a full disk, stays silent.
     if (progress.state === 'reset') this.#sendEmptyAppend(progress.member, progress.next)
@@ -522,7 +522,7 @@ export class Leader {
     if (progress.state !== 'replicate' && offset >= from) progress.becomeReplicate(offset)
     // The follower needs a newer snapshot: the leader has deleted the log entries that follow the one it installed.
     else if (progress.state === 'reset' && offset >= progress.next) progress.becomeProbe(offset)
-    if (hasAdvanced) progress.standing.advanced()
+    if (hasAdvanced) progress.syncStatus.advanced()
     progress.responded(endOffset, hasAdvanced && this.established && endOffset >= this.#raft.highWatermark)
     const hasCommitted = hasAdvanced && this.#commit()
     // The acknowledgement may have committed a step of a membership change that removed this leader or this follower.
@@ -632,7 +632,7 @@ export class Leader {
    */
   transferToAny (isWanted = (_: MemberId) => true): boolean {
     return [...this.#progress.values()].some(progress =>
-      isWanted(progress.member) && couldLead(progress, this.#raft) && progress.standing.isCaughtUp &&
+      isWanted(progress.member) && couldLead(progress, this.#raft) && progress.syncStatus.isCaughtUp &&
       this.transfer(progress.member)
     )
   }

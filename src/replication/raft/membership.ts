@@ -124,7 +124,7 @@ export class Membership {
     const target = this.#target
     const isObsolete = target !== undefined && !isOlder(target, joint) && !same(target.voters, joint.voters)
     return (isObsolete && !configurations.isCommitted(highWatermark)) ||
-      !this.#hasMajority(joint, ({ standing }) => standing.isDependable)
+      !this.#hasMajority(joint, ({ syncStatus }) => syncStatus.isDependable)
   }
 
   /**
@@ -152,12 +152,12 @@ export class Membership {
    */
   #isReady (present: Configuration, next: Configuration): boolean {
     if (!isJoint(next)) return true
-    const isReady = ({ whole, match, standing }: Progress): boolean =>
-      whole && match > this.#raft.configurations.offset && standing.isCaughtUp
+    const isReady = ({ whole, match, syncStatus }: Progress): boolean =>
+      whole && match > this.#raft.configurations.offset && syncStatus.isCaughtUp
     return next.voters.every(member =>
       present.voters.includes(member) || isReady(this.#leader.progress.get(member)!)
     ) &&
-      this.#hasMajority(next, progress => isReady(progress) && progress.standing.isDependable)
+      this.#hasMajority(next, progress => isReady(progress) && progress.syncStatus.isDependable)
   }
 
   #hasMajority ({ voters }: Configuration, counts: (follower: Progress) => boolean): boolean {

@@ -15,13 +15,13 @@ import { assert } from '../../base/assert.ts'
 import type { HeartbeatTimer } from './heartbeat-timer.ts'
 import type { MemberId, Offset } from '../../base/ids.ts'
 import { Inflights } from './inflights.ts'
-import { Standing } from './in-sync.ts'
+import { SyncStatus } from './in-sync.ts'
 import type { Member } from './member.ts'
 
 export class Progress {
   readonly member: MemberId
   readonly inflights: Inflights
-  readonly standing: Standing
+  readonly syncStatus: SyncStatus
   /** Undefined unless the group relies on the links between brokers. */
   timer: HeartbeatTimer | undefined
   state: 'probe' | 'replicate' | 'reset' = 'probe'
@@ -54,7 +54,7 @@ export class Progress {
     this.member = member
     this.next = raft.log.endOffset
     this.inflights = new Inflights(raft.limits, raft.io.links?.windowTo?.(member))
-    this.standing = new Standing(raft, this)
+    this.syncStatus = new SyncStatus(raft, this)
   }
 
   /**
@@ -63,12 +63,12 @@ export class Progress {
    */
   responded (endOffset: Offset, holdsUpCommits = false): void {
     this.isPresent = true
-    this.standing.holds(Math.min(endOffset, this.match) as Offset, holdsUpCommits || this.standing.isCaughtUp)
+    this.syncStatus.holds(Math.min(endOffset, this.match) as Offset, holdsUpCommits || this.syncStatus.isCaughtUp)
   }
 
   wentDown (): void {
     this.isPresent = false
-    this.standing.leave()
+    this.syncStatus.leave()
   }
 
   becomeProbe (next: Offset): void {
@@ -77,9 +77,9 @@ export class Progress {
     // `match` can go back: a follower that does not sync every write can lose log entries that it has acknowledged.
     if (next < this.match) {
       this.match = next
-      this.standing.leave()
+      this.syncStatus.leave()
     }
-    this.standing.endsAt(next)
+    this.syncStatus.endsAt(next)
     this.isProbeInFlight = false
     this.inflights.clear()
   }
@@ -92,7 +92,7 @@ export class Progress {
   }
 
   becomeReset (offset: Offset): void {
-    this.standing.leave()
+    this.syncStatus.leave()
     this.state = 'reset'
     this.next = offset
     this.inflights.clear()
@@ -112,7 +112,7 @@ export class Progress {
   checkInvariants (): void {
     if (this.state === 'replicate') assert(!this.isProbeInFlight, 'a follower whose log matches is not probed')
     else assert(this.inflights.count === 0, "entries are sent only where the follower's log is known to match")
-    assert(!this.down || !(this.isPresent || this.standing.isInSync), 'a follower that is down is not in sync')
+    assert(!this.down || !(this.isPresent || this.syncStatus.isInSync), 'a follower that is down is not in sync')
     this.inflights.checkInvariants(this.next)
   }
 }

@@ -58,12 +58,12 @@ export class Transfer {
   }
 
   /** @returns false if the transfer is not possible */
-  begin ({ member, standing, whole }: Progress): boolean {
+  begin ({ member, syncStatus, whole }: Progress): boolean {
     const { configurations, timing, io } = this.#raft
     if (!configurations.current.voters.includes(member) || io.isUnfit?.(member) === true) return false
     // A transfer blocks appends, so refuse one that would time out. A follower that has lagged this long (its disk may
     // be full) would not catch up in time. A follower that may have lost log entries cannot start an election.
-    if (standing.behindTicks >= timing.electionTicks || !whole) return false
+    if (syncStatus.behindTicks >= timing.electionTicks || !whole) return false
     this.#raft.wake()
     // Appends are blocked during a leadership transfer, so a repeated transfer request must not restart its timeout.
     if (this.target === noMember) this.#ticks = 0

@@ -40,8 +40,8 @@ interface Copy {
 const endOf = ({ progress }: Copy, raft: Raft): number => progress?.match ?? raft.log.durableEnd
 
 /** Whether a follower has nothing to do but store the newest batches. */
-const isSteady = ({ state, whole, match, standing }: Progress, { leading, configurations }: Raft): boolean =>
-  state === 'replicate' && whole && standing.isInSync && standing.isCaughtUp &&
+const isSteady = ({ state, whole, match, syncStatus }: Progress, { leading, configurations }: Raft): boolean =>
+  state === 'replicate' && whole && syncStatus.isInSync && syncStatus.isCaughtUp &&
   match > Math.max(leading!.termStart, configurations.offset)
 
 export class Linger implements Holder, Effect {
@@ -179,7 +179,8 @@ export class Linger implements Holder, Effect {
       if (speed.isSlowerThan(spare.speed)) {
         if (spare.speed.isPrompt(now) && now >= spare.speed.demotedAt + lingerTuning.barMs) speed.demotedAt = now
       } else if (
-        speed.isPrompt(now) && (progress === undefined || (isSteady(progress, raft) && progress.standing.isDependable))
+        speed.isPrompt(now) &&
+        (progress === undefined || (isSteady(progress, raft) && progress.syncStatus.isDependable))
       ) {
         missing--
         limitMs = Math.max(limitMs, speed.limitMs)
@@ -191,7 +192,7 @@ export class Linger implements Holder, Effect {
   #time (copy: Copy, raft: Raft, now: number): void {
     if (copy.timedEnd < Infinity || endOf(copy, raft) === raft.log.endOffset) return
     // The time of a follower that catches up says nothing about its broker.
-    if (copy.progress?.standing.isInSync === false) return
+    if (copy.progress?.syncStatus.isInSync === false) return
     copy.timedEnd = raft.log.endOffset
     copy.timedAt = now
   }

@@ -151,7 +151,7 @@ export class PlacedReplica {
   }
 
   /** Returns the {@link PlacedReplicaOptions.assignment} for the replica's next start. */
-  handOver (): PartitionAssigned | undefined {
+  exportState (): PartitionAssigned | undefined {
     return this.#assignment && { ...this.#assignment, certain: false }
   }
 

@@ -227,7 +227,7 @@ export class Replica {
   progress (): MemberProgress[] {
     const progress = [{ member: this.self, endOffset: this.log.durableEndOffset, inSync: true }]
     for (const one of this.#raft?.leading?.progress.values() ?? []) {
-      progress.push({ member: one.member, endOffset: one.match, inSync: one.standing.isInSync })
+      progress.push({ member: one.member, endOffset: one.match, inSync: one.syncStatus.isInSync })
     }
     return progress
   }
@@ -268,7 +268,7 @@ export class Replica {
   }
 
   /** Returns the {@link ReplicaOptions.handover} for the replica's next start. It must handle no more messages. */
-  handOver (): RaftHandover | undefined {
+  exportState (): RaftHandover | undefined {
     return this.#raft && handoverOf(this.#raft)
   }
 
@@ -628,7 +628,7 @@ export class Replica {
         return offset
       },
       truncate: end => this.log.truncate(end, this.#out),
-      stray: offset => {
+      diverged: offset => {
         assert(!this.#options.alwaysSynced, 'committed entries are never truncated')
         this.#logLoss.diverge(offset, this.#out)
       },

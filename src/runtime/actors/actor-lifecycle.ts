@@ -122,7 +122,7 @@ export class ActorLifecycle {
     }
     let handover: unknown
     try {
-      handover = cell.actor?.handOver?.()
+      handover = cell.actor?.exportState?.()
     } catch (error) {
       // The move must go on, or senders would hold their messages for ever. The actor then starts as after a crash.
       this.#host.onEvent({ kind: 'actor-close-failed', actor: id, error: error as Error })

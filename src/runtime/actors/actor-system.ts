@@ -218,7 +218,7 @@ export class ActorSystem implements CellHost {
    * Ends an actor on this thread so that it can start on another. The placement table already shows it as `moving`.
    * Resolves when every other thread has confirmed with {@link markEnd} that it will send the actor nothing more here,
    * and the actor's `close` has completed.
-   * @returns the result of {@link Actor.handOver}
+   * @returns the result of {@link Actor.exportState}
    */
   async leave (id: ActorId): Promise<unknown> {
     return await this.#lifecycle.leave(id)

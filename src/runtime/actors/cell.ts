@@ -15,8 +15,8 @@ export interface ActorContext {
   /** Whether this is the actor's first start in this process, rather than a restart or a move between threads. */
   readonly fresh: boolean
   /**
-   * The result of {@link Actor.handOver}, if the actor has moved here and has closed without an error. Only the first
-   * call of the factory gets it, so no other instance has run since.
+   * The result of {@link Actor.exportState}, if the actor has moved here and has closed without an error. Only the
+   * first call of the factory gets it, so no other instance has run since.
    */
   readonly handover?: unknown
   /** Whether the previous call of the factory threw {@link Postponed}. */

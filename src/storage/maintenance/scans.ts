@@ -103,7 +103,7 @@ export class Scans {
     this.#soughtAmong = Math.min(this.#soughtAmong + 1, this.#scrubbed.size)
   }
 
-  handOver (log: Log): MovedScrub | undefined {
+  exportState (log: Log): MovedScrub | undefined {
     const scrubbed = this.#scrubbed.get(log)
     return scrubbed && { queuedMs: scrubbed.queuedMs, progress: scrubbed.scrubber.progress }
   }

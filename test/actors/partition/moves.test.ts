@@ -71,7 +71,7 @@ t.test('the state moves in memory, unless the log is being reset and may come to
   t.same([node.log.logEndOffset, node.log.snapshotOffset], [logEndOffset, snapshotOffset], 'no copy, and no new file')
 
   const rejection = t.intercept(node.log, 'rejection', { value: 'truncating' })
-  t.equal(cluster.partitions.get(node.member)!.handOver().snapshot, undefined)
+  t.equal(cluster.partitions.get(node.member)!.exportState().snapshot, undefined)
   rejection.restore()
   await done(cluster)
 })

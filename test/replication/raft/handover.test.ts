@@ -105,9 +105,9 @@ t.test('a follower that lacks entries stays in sync through a move of its leader
   group.at(1).propose('b')
   group.settle(({ to }) => to !== 3)
   t.ok(group.at(1).move())
-  const { standing } = group.at(1).raft.leading!.progress.get(id(3))!
-  t.ok(standing.isInSync)
+  const { syncStatus } = group.at(1).raft.leading!.progress.get(id(3))!
+  t.ok(syncStatus.isInSync)
   group.run(30)
-  t.ok(standing.isInSync)
+  t.ok(syncStatus.isInSync)
   t.same(textsOf(group.at(3)), ['a', 'b'])
 })

@@ -1,7 +1,7 @@
 /** When a follower is caught up, in sync and dependable. A heartbeat interval has 2 ticks, and an election timeout 10. */
 import t from 'tap'
 import type { MemberId, Offset } from '../../../src/base/ids.ts'
-import { InSyncSet, isDependable, Standing } from '../../../src/replication/raft/in-sync.ts'
+import { InSyncSet, isDependable, SyncStatus } from '../../../src/replication/raft/in-sync.ts'
 import { Lag } from '../../../src/replication/raft/lag.ts'
 
 const [one, two, three] = [1, 2, 3] as [MemberId, MemberId, MemberId]
@@ -19,93 +19,93 @@ function leading ({ end = 10, announced = [] as MemberId[], lagTicksMax = 60, is
     isDown: () => isDown
   }
   const position = { member: two, state: 'replicate' as 'probe' | 'replicate', match: at(0), next: at(end) }
-  const standing = new Standing(raft, position)
+  const syncStatus = new SyncStatus(raft, position)
   /** Lets heartbeats pass, and returns the ticks until `holds` ends. */
   const ticksWhile = (holds: () => boolean): number => {
     let ticks = 0
-    for (; holds() && ticks < 200; ticks += 2) standing.passed(2)
+    for (; holds() && ticks < 200; ticks += 2) syncStatus.passed(2)
     return ticks
   }
-  return { raft, position, standing, ticksWhile }
+  return { raft, position, syncStatus, ticksWhile }
 }
 
 t.test('a new leader counts as in sync who was announced, or all if its log is empty, unless they are down', async t => {
   const cases = [{}, { announced: [two] }, { end: 0 }, { end: 0, isDown: true }]
-  t.same(cases.map(options => leading(options).standing.isInSync), [false, true, true, false])
+  t.same(cases.map(options => leading(options).syncStatus.isInSync), [false, true, true, false])
   const set = Object.assign(new InSyncSet(), { announced: [one, two, three] })
   set.wentDown(two)
   t.same(set.announced, [one, three])
 })
 
 t.test('an inherited follower must get the earlier terms within a timeout, and sooner if it lacks commits', async t => {
-  const ticksLeft = (prepare: (standing: Standing) => void): number => {
-    const { standing, ticksWhile } = leading({ announced: [two] })
-    prepare(standing)
-    return ticksWhile(() => standing.isInSync)
+  const ticksLeft = (prepare: (syncStatus: SyncStatus) => void): number => {
+    const { syncStatus, ticksWhile } = leading({ announced: [two] })
+    prepare(syncStatus)
+    return ticksWhile(() => syncStatus.isInSync)
   }
-  t.same([9, 10].map(end => ticksLeft(standing => standing.holds(at(end), false))), [10, 60])
-  t.same([9, 10].map(end => ticksLeft(standing => standing.endsAt(at(end)))), [4, 10])
+  t.same([9, 10].map(end => ticksLeft(syncStatus => syncStatus.holds(at(end), false))), [10, 60])
+  t.same([9, 10].map(end => ticksLeft(syncStatus => syncStatus.endsAt(at(end)))), [4, 10])
   const afterRoundTrip = (ticks: number): number =>
-    ticksLeft(standing => {
-      standing.passed(ticks)
-      standing.endsAt(at(9))
+    ticksLeft(syncStatus => {
+      syncStatus.passed(ticks)
+      syncStatus.endsAt(at(9))
     })
   t.same([1, 4].map(afterRoundTrip), [6, 6])
 })
 
 t.test('a follower joins once it is caught up and holds what was committed at its return', async t => {
-  const { raft, standing } = leading()
+  const { raft, syncStatus } = leading()
   const joins = (end: number, isCaughtUp: boolean): boolean => {
-    standing.holds(at(end), isCaughtUp)
-    return standing.isInSync
+    syncStatus.holds(at(end), isCaughtUp)
+    return syncStatus.isInSync
   }
   raft.highWatermark = at(12)
   t.same([joins(11, true), joins(12, false)], [false, false])
   raft.highWatermark = at(20)
   t.same([joins(12, true), joins(13, true), raft.inSync.version], [true, true, 1])
-  for (let i = 0; i < 2; i++) standing.leave()
+  for (let i = 0; i < 2; i++) syncStatus.leave()
   t.same([joins(19, true), raft.inSync.version, joins(20, true)], [false, 2, true])
-  standing.leave()
+  syncStatus.leave()
   raft.isDown = () => true
   t.notOk(joins(20, true))
 })
 
 t.test('a follower that stays behind first stops to count for commits, and later leaves', async t => {
-  const { raft, position, standing, ticksWhile } = leading({ end: 0 })
+  const { raft, position, syncStatus, ticksWhile } = leading({ end: 0 })
   raft.log.endOffset = at(1)
-  t.same([ticksWhile(() => standing.keepsUp), standing.behindTicks, raft.inSync.version], [44, 40, 1])
-  t.same([ticksWhile(() => standing.isInSync), raft.inSync.version], [20, 2])
+  t.same([ticksWhile(() => syncStatus.keepsUp), syncStatus.behindTicks, raft.inSync.version], [44, 40, 1])
+  t.same([ticksWhile(() => syncStatus.isInSync), raft.inSync.version], [20, 2])
   position.match = at(1)
-  standing.passed(2)
-  t.same([standing.behindTicks, standing.keepsUp, raft.inSync.version], [0, false, 3])
+  syncStatus.passed(2)
+  t.same([syncStatus.behindTicks, syncStatus.keepsUp, raft.inSync.version], [0, false, 3])
   position.state = 'probe'
-  t.notOk(standing.isCaughtUp)
+  t.notOk(syncStatus.isCaughtUp)
 })
 
 t.test('a follower leaves after three ignored probes, unless it has stored something meanwhile', async t => {
-  const { standing } = leading({ end: 0 })
+  const { syncStatus } = leading({ end: 0 })
   const afterProbe = (): boolean => {
-    standing.ignoredProbe()
-    return standing.isInSync
+    syncStatus.ignoredProbe()
+    return syncStatus.isInSync
   }
   t.same([afterProbe(), afterProbe()], [true, true])
-  standing.advanced()
+  syncStatus.advanced()
   t.same([afterProbe(), afterProbe(), afterProbe()], [true, true, false])
-  standing.holds(at(0), true)
+  syncStatus.holds(at(0), true)
   t.ok(afterProbe())
 })
 
 t.test('a follower is dependable if it is in sync, can append, and is on a fit broker', async t => {
-  const { raft, standing } = leading({ end: 0 })
+  const { raft, syncStatus } = leading({ end: 0 })
   const own = (announced: MemberId[]): boolean =>
     isDependable({ ...raft, inSync: Object.assign(raft.inSync, { announced }) })
-  t.same([own([]), own([one]), own([two]), standing.isDependable], [true, true, false, true])
+  t.same([own([]), own([one]), own([two]), syncStatus.isDependable], [true, true, false, true])
   raft.io.isUnfit = () => true
-  t.same([own([]), standing.isDependable], [false, false])
+  t.same([own([]), syncStatus.isDependable], [false, false])
   raft.io.isUnfit = () => false
   raft.log.writable = false
-  standing.leave()
-  t.same([own([]), standing.isDependable], [false, false])
+  syncStatus.leave()
+  t.same([own([]), syncStatus.isDependable], [false, false])
 })
 
 /** The leader appends one entry a tick. The follower acknowledges, after each round, what was sent at its beginning. */
@@ -168,15 +168,15 @@ t.test('a round of an idle follower begins with the next append, and one of a ne
 
 t.test('steady rounds are caught up only if two of them fit into the lag limit', async t => {
   const after = (lagTicksMax: number): unknown[] => {
-    const { raft, position, standing } = leading({ end: 0, lagTicksMax })
+    const { raft, position, syncStatus } = leading({ end: 0, lagTicksMax })
     for (const end of [1, 2, 3]) {
       raft.log.endOffset = position.next = at(end)
-      standing.passed(2)
+      syncStatus.passed(2)
     }
     position.match = at(1)
-    standing.advanced()
-    standing.holds(at(1), standing.isCaughtUp)
-    return [standing.isCaughtUp, standing.behindTicks]
+    syncStatus.advanced()
+    syncStatus.holds(at(1), syncStatus.isCaughtUp)
+    return [syncStatus.isCaughtUp, syncStatus.behindTicks]
   }
   t.same([8, 9].map(after), [[false, 2], [true, 4]])
 })

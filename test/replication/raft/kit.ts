@@ -140,7 +140,7 @@ export class Member implements RaftIo {
   isLogLossMarked (): boolean {
     return false
   }
-  stray (offset: Offset): void {
+  diverged (offset: Offset): void {
     throw new Error(`committed entries are never truncated: ${offset}`)
   }
 

@@ -159,7 +159,7 @@ t.test('a leader sleeps until a restarted follower has opened, and finds one tha
   group.at(3).restart()
   group.run(30, ({ kind }) => kind !== 'pre-vote')
   t.same(textsOf(group.at(3)), ['a', 'b'])
-  t.ok(raft.leading!.progress.get(three)!.standing.isInSync && isAsleep(group))
+  t.ok(raft.leading!.progress.get(three)!.syncStatus.isInSync && isAsleep(group))
   t.notOk(raft.leading!.awaitsReturn)
 })
 

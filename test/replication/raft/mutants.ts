@@ -245,8 +245,8 @@ export const mutants: Readonly<Record<string, Mutant>> = {
   },
   'who does not know on its disk that it is a member becomes a voter': {
     changes: [
-      ...change('membership.ts', 'match > this.#raft.configurations.offset && standing.isCaughtUp', 'match >= 0'),
-      ...change('membership.ts', ' && progress.standing.isDependable', '')
+      ...change('membership.ts', 'match > this.#raft.configurations.offset && syncStatus.isCaughtUp', 'match >= 0'),
+      ...change('membership.ts', ' && progress.syncStatus.isDependable', '')
     ],
     scenario: 'a second voter',
     found: /nobody leads/,

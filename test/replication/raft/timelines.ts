@@ -25,7 +25,7 @@ function describeMessage ({ from, to, kind, ...fields }: RaftMessage): string {
 function describeMember ({ raft }: Member): string {
   const { self, role, leader, term, quiescent, established, highWatermark, hasLogLoss, leading } = raft
   const flags = Object.entries({ asleep: quiescent, established, amnesia: hasLogLoss, stuck: leading?.isStuck(8) })
-  const inSync = leading?.progress.values().filter(({ standing }) => standing.isInSync).map(({ member }) => member)
+  const inSync = leading?.progress.values().filter(({ syncStatus }) => syncStatus.isInSync).map(({ member }) => member)
   return [
     `${self} is ${role}${role === 'follower' ? ` of ${leader}` : ''} in ${term} hw ${highWatermark}`,
     ...flags.filter(([, isSet]) => isSet).map(([name]) => name),

@@ -114,10 +114,10 @@ export class MemberTeam {
     try {
       world.complete('a partition is added', progressMsMax, () => stage.addPartition())
       // Members that have died must have expired.
-      const isInformed = (): boolean => stage.coordinator === informed
-      this.#settle(sessionMs + 1000, isInformed)
+      const hasCurrentMetadata = (): boolean => stage.coordinator === informed
+      this.#settle(sessionMs + 1000, hasCurrentMetadata)
       // If the coordinator has moved by itself, the new one never learns of the partition.
-      if (!isInformed()) return
+      if (!hasCurrentMetadata()) return
       const [before, fenced] = [counts.get('revocations'), counts.get('fenced-members')]
       world.complete('the coordinator restarts', progressMsMax, async () => stage.strike('stop', informed)())
       // A member that needs longer than its session to find the new coordinator causes a proper rebalance, in which that

@@ -9,7 +9,7 @@ import { DeletionWaits } from '../../../src/broker/clock/deletion-waits.ts'
 import { Floor } from '../../../src/broker/clock/floor.ts'
 import { HardStateStore } from '../../../src/storage/disk/hard-state-store.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
-import { Standing } from '../../../src/replication/raft/in-sync.ts'
+import { SyncStatus } from '../../../src/replication/raft/in-sync.ts'
 import { Membership } from '../../../src/replication/raft/membership.ts'
 import { Raft } from '../../../src/replication/raft/raft.ts'
 import { Announcements } from '../../../src/replication/replica/announcements.ts'
@@ -69,8 +69,8 @@ export const health: readonly Mutation[] = [
     name: 'sleep-hides-lag',
     bug: 'a follower is in sync as soon as it responds, since no lag was counted while its group slept',
     scenario: 'return-behind',
-    inject: () => override(Standing.prototype, 'holds', truth =>
-      function (this: Standing, end) {
+    inject: () => override(SyncStatus.prototype, 'holds', truth =>
+      function (this: SyncStatus, end) {
         truth.call(this, Infinity as typeof end, true)
       })
   },
@@ -122,8 +122,8 @@ export const health: readonly Mutation[] = [
       undoAll(
         overrideWithin(Membership.prototype, 'converge', () =>
           undoAll(
-            overrideGetter(Standing.prototype, 'isCaughtUp', () => () => true),
-            overrideGetter(Standing.prototype, 'isDependable', () => () => true)
+            overrideGetter(SyncStatus.prototype, 'isCaughtUp', () => () => true),
+            overrideGetter(SyncStatus.prototype, 'isDependable', () => () => true)
           )),
         override(Membership.prototype, 'turnBack', () => () => false)
       )

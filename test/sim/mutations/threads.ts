@@ -10,7 +10,7 @@ import { type Mutation, override } from './mutation.ts'
 function dropJournalTail (): () => void {
   const moving = new WeakSet<LogFiles>()
   return undoAll(
-    override(Replica.prototype, 'handOver', truth =>
+    override(Replica.prototype, 'exportState', truth =>
       function (this: Replica) {
         moving.add(filesOf(this.log))
         return truth.call(this)
@@ -34,7 +34,7 @@ export const threads: readonly Mutation[] = [
     name: 'move-drops-vote',
     bug: 'a replica that has moved goes on in its term as if it had not voted in it',
     scenario: 'move-and-election',
-    inject: () => override(Replica.prototype, 'handOver', truth =>
+    inject: () => override(Replica.prototype, 'exportState', truth =>
       function (this: Replica) {
         const handover = truth.call(this)
         return handover && { ...handover, vote: noMember }
@@ -50,6 +50,6 @@ export const threads: readonly Mutation[] = [
     name: 'move-drops-role',
     bug: 'a replica that has moved starts again as after a crash',
     scenario: 'calm-moves',
-    inject: () => override(Replica.prototype, 'handOver', () => () => undefined)
+    inject: () => override(Replica.prototype, 'exportState', () => () => undefined)
   }
 ]

@@ -41,9 +41,9 @@ export class ThreadMoves {
           world.incarnation?.partitions.delete(id)
           remove.call(this, id)
         }),
-      override(Replica.prototype, 'handOver', handOver =>
+      override(Replica.prototype, 'exportState', exportState =>
         function (this: Replica) {
-          const handover = handOver.call(this)
+          const handover = exportState.call(this)
           moves.#count(handover === undefined ? 'moves-as-restarts' : `moves-of-${this.role}s`)
           return handover
         }),

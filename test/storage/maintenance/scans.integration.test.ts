@@ -67,7 +67,7 @@ t.test('logs that move to another thread after each step keep their turns and th
     return { ...scanned, endPosition: Math.min(toPosition, stopPosition!) }
   }
   const segments = () => [0, 1].map(base => ({ base, size: 16 << 20, writtenSize: 16 << 20, fileId: base + 1 }))
-  const moved = new Map<string, ReturnType<Scans['handOver']>>()
+  const moved = new Map<string, ReturnType<Scans['exportState']>>()
   for (let step = 0; step < 5; step++) {
     const every = t.captureFn((_: number, _callback: () => void) => () => {})
     const scans = new Scans({ ...options, offload, every, wallMs: () => step })
@@ -75,7 +75,7 @@ t.test('logs that move to another thread after each step keep their turns and th
     for (const log of logs) scans.add(log.directory, log, moved.get(log.directory))
     every.calls[0]!.args[1]()
     await nextTurn()
-    for (const log of logs) moved.set(log.directory, scans.handOver(log))
+    for (const log of logs) moved.set(log.directory, scans.exportState(log))
   }
   t.same(reads, ['a0', 'a1', 'b0', 'b1', 'a0'])
 })

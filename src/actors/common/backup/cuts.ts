@@ -61,7 +61,7 @@ export abstract class Cuts {
   }
 
   /** Returns the holds, which move to another thread with the replica. */
-  handOver (): Map<number, Hold> {
+  exportState (): Map<number, Hold> {
     return new Map(Array.from(this.holds, ([cutId, hold]) => [cutId, { ...hold, waiting: undefined }]))
   }
 

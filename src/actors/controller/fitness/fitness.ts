@@ -50,8 +50,8 @@ export class Fitness {
   readonly #heardAt = new Map<MemberId, number>()
   #verdict: Verdict = { term: 0, number: 0, faults: [] }
   #causes = new Map<MemberId, UnfitCause>()
-  /** See {@link ClusterImage.isInformed}. */
-  #isInformed = false
+  /** See {@link ClusterImage.hasCurrentMetadata}. */
+  #hasCurrentMetadata = false
   /** All times count beats, so that a pause of this process does not make its peers look silent. */
   #now = 0
   #verdictAt = 0
@@ -94,7 +94,7 @@ export class Fitness {
     return {
       ...cluster,
       brokers,
-      ...this.#isInformed && { isInformed: true },
+      ...this.#hasCurrentMetadata && { hasCurrentMetadata: true },
       ...this.#awaitsDns && { awaitsDns: true }
     }
   }
@@ -235,9 +235,9 @@ export class Fitness {
     }
     if (this.#now - this.#oneWaySince >= oneWayMs && !causes.has(self)) causes.set(self, 'cut')
     const own = faults.filter(({ unfit }) => unfit === self)
-    const wasInformed = this.#isInformed
-    this.#isInformed = own.length > 0 && own.every(({ cause, quietMs }) => isMild(cause) || quietMs >= acuteMs)
-    if (this.#isInformed !== wasInformed) changed()
+    const hadCurrentMetadata = this.#hasCurrentMetadata
+    this.#hasCurrentMetadata = own.length > 0 && own.every(({ cause, quietMs }) => isMild(cause) || quietMs >= acuteMs)
+    if (this.#hasCurrentMetadata !== hadCurrentMetadata) changed()
     const nameOf = (member: MemberId): string => state.nameOf(member) ?? `member ${member}`
     for (const member of new Set([...before.keys(), ...causes.keys()])) {
       const cause = causes.get(member)

@@ -77,7 +77,7 @@ export interface ClusterImage {
   /** Set while this broker's metadata does not follow the cluster's. */
   readonly isBehind?: true
   /** Set while this broker is unfit only for faults that leave its metadata current: past ones, or a full disk. */
-  readonly isInformed?: true
+  readonly hasCurrentMetadata?: true
   /** Set while this broker's start waits for a link that has worked in one direction only, as with outdated DNS. */
   readonly awaitsDns?: true
   /** The feature level that all brokers of the cluster work at; see docs/internals/controller.md. */

@@ -132,7 +132,7 @@ export class LogReplay {
   /**
    * @param from the offset of the log's first entry about pending messages or jobs
    * @param holdsJobs  see {@link PendingStore}
-   * @param moved  the result of {@link handOver}. It is loaded at once, so that a leader has to reject no request
+   * @param moved  the result of {@link exportState}. It is loaded at once, so that a leader has to reject no request
    */
   constructor (
     replica: PendingReplica,
@@ -267,7 +267,7 @@ export class LogReplay {
   }
 
   /** Returns the store for the partition's next thread, which also takes on the writing of the next store snapshot. */
-  handOver (out: Outbox): MovedStore | undefined {
+  exportState (out: Outbox): MovedStore | undefined {
     if (this.#isLoading || this.store.isPartial) return undefined
     const unsavedBytes = this.#bytes
     this.#bytes = 0

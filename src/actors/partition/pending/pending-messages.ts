@@ -259,8 +259,8 @@ export class PendingMessages extends Pending {
     this.#deliveries.forgetDue()
   }
 
-  handOver (): MovedMessages | undefined {
-    const store = this.replay?.handOver(this.out)
+  exportState (): MovedMessages | undefined {
+    const store = this.replay?.exportState(this.out)
     return store && { store, counts: this.#counts, attempts: this.lateCopies?.latest }
   }
 

@@ -254,7 +254,7 @@ export abstract class Pending implements SlotsWatcher {
 
   /**
    * Continues the log replay and the leader's work. Call it whenever the high watermark, role or term may change.
-   * @param moved  the result of {@link LogReplay.handOver}, in the first call on the partition's new thread
+   * @param moved  the result of {@link LogReplay.exportState}, in the first call on the partition's new thread
    */
   advance (out: Outbox, now: number, moved?: MovedStore): void {
     const { replayFrom } = this

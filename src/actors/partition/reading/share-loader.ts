@@ -50,8 +50,8 @@ export class ShareLoader {
     return this.groups?.awaitsAcknowledgements ?? this.#moved !== undefined
   }
 
-  handOver (): MovedShares | undefined {
-    const states = this.groups?.handOver() ?? []
+  exportState (): MovedShares | undefined {
+    const states = this.groups?.exportState() ?? []
     return states.length > 0 ? { term: this.#io.replica.term, states } : this.#moved
   }
 

@@ -116,8 +116,8 @@ export class ShareGroups {
     for (const state of this.#states.values()) this.#close(state, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
   }
 
-  handOver (): MovedState[] {
-    return [...this.#states.values()].flatMap(state => state.handOver() ?? [])
+  exportState (): MovedState[] {
+    return [...this.#states.values()].flatMap(state => state.exportState() ?? [])
   }
 
   /** Goes on with the states that this leader had on another thread, in the same term. Call it before any request. */

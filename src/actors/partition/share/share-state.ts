@@ -183,13 +183,13 @@ export class ShareState {
   }
 
   /** Returns the state if it is open. The runtime then fails the requests that have no reply yet. */
-  handOver (): MovedState | undefined {
+  exportState (): MovedState | undefined {
     if (this.dispatcher === undefined) return undefined
     const { store, dispatcher: { window, locks, scan } } = this
     for (const held of this.#held.take(() => true)) giveBack(held, locks, this.#usedAt)
     return {
       groupId: store.groupId,
-      store: store.handOver(),
+      store: store.exportState(),
       window: packWindow(window),
       isOpaque: scan.isOpaque,
       leaders: locks.leaders,

@@ -227,7 +227,7 @@ export class StateStore implements GroupFacts {
     if (reply.kind === 'share-state-opened') this.#confirm(reply, out, now)
   }
 
-  handOver (): MovedStore {
+  exportState (): MovedStore {
     const { settings, members, isCoordinatorFull, savedSequence, reports: { lostCount } } = this
     const numbers = { stateEpoch: this.#stateEpoch, sequence: this.#sequence, wholeSequence: this.#wholeSequence }
     return { settings, members, isCoordinatorFull, savedSequence, lostCount, ...numbers }

@@ -45,10 +45,10 @@ export class CatchUp {
   admit (raft: Raft, member: MemberId, memoryBytes: number | undefined, out: EffectSink): number {
     const { log, limits: { messageBytesMax } } = this.#options
     const progress = raft.leading!.progress.get(member)!
-    const { next, standing } = progress
+    const { next, syncStatus } = progress
     const quota = quotaFor(raft, member, this.#options)
     const isCurrent = next >= raft.highWatermark && next >= raft.leading!.termStart
-    const isFree = memoryBytes === undefined ? isCurrent && standing.isInSync : isCurrent || standing.isInSync
+    const isFree = memoryBytes === undefined ? isCurrent && syncStatus.isInSync : isCurrent || syncStatus.isInSync
     if (isFree && quota === undefined) return messageBytesMax
     // A broker that has returned drops the messages for a partition until it has opened it.
     if (!progress.isPresent) return 0
@@ -129,14 +129,14 @@ export class CatchUp {
     }
   }
 
-  #urgencyOf (raft: Raft, { member, standing }: Progress): number {
+  #urgencyOf (raft: Raft, { member, syncStatus }: Progress): number {
     if (quotaFor(raft, member, this.#options) !== undefined) return Urgency.quota
     const { isInternal = false } = this.#options
     const needed = isNeeded(raft, member, this.#copies.copiesMin)
     if (needed && isInternal) return Urgency.internalCommit
     if (needed && raft.highWatermark < raft.log.endOffset) return Urgency.commit
     if (isInternal) return Urgency.internal
-    return needed || standing.isInSync ? Urgency.needed : Urgency.ordinary
+    return needed || syncStatus.isInSync ? Urgency.needed : Urgency.ordinary
   }
 
   #borrowerOf (raft: Raft, progress: Progress, out: EffectSink): Borrower {

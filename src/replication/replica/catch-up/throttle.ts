@@ -19,14 +19,14 @@ export type QuotaOf = (follower: MemberId) => Quota | undefined
 export function isNeeded (raft: Raft, follower: MemberId, copiesMin = 0): boolean {
   const { current } = raft.configurations
   const keepsUp = (member: MemberId): boolean =>
-    member === raft.self || (member !== follower && raft.leading!.progress.get(member)!.standing.keepsUp)
+    member === raft.self || (member !== follower && raft.leading!.progress.get(member)!.syncStatus.keepsUp)
   return isVoter(current, follower) &&
     (!hasQuorum(current, keepsUp) || current.voters.filter(keepsUp).length < copiesMin)
 }
 
 /** Whether a follower is out of sync and commits do not depend on it, so that it may be throttled. */
 export function lags (raft: Raft, follower: MemberId): boolean {
-  return raft.leading?.progress.get(follower)?.standing.isInSync === false && !isNeeded(raft, follower)
+  return raft.leading?.progress.get(follower)?.syncStatus.isInSync === false && !isNeeded(raft, follower)
 }
 
 /** Returns the quota that applies to a follower now. One that has no vote is throttled even while it is in sync. */

@@ -182,7 +182,7 @@ export class Leader {
 
   /** Moves the partition to another thread, which ends its requests, reads and timers. */
   move (): void {
-    const states = structuredClone(this.groups.handOver())
+    const states = structuredClone(this.groups.exportState())
     this.groups.close()
     this.#work.length = 0
     this.#timers.clear()

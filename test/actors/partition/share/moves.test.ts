@@ -125,7 +125,7 @@ t.test('the consumers have left, and the partition keeps moving', async t => {
     leader.move()
     leader.pass(shareLimits.idleMs / 5)
   }
-  t.same([leader.groups.handOver(), leader.memory.windowBytes], [[], 0])
+  t.same([leader.groups.exportState(), leader.memory.windowBytes], [[], 0])
 })
 
 t.test('a thread has its own address, so that a move would look like a change of leader', async t => {
@@ -147,9 +147,9 @@ t.test('the partition moves again, drains or loses its term while the new thread
     const out = new KitOutbox(new ActorKit({ receive: () => {} }))
     const leader = new Leader('none').append('a')
     leader.take('anna')
-    const moved = { term: 1, states: leader.groups.handOver() }
+    const moved = { term: 1, states: leader.groups.exportState() }
     loader.takeOver(moved, out)
-    t.same([loader.handOver(), loader.isIdle, loader.awaitsAcknowledgements], [moved, false, true])
+    t.same([loader.exportState(), loader.isIdle, loader.awaitsAcknowledgements], [moved, false, true])
     loader.loaded({ kind: 'share-loaded', groups: new Leader('none').append('a').groups }, out, 1)
     t.same([loader.isInUse, loader.awaitsAcknowledgements], [term === 1, term === 1])
   }

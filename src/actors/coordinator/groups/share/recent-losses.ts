@@ -1,4 +1,4 @@
-/** Remembers, for metrics and alerts, how many unfinished offsets each share group has recently lost. */
+/** Remembers, for metrics and alerts, how many offsets were recently deleted before a share group finished them. */
 
 /** A group's sum is forgotten after this time without a further loss. */
 const rememberedMs = 15 * 60_000
