@@ -8,7 +8,9 @@
  * 3. The socket file `lock`, which is held if it accepts a connection. Replacing a dead one takes several steps, which
  *    the second lock protects.
  *
- * Versions before 0.4.0 take only the first and third locks. docs/internals/storage.md says what follows from that.
+ * Versions before 0.4.0 take only the first and third locks. If such a broker's path is too long for a socket, only its
+ * own container sees it. A file system with neither file locks nor socket files is refused, except on Windows. On Unix,
+ * a program that embeds the broker ends the file lock by reading `meta/lock`; the other locks remain.
  */
 import { mkdtemp, realpath, rm, symlink } from 'node:fs/promises'
 import net from 'node:net'

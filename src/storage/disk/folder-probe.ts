@@ -1,4 +1,8 @@
-/** Tries on a scratch file what logs need of a file system, so that an unfit one is refused before it holds data. */
+/**
+ * Tries on a scratch file what logs need of a file system, so that an unfit one is refused before it holds data.
+ *
+ * A file must also keep its inode, by which readers tell a segment from its compacted copy.
+ */
 import { join } from 'node:path'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { syncFile, writeAt } from './checked-file.ts'

@@ -1,4 +1,10 @@
-/** Computes the due times that a leader stores. See "Delays during a clock jump" in docs/internals/controller.md. */
+/**
+ * Computes the due times that a leader stores. See "Delays during a clock jump" in docs/internals/controller.md.
+ *
+ * A slot that goes by the machine's clock during an estimate keeps its mark, so in a later estimate it may be late, or
+ * early if no clock may be right then. Version 0.6.0 ignores the mark. Jobs need none, because clients turn their dates
+ * into durations.
+ */
 import type { Brand } from '../../base/brand.ts'
 import { clockToleranceMs, type UnconfirmedJump, type WallMs } from '../../base/timing/dates.ts'
 import type { OptionalColumns } from './optional-columns.ts'

@@ -1,4 +1,9 @@
-/** Runs all requests of one broker to the archive. All its I/O is injected, so the simulator runs it too. */
+/**
+ * Runs all requests of one broker to the archive. All its I/O is injected, so the simulator runs it too.
+ *
+ * An operation on a folder cannot be aborted, and keeps Node.js from exiting. If one still hangs four seconds after the
+ * broker has stopped, `ringmq broker` ends itself with SIGKILL.
+ */
 import { checkExistence } from './comparison.ts'
 import { StorePointer } from './store-pointer.ts'
 import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'

@@ -2,6 +2,9 @@
  * Checks that the brokers share their store. Each writes a marker, `CLUSTER/brokers/MEMBER`, and uploads only to a
  * store that has the markers of a majority. Two stores cannot both have that, so the history never gets split, and one
  * broker with a wrong setting does not stop the others. A broker with archived history marks only a store that has it.
+ *
+ * A marker with other content than a broker's, even an empty one, is the operator's. It lifts the rules against an old
+ * copy of the store, and `ringmq archive replace-store` writes such markers. The earlier objects then count as missing.
  */
 import type { Store } from '../objects/store.ts'
 import { levelFor } from '../../protocol/domain/versions.ts'

@@ -1,6 +1,10 @@
 /**
  * The one step that removes archived messages. It records the committed deletions in the store, then removes what has
  * had its grace. It goes by the objects' names alone, so that it also finds those of interrupted uploads.
+ *
+ * A copy of the cluster suspends removal only once one of the two has uploaded beyond the other's log. For a deleted
+ * topic, the controller waits 15 s for a leader's missing end mark, and then goes ahead. A deletion without a grace
+ * also removes older objects that are still in their day.
  */
 import { forEach } from '../../base/overlap.ts'
 import { endInName } from '../../protocol/domain/archive.ts'

@@ -5,6 +5,9 @@
  *
  * The new start is the offset right after the last deleted message, even if control batches follow it. A consumer at
  * that offset thus stays in range, and a repeated request finds nothing more to delete.
+ *
+ * For an archived offset, that takes a download of its chunk. If the download fails, the offset is taken as it is, and
+ * a consumer that stands inside the gap is out of range.
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'

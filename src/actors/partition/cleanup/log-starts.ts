@@ -1,6 +1,9 @@
 /**
  * Tracks the log start offset, which is moved by writing a control batch to the log. This state is rebuilt from the
  * log, so a replica that restarts before it learns of such a batch's commit still moves its start.
+ *
+ * Two other ways to upgrade to visible offsets were rejected. Freezing the old end offset would need fillers for ever.
+ * Deleting up to the highest start of all replicas would wait for absent ones, and put groups out of range.
  */
 import { assert } from '../../../base/assert.ts'
 import type { Offset } from '../../../base/ids.ts'

@@ -2,6 +2,9 @@
  * Keeps a replica from deleting by outdated settings. Its broker may have been down, paused, cut off or full while the
  * topic's retention was raised. Before each deletion, the replica therefore lets its controller catch up with the
  * active one. The controller sends any new settings before it replies.
+ *
+ * The limited wait of a full disk also applies to a nearly full one if the partition has had pending messages. Below
+ * feature level 16 there is no such wait, because a full broker cannot catch up.
  */
 import type { ActorId } from '../../../base/ids.ts'
 import { levelFor } from '../../../protocol/domain/versions.ts'

@@ -22,6 +22,10 @@
  * Each step is a background job of the log, and its completion starts the next. A log truncation need not wait while
  * keys are mapped or segments are copied, because those steps read only committed, closed segments.
  *
+ * A broker runs at most two rounds, each on its own thread. That thread owns the key map, because an idle reactor would
+ * not collect one in shared memory. A wrong checksum stops the log's compaction until it is reopened or the segment is
+ * gone. A batch with malformed records stays unchanged, and no later tombstone is purged.
+ *
  * Source: Kafka's log cleaner, which has the same two passes, but leaves nothing in the place of removed batches.
  */
 import type { Clock } from '../../../base/clock.ts'

@@ -28,6 +28,9 @@
  * After its first failure, a journal accepts no more writes and overwrites none of its files, because they may hold
  * batches that a log has lost.
  *
+ * Larger files, waiting for more groups, starting a record only at the end of the turn, and writing the segments while
+ * the record is in flight gave no clear gain.
+ *
  * Source: Apache BookKeeper, whose bookies acknowledge from one journal and flush their ledgers later.
  */
 import type { Offset } from '../../../base/ids.ts'

@@ -1,4 +1,9 @@
-/** The segment files that one thread keeps open for reading. A file that leaves the cache closes after its last use. */
+/**
+ * The segment files that one thread keeps open for reading. A file that leaves the cache closes after its last use.
+ *
+ * A consumer that catches up reads its partitions in turn, which would defeat a cache that evicts the least recently
+ * used file. So beyond the limit, a part of such a cycle's files stays open, and only the rest is opened for each read.
+ */
 import { assert } from '../../../base/assert.ts'
 import { CycleCache } from '../../../base/collections/cycle-cache.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'

@@ -10,6 +10,8 @@
  * A damaged header that is not read reaches the client, as damaged records always do, and fails the client's checks.
  *
  * A range keeps its file open, so retention, compaction and repair, which unlink or replace files, do not affect it.
+ *
+ * Leaving out the samples for a range that was just found, or replacing them by `cachestat`, saved no measurable CPU.
  */
 import { assert } from '../../../base/assert.ts'
 import {

@@ -13,6 +13,9 @@
  *
  * A caller can lend a batch, promising not to change it until `copyLent`. Copies into the blocks that it fills are then
  * deferred. If the write comes first, it uses the caller's bytes, and those blocks stay unfilled ("hollow").
+ *
+ * Only batches that are written at once anyway are lent: writing each from the frame's memory cost more CPU. A smaller
+ * write cache, or freeing the blocks of a tail that no client reads, gave no clear gain.
  */
 import type { Offset, Term } from '../../../base/ids.ts'
 import { assert } from '../../../base/assert.ts'

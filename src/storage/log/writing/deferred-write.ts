@@ -9,6 +9,8 @@
  * ```
  * A group is deferred only where the file has zeros, so that a full disk cannot refuse what has been acknowledged. If
  * the write fails nevertheless, that counts as a failed sync: the log reopens, and replays the journal.
+ *
+ * Deferring groups of more than 16 KiB saved no CPU, whether their space was padded or reserved with `fallocate`.
  */
 import { assert } from '../../../base/assert.ts'
 import type { LogFiles } from '../log-files.ts'

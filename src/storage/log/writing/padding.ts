@@ -3,6 +3,9 @@
  *
  * Linux caches files in folios (groups of pages), sized by the write that first touches them, and much of its work is
  * per folio. Appends of a few KiB create a folio per page, whereas a padded write creates one for the whole unit.
+ *
+ * `fallocate`, units of 256 KiB, and padding writes of 1 MB gave no gain. After a power loss, padding may stand where
+ * batches were, so only after a kill is it no sign of a loss.
  */
 import { readAt, syncFile } from '../../disk/checked-file.ts'
 import { type Disk, withFile } from '../../disk/disk.ts'
