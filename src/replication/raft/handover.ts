@@ -4,6 +4,9 @@
  *
  * A leader must not resume its term after a crash, because it sends entries before they are on its own disk, and could
  * write others at the same offsets. Here its whole log is committed, and the reopened log ends at the same offset.
+ *
+ * A leader that has moved probes its followers as a new leader does. Its rounds of ReadIndex go on counting, so that a
+ * response from before the move confirms no new read.
  */
 import { noMember } from './configuration.ts'
 import type { RaftHandover } from './options.ts'

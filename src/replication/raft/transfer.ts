@@ -23,8 +23,8 @@
  * that could not commit in that time sends `timeout-now` without a seal, if its successor is ready. So does one that
  * steps aside, because a failed disk may have cut batches that it had already sent.
  *
- * Source: Ongaro 2014, section 3.10, for the transfer. The seal is RingMQ's own;
- * docs/internals/decisions/0030-sealed-transfers.md has the alternatives.
+ * Source: Ongaro 2014, section 3.10, for the transfer. The seal is RingMQ's own; decision 30 in
+ * docs/internals/decisions/README.md has the alternatives.
  */
 import { assert } from '../../base/assert.ts'
 import type { MemberId, Offset } from '../../base/ids.ts'

@@ -1,6 +1,8 @@
 /**
  * Reports damaged batches, which a leader finds in its own files and a follower in the leader's messages. A leader also
  * tries to transfer leadership to another replica.
+ *
+ * If no other replica is complete, the copy of a damaged segment waits.
  */
 import type { MemberId, Offset } from '../../base/ids.ts'
 import type { AppendEntries } from '../raft/messages.ts'

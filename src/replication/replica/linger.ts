@@ -1,13 +1,17 @@
 /**
  * Lets a leader send fewer and larger messages to the followers that a commit does not wait for. Waking a follower and
  * syncing its disk cost more than the batches in a small message, and a group of three needs only one follower's
- * acknowledgement. See docs/internals/decisions/0027-fewer-wake-ups.md.
+ * acknowledgement. See decision 27 in docs/internals/decisions/README.md.
  *
  * ```
  *   quick follower   | a | b | c | d | e | f |      gets each batch at once, and commits it
  *   other follower           | a b c |       | d e f |      after enough bytes or time, or if a commit is late
  * ```
  * Raft sees only a message that leaves later, so safety does not depend on anything here.
+ *
+ * A broker loses its place if it makes a commit late, stops, or is clearly slower than one whose batches are held.
+ * Holding batches for 20 ms merges nothing under an ordinary load, and 500 ms saves little. Allowing one message in
+ * flight instead of two gave no gain.
  */
 import { assert } from '../../base/assert.ts'
 import type { Effect, EffectSink, Message, Post } from '../../base/effect.ts'

@@ -1,6 +1,9 @@
 /**
  * Decides which followers a replication quota applies to. The leader sends such a follower no batches while its quota
  * is spent. Heartbeats, probes and votes are never held back.
+ *
+ * A quota holds for all threads of a broker together. The leaders that send to one broker share its follower rate
+ * equally, and each may be ahead by about one message. Unlike in Kafka, traffic to replicas in sync does not count.
  */
 import type { MemberId } from '../../../base/ids.ts'
 import { hasQuorum, isVoter } from '../../raft/configuration.ts'

@@ -1,6 +1,6 @@
 /**
  * How quickly one broker stores the batches of the partitions that a thread leads. The leader's own disk is timed in
- * the same way. See docs/internals/decisions/0027-fewer-wake-ups.md.
+ * the same way. See decision 27 in docs/internals/decisions/README.md.
  */
 
 /** Simulations lower these limits, so that light traffic and small faults reach them. */
