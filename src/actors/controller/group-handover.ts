@@ -14,6 +14,10 @@
  * the groups keep running in memory. But if this broker has restarted, or the partition was lost during the migration,
  * no coordinator runs them, and the topic is recreated. If this broker is gone, the active controller recreates the
  * topic (`LostGroups`).
+ *
+ * Groups that were not yet written are lost if this broker restarts. A partition that rejects offsets ten times opens
+ * without them, and groups that exceed a partition's limit stay in memory until some are deleted. The level is raised
+ * before a fenced broker counts as live again, or that broker could become the coordinator without the offsets.
  */
 import type { ActorId, MemberId } from '../../base/ids.ts'
 import { groupsTopic, isClosed } from '../../protocol/domain/internal-topics.ts'

@@ -1,6 +1,9 @@
 /**
  * Assigns ids to brokers: a permanent node id for each `node_id` setting, and a member id for each data folder of the
  * node.
+ *
+ * Removal marks all folders that a node has had, so the mark survives snapshots and a later folder of the node. Below
+ * feature level 14 nothing is marked, and reaching that level marks the brokers that were removed before.
  */
 import { hostPattern } from '../../base/address.ts'
 import type { BrokerRetention } from '../../config/agreed-retention.ts'

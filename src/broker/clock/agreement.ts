@@ -1,4 +1,9 @@
-/** Chooses the clock to follow among those of several brokers. Each is given as its offset from the monotonic time. */
+/**
+ * Chooses the clock to follow among those of several brokers. Each is given as its offset from the monotonic time.
+ *
+ * In a dispute that has never had a majority, a new delay counts from its leader's clock, so a leader that is ahead
+ * makes it late.
+ */
 import { clockToleranceMs } from '../../base/timing/dates.ts'
 
 export interface PeerClock {

@@ -7,6 +7,8 @@
  *  ------------|=================. . . . . . . . . . . . |------------>
  *            fromMs                                   untilMs
  * ```
+ *
+ * Only the last eight gaps are kept, and a broker that was down during a whole gap does not know of it.
  */
 import { clockToleranceMs } from '../../base/timing/dates.ts'
 

@@ -1,6 +1,10 @@
 /**
  * Tells which clocks show a date that has passed already, as that of a machine without a battery does after a boot.
  * Such a clock is *stale*, and has no vote. While all are stale, the broker goes on from its last date.
+ *
+ * During such an estimate, no timestamp is rejected for lying in the future, a backup looks older by the downtime, and
+ * a new token with the claim `nbf` is rejected. A date in the future becomes the floor only once deletions have
+ * followed it, or if the folder was new.
  */
 import { clockToleranceMs } from '../../base/timing/dates.ts'
 import { agrees, type PeerClock } from './agreement.ts'

@@ -1,4 +1,9 @@
-/** Works out how many replicas a broker has files and memory for. docs/operations/sizing.md states the rules. */
+/**
+ * Works out how many replicas a broker has files and memory for.
+ *
+ * Partitions may use about five sixths of the limit of open files, less a reserve and one for each connection. They may
+ * use the memory that the process, its threads and its caches leave, and at least an eighth of it.
+ */
 import type { Capacity } from '../../actors/controller/capacities.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { BrokerConfig } from '../../config/config.ts'

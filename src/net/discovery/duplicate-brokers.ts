@@ -2,6 +2,9 @@
  * Detects a *duplicate broker*: a second process with the identity of a running broker, because it was started on a
  * copy of that broker's data folder. The process that responds at the registered address keeps its place. Only such a
  * response proves a duplicate, because silence is also what a folder finds after a move.
+ *
+ * A peer that sends no incarnation is trusted, because it may have yet to learn the feature level. If a response to
+ * `discover` has none, another advertised address is the proof, so a copy also stops beside an older original.
  */
 import { join } from 'node:path'
 import { formatAddress, type HostPort } from '../../base/address.ts'

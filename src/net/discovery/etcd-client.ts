@@ -1,7 +1,7 @@
 /**
  * A minimal etcd client for discovery. It uses the JSON gateway of the v3 API: keys and values are base64, 64-bit
  * numbers are strings, and every call is a POST. Only this file, etcd-cluster.ts and etcd-registration.ts depend on how
- * etcd works; see docs/internals/decisions/0011-discovery.md.
+ * etcd works; see decision 11 in docs/internals/decisions/README.md.
  *
  * All endpoints belong to one etcd cluster. A call goes to the endpoint that responded last, and moves to the next if
  * that one is unreachable or has no quorum. A failed call may still have taken effect, so every call is safe to retry.

@@ -2,7 +2,14 @@
  * Gets clients to refresh their metadata when a silent broker has been fenced. Its connections stay open, so they would
  * otherwise wait for it, often for several timeouts in a row. Kafka's protocol cannot announce new metadata, but
  * clients ask for it after losing a connection. So this broker closes those whose loss does no harm.
- * docs/internals/controller.md explains the choice for each client.
+ *
+ * - librdkafka loses the connections of consumers and idempotent producers, except at the live broker with the highest
+ *   id. It then drops the silent broker with all its requests.
+ * - franz-go loses a connection only while that carries a request, because it reopens an idle one without a lookup.
+ * - Java loses only its bootstrap connection. The SDK needs no help, and KafkaJS would fail calls.
+ * A retriable error would not reach a client that sends nothing while it waits, and would stop a healthy partition in
+ * franz-go. A client may still ask the frozen broker. Java then waits another 30 s, librdkafka 10 s for each new
+ * connection, and a group of franz-go up to 80 s in all. `npm run trial half-failures` measures these pauses.
  */
 import type { MemberId } from '../../base/ids.ts'
 import type { AnyApi, RequestOf } from '../../protocol/api.ts'

@@ -2,6 +2,9 @@
  * Decides which moves may start, and says why the others wait. Each new replica copies a whole log, so repairs, drains
  * and all other moves each have a limited number of places. Only a move that can advance holds one. An instance
  * describes one moment, and counts the moves that it has admitted since.
+ *
+ * A move that waits for its new replica gives way to the repair of its partition, and starts again afterwards if a
+ * drain or a stored plan still asks for it.
  */
 import type { MemberId } from '../../../base/ids.ts'
 import type { Trouble, WaitCause } from '../../../protocol/domain/placement/move-waits.ts'

@@ -2,6 +2,10 @@
  * Stores the plan of a rebalance, and starts planned and requested moves as earlier ones end. Such a move only names
  * the brokers that a partition should end up on. Its progress is read from the partition's assignment, so a repeated
  * request and a new active controller both find nothing to do twice. These functions change no state.
+ *
+ * A large plan arrives in several requests, so a part of a refused plan may be running. A request that arrives after a
+ * cancellation runs as a new plan. Targets name nodes, so a move follows a broker to its new folder. A restore drops
+ * the plan. Below feature level 16, an operator's reassignments are not stored, and all start at once.
  */
 import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
 import { levelFor } from '../../../protocol/domain/versions.ts'

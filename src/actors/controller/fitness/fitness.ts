@@ -2,8 +2,11 @@
  * Knows which brokers are unfit to lead. While any broker sees trouble, all report to each other at every beat. The
  * leader of the metadata judges the reports, and its verdict travels with them. A healthy cluster sends nothing.
  *
- * Fitness only influences which replica leads, and Raft's safety does not depend on it. docs/internals/controller.md
- * says what late, duplicate and lost reports do.
+ * Fitness only influences which replica leads, and Raft's safety does not depend on it.
+ *
+ * The next beat replaces a lost, late or duplicate report. At worst, a broker is unfit for a fault that has just ended.
+ * A verdict that no leader renews is void after 30 s. Brokers do not avoid the wait for DNS by dialling the address
+ * from which a hello came, because that may be a duplicate broker's.
  */
 import { isHostName } from '../../../base/address.ts'
 import type { MemberId } from '../../../base/ids.ts'

@@ -2,6 +2,9 @@
  * The state of the metadata log: brokers, topics, partition assignments, users, ACLs and quotas. It is deterministic
  * and has no side effects, so the same records give the same state on every broker. The active controller has a second
  * instance, which also includes its uncommitted decisions.
+ *
+ * The default of three replicas applies if the log's first record comes from a broker that supports feature level 15,
+ * and no older broker has registered since. That needs no record of its own, so it holds before the level is finalized.
  */
 import { safeReplicas } from '../../../protocol/domain/placement/risks.ts'
 import { Loads } from '../../../protocol/domain/placement/loads.ts'

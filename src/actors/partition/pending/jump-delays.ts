@@ -1,7 +1,12 @@
 /**
- * Keeps the length of the delays that began during a clock jump. Every replica notes their ends by its
- * monotonic clock, and the leader stores new due times when the jump ends. This object exists from the first such slot
- * until the jump is over and none is left. docs/internals/controller.md lists the sequences of events.
+ * Keeps the length of the delays that began during a clock jump. Every replica notes their ends by its monotonic clock,
+ * and the leader stores new due times when the jump ends. This object exists from the first such slot until the jump is
+ * over and none is left.
+ *
+ * - If the date passes a due time before its correction is committed, the message is skipped until then.
+ * - A slot that is locked, or in an open transaction, is corrected afterwards. Another due time clears its columns.
+ * - A replica may first see a slot after the jump, as at a restart. The delay then counts from the later of its two
+ *   dates if that has come, and otherwise from the earlier. With only an estimated date, it begins again.
  */
 import { assert } from '../../../base/assert.ts'
 import { PagedNumbers } from '../../../base/collections/paged-numbers.ts'

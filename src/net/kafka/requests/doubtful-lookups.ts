@@ -3,6 +3,10 @@
  * protocol has no way to say so, and most clients keep asking on a connection for as long as it works. So the broker
  * responds as well as it can. If a client keeps asking, it leaves itself out of the list of brokers, and later closes
  * the connection. A client that finds no other broker comes back, and is served again.
+ *
+ * A connection that also produces or fetches is left alone. An unfit broker is not in doubt if it only lacks space, or
+ * once its fault has been absent for five seconds: it hears all news then, and a closed connection can fail a call of
+ * KafkaJS.
  */
 import { brokerIdOf } from '../../../protocol/domain/thread-node.ts'
 import type { ResponseOf } from '../../../protocol/api.ts'

@@ -1,4 +1,9 @@
-/** Chooses a replica in the consumer's rack for follower reads (KIP-392). */
+/**
+ * Chooses a replica in the consumer's rack for follower reads (KIP-392).
+ *
+ * KafkaJS leaves a follower only for a preferred replica without an error, which it gets once the metadata shows the
+ * follower as out of sync or unfit. If its follower is cut off from all other brokers, it waits for `metadataMaxAge`.
+ */
 import { noNode, type PartitionImage } from '../../../../actors/controller/messages.ts'
 import type { NodeId } from '../../../../base/ids.ts'
 import type { MetadataCache } from '../../../gateway/metadata-cache.ts'
