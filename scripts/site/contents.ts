@@ -18,7 +18,7 @@ export interface Part {
 export const contentsPage = 'docs/README.md'
 
 /** These pages list further pages, which follow them in the sidebar. */
-const indexes = ['CHANGELOG.md', 'docs/reference/sdk/README.md', 'docs/internals/decisions/README.md']
+const indexes = ['CHANGELOG.md', 'docs/reference/sdk/README.md']
 
 /** The links to whole pages with which list items and table rows begin. */
 function entriesOf (index: string, text = readFileSync(index, 'utf8')): Entry[] {

@@ -1,6 +1,5 @@
 /** Writes the tables and figures that the manual takes from the source, between their marks. */
-import { globSync, readFileSync, writeFileSync } from 'node:fs'
-import { basename } from 'node:path'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { roles } from '../../src/cli/acl/acl-program.ts'
 import { cases } from '../../test/system/cluster/cases.ts'
@@ -31,10 +30,6 @@ function caseTable (): string {
 const releaseRuns = (name: string): string[] =>
   ((programs.trial![name] as Program).release ?? ['']).map(flags => `npm run trial ${name}${flags && ` -- ${flags}`}`)
 
-const decisionList = (): string =>
-  globSync('docs/internals/decisions/0*.md').sort()
-    .map(path => readFileSync(path, 'utf8').replace(/^# (\d+\.) (.*)[^]*/, `$1 [$2](${basename(path)})`)).join('\n')
-
 export const tablesByPage: Readonly<Record<string, Tables>> = {
   'docs/internals/writing-tests.md': { soaks: () => ['```sh', ...releaseRuns('soak'), '```'].join('\n') },
   'README.md': { figures: readmeFigures },
@@ -50,7 +45,6 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
   ),
   'docs/internals/actor-messages.md': { messages: actorMessageTables },
   'docs/internals/controller.md': { records: metadataRecordTable },
-  'docs/internals/decisions/README.md': { decisions: decisionList },
   'docs/internals/raft.md': figuresOf(
     'src/replication/raft/follower.ts',
     'src/replication/raft/progress.ts',

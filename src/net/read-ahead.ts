@@ -2,6 +2,9 @@
  * Fetches the rest of a large frame for a TLS socket with one system call. Node reads an accepted connection into two
  * buffers of its own, of at most 16 KiB each, and a larger one would stay with the connection while it is idle. The
  * bytes are read into a buffer of the thread instead, and Node frees its copies of them as it decrypts them.
+ *
+ * It stops at about the frame's end, where the reader may pause, because OpenSSL decrypts all that it has been given.
+ * Reading further, or giving a frame its whole buffer at its first record, gave no clear gain.
  */
 import { readSync } from 'node:fs'
 import type net from 'node:net'

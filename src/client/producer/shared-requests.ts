@@ -15,6 +15,8 @@
  * | a partition stalls | the others get their results at the broker's timeout, and it retries on another connection |
  *
  * Requests leave in the order in which they were started, so the batches of a partition keep their order.
+ *
+ * The size limit is that of a full batch, so a shared request asks no more of the link than a busy partition does.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
 import { zeroUuid } from '../../protocol/schema.ts'

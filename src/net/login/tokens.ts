@@ -1,6 +1,9 @@
 /**
  * Checks the JSON Web Tokens of OAUTHBEARER and of HTTP's Bearer scheme. The keys come only from the configured key
  * set: nothing in a token can name a key of its own or cause a request to another address.
+ *
+ * A client can see the issuer's new key before the broker does. So a token with an unknown key is rejected for good
+ * only once the loaded keys are 30 s newer than its `iat`.
  */
 import type * as Jose from 'jose'
 import type { Clock } from '../../base/clock.ts'

@@ -1,6 +1,6 @@
 /**
  * Switches a thread to the kernel's batch scheduling policy while it mostly stores large batches. It then waits for a
- * core instead of preempting another thread for each request. See docs/internals/decisions/0027-fewer-wake-ups.md.
+ * core instead of preempting another thread for each request. See decision 27 in docs/internals/decisions/README.md.
  */
 
 const bytesPerSecondMin = 4 * 1024 * 1024

@@ -5,6 +5,9 @@
  * The kernel grows a send buffer by itself up to the last value of `tcp_wmem`. A larger response fills the socket, and
  * wakes the thread again for each further part. A few sockets therefore get a larger ("wide") send buffer, where
  * `wmem_max` allows one.
+ *
+ * On loopback, the kernel then sends more packets on the client's time, so the machine's total does not fall. Smaller
+ * responses cost more in requests than they save in wake-ups. `TCP_CORK` and a buffer of 16 MiB gained nothing.
  */
 import { readFileSync } from 'node:fs'
 import { loadFfi } from './ffi.ts'

@@ -2,6 +2,8 @@
  * Gives a thread its own descriptor of another thread's socket. Node's transfer of handles calls `dup`, whose result
  * child processes inherit: they would keep the connection open after the broker has closed it. Setting close-on-exec
  * afterwards is too late, because a program that embeds the broker can start a process at any moment.
+ *
+ * The target's reservation for a moving socket must not expire: after a stall, its timer would fire first and drop it.
  */
 import { fstatSync } from 'node:fs'
 import { loadFfi } from './ffi.ts'

@@ -3,7 +3,7 @@
  *
  * An event loop turn without cross-thread traffic reads one shared flag, however many threads there are: the mail flag
  * tells whether any peer has sent something, and only links with outgoing frames are flushed. The races on the flag are
- * analysed in `docs/internals/decisions/0001-thread-per-core.md`.
+ * analysed in doorbell.ts.
  */
 import type { Message } from '../../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../base/ids.ts'

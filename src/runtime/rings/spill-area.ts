@@ -5,6 +5,9 @@
  *
  * Only the sending thread allocates and frees. It takes the first free pages, so that the rest never become resident,
  * and learns from each ring's head which pages the receiver has finished with.
+ *
+ * A receiver that hangs may hold the whole area, and messages to the others then cross their rings in pieces. One that
+ * is being terminated may still read, so its pages are freed only when its replacement connects.
  */
 
 const pageBytes = 64 * 1024
