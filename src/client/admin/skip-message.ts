@@ -1,4 +1,8 @@
-/** Skips one message of a share group, after making it a dead letter. See docs/internals/share-groups.md. */
+/**
+ * Skips one message of a share group, after making it a dead letter. See docs/internals/share-groups.md.
+ *
+ * A client that takes over must be able to read the dead letters, because it searches them before it writes one.
+ */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { levelFor } from '../../protocol/domain/versions.ts'

@@ -5,6 +5,9 @@
  * The *allowance* is the number of retries that a fetch may bring. A busy leader must not always get it, so responses
  * say whether retries wait, and the SDK offers the allowance to those leaders in turn; a silent one loses its turn
  * after 1 s. A hung retry stops counting once its lock is lost, or after one lock duration if there is no `timeout`.
+ *
+ * If two leaders use the same allowance, the excess is given back. An older broker ignores the allowance, and the SDK
+ * then runs what it gets, because a retry that it gave back would return at once.
  */
 import { type Clock, systemClock } from '../../base/clock.ts'
 

@@ -2,6 +2,8 @@
  * The numbers by which a share group tells keys apart. Parked keys are saved under them, so they must never change.
  * Two of a million keys often have the same narrow hash, and then wait for each other. Wide hashes need feature level
  * 16, and lie above all narrow ones.
+ *
+ * With the 52 bits of a wide hash, 1,000 failing keys among a million collide with a chance of one in four million.
  */
 import { hash128 } from '../../base/encoding/murmur3.ts'
 

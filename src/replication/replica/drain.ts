@@ -9,6 +9,10 @@
  *
  * Java and franz-go send one request at a time, so acknowledgements can wait behind a fetch. During a drain, the fetch
  * of a member that holds locks therefore ends after 10 ms.
+ *
+ * A reassignment drains once the new replicas have caught up, before the joint configuration. The transfer is dropped
+ * if the successor dies or stops, because it would block writes or cause a second election. A leader with a damaged log
+ * does not wait.
  */
 import type { Message } from '../../base/effect.ts'
 import type { Outbox } from '../../runtime/actor.ts'

@@ -1,4 +1,8 @@
-/** Chooses the records that a member gets from an open share state, and scans the log only as far as that needs. */
+/**
+ * Chooses the records that a member gets from an open share state, and scans the log only as far as that needs.
+ *
+ * The response is built before its records are locked, so it names exactly the records that it contains.
+ */
 import { levelFor } from '../../../protocol/domain/versions.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { ArchiveWait } from './archive-wait.ts'

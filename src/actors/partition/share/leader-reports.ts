@@ -1,4 +1,8 @@
-/** Gathers what a leader reports to the group's coordinator with its saves and checks. */
+/**
+ * Gathers what a leader reports to the group's coordinator with its saves and checks.
+ *
+ * A loss whose save fails is reported again, so it may count twice.
+ */
 import type { LeaderReport } from '../../coordinator/groups/share/messages.ts'
 import { shareLimits } from './limits.ts'
 

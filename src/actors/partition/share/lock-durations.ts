@@ -1,6 +1,9 @@
 /**
  * Decides how many lock durations a member of an ordered group gets if its client buffers responses. Each poll may take
  * one duration, and a record may wait for the polls of all responses that arrived before it.
+ *
+ * Java refills its buffer from every leader (`ShareConsumerImpl.collect`), and franz-go fetches the next response as
+ * soon as a poll has taken one (`loopShareFetch`). A thread with its own port counts as a leader.
  */
 import { lockDurationsMax } from './messages.ts'
 

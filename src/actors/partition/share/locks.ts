@@ -9,6 +9,8 @@
  * acknowledgement would end its next lock. One bar for each record is enough, because it ends before the next holder's
  * lock could expire. Locks of an earlier session cause none: Java and franz-go drop that session's acknowledgements,
  * and the SDK confirms a repeated delivery with a renewal.
+ *
+ * A renewal does not extend inherited locks or those of an earlier session, whose acknowledgements clients drop.
  */
 import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'

@@ -1,6 +1,9 @@
 /**
  * A window as plain data, with which it moves to another thread. Unlike a saved state, it has the keys of its slots and
  * the exact state of each lock, so the leader goes on without reading the log. All threads share the monotonic time.
+ *
+ * A partition does not move while its saves fail. Nor does it move with an open state if each thread has its own
+ * address, because clients would see a change of leader.
  */
 import type { ParkedRange } from './parking/parked-keys.ts'
 import { finished, type RecordState, undelivered } from './record-state.ts'

@@ -1,4 +1,4 @@
-/** Plays the sequences of events in docs/internals/share-groups.md. */
+/** Plays the sequences of events that parked keys can meet. */
 import assert from 'node:assert/strict'
 import t, { type Test } from 'tap'
 import { clippedState, decodeState } from '../../../../src/actors/partition/share/saved-state.ts'

@@ -109,7 +109,7 @@ function behindHead (hash: number, { window }: Dispatcher): Outcome | undefined 
 
 /**
  * Lets an operator have waiting records delivered now. Their counts stay as they are, and so do all locks. Returns
- * undefined if the log has to be read first.
+ * undefined if the log has to be read first. A repeated request may end the record's next wait too.
  */
 function endWaits (
   { offset, keyHashes }: ShareSkip,
