@@ -5,6 +5,9 @@
  * The worker confirms a reservation by renewing it, and renews again only if that has taken the whole TTR. After three
  * such slow renewals the job is given back, as it is after an abort, a stop or an outage. Giving it back is retried
  * until the TTR ends or the queue stops.
+ *
+ * The time includes any suspension of the machine. A handler may block the event loop, so a task checks it again in the
+ * synchronous step that calls the next handler.
  */
 import { programClock } from '../../base/host/program-time.ts'
 

@@ -1,7 +1,12 @@
 /**
  * The idempotency key of a delayed message selects its partition, so adding partitions would hide waiting messages from
  * later cancels, releases and replacements. A topic setting therefore pins the number of partitions over which such
- * keys are hashed. docs/internals/pending.md lists the sequences of events.
+ * keys are hashed. docs/internals/pending.md explains who sets it.
+ *
+ * - A leader that does not reply in time causes a pin, because a needless one only leaves partitions unused.
+ * - The pin's record precedes that of the new partitions, and has no effect without it.
+ * - Metadata reports the pin, so that a producer needs no right to read settings.
+ * - The retry of a batch whose response was lost names no count, or it could be stored twice in different partitions.
  */
 export const keyPartitionsSetting = 'ringmq.delay.key.partitions'
 

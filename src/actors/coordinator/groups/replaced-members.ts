@@ -2,6 +2,9 @@
  * The static members that were replaced while one of the two processes used the classic protocol. If such a member
  * still runs, it must get FENCED_INSTANCE_ID. After UNKNOWN_MEMBER_ID it would join again, and the two would replace
  * each other forever.
+ *
+ * Only the current coordinator remembers them, so at a new one the old process can join again while its successor
+ * waits.
  */
 import { assert } from '../../../base/assert.ts'
 import { objectBytes, textBytes } from './member.ts'

@@ -10,6 +10,9 @@
  * A message is locked (busy) once it is picked. Up to two deliveries are in flight, and are appended in the order of
  * picking. Some messages wait for another message to release them, and expire otherwise. Expiries share the delivery
  * queue, so that after an outage a release that was due earlier still comes first.
+ *
+ * The timing wheel reports only some slots in each turn, so the leader picks none until it has heard of all that are
+ * due.
  */
 import { assert } from '../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'

@@ -8,6 +8,9 @@
  * ```
  *  replay --grows at the brink--> scout reads ahead --memory is free, or a quarter of the slots has ended--> replay
  * ```
+ *
+ * Retention by size does not count the segments that the replay has yet to apply, because they may hold only pending
+ * messages. The broker counts as full until its replay has caught up.
  */
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'

@@ -1,6 +1,9 @@
 /**
  * Coordinates the groups whose partitions the coordinator assigns: consumer groups (KIP-848) and share groups
  * (KIP-932). It responds to a heartbeat once all changes that the response depends on are committed.
+ *
+ * The heartbeats that have waited for a commit are handled in one turn, so their changes share one write. If only some
+ * of those survive the coordinator, they are a prefix, so a partition's release still precedes its next grant.
  */
 import { assert } from '../../../../base/assert.ts'
 import type { TopicId } from '../../../../base/ids.ts'

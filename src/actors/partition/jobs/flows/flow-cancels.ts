@@ -1,6 +1,8 @@
 /**
  * Cancels a job in any state, with the parents and children to which the cancellation spreads. Each job is locked once
- * it has no uncommitted change, and then all are cancelled together. See docs/internals/pending.md.
+ * it has no uncommitted change, and then all are cancelled together.
+ *
+ * A completion that has locked its job first stands.
  */
 import { assert } from '../../../../base/assert.ts'
 import { Operation, tubeResource } from '../../../../protocol/domain/acl.ts'

@@ -2,6 +2,8 @@
  * Enforces the limits of one tube. A strict rate limit uses a sliding window, and any other a token bucket. Both count
  * every job, so that switching between them lets no extra jobs through. They run on the monotonic clock, so a change of
  * the wall clock has no effect.
+ *
+ * A job that comes back unstarted to a new leader is not refunded, because only the old leader knew its time.
  */
 import {
   forgetStart,

@@ -8,6 +8,9 @@
  *    |                          +-- unreadable: freed, and retried a moment later
  *    +--> no job is ready: waits in its tubes until a job is ready, it times out, or it is ended
  * ```
+ *
+ * A repeated claim takes over the wait of an open one with its token. That one gets NOT_LEADER_OR_FOLLOWER at once,
+ * which its sender retries if it still wants the jobs. If a waiting client's broker dies, the wait ends after a minute.
  */
 import { assert } from '../../../../base/assert.ts'
 import { Operation } from '../../../../protocol/domain/acl.ts'
