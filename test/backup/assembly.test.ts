@@ -1,4 +1,4 @@
-/** Which copies may fill the holes of a log. The cases follow docs/internals/backup.md. */
+/** Which copies may fill the holes of a log. See docs/internals/backup.md. */
 import t from 'tap'
 import { assemble, mixedHistories } from '../../src/backup/assembly/assembler.ts'
 import { CheckedReader } from '../../src/backup/assembly/checked-reader.ts'

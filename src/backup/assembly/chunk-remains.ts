@@ -1,5 +1,5 @@
 /**
- * Finds the batches of a damaged chunk that can still be trusted. See docs/internals/backup.md.
+ * Finds the batches of a damaged chunk that can still be trusted.
  *
  * A batch's CRC covers neither its offset nor its term, and does not say to which log it belongs. An offset therefore
  * counts only if a neighbour or an end of the chunk confirms it. A changed term or appended bytes are corrected only if

@@ -1,4 +1,9 @@
-/** One attempt to take a cut. docs/internals/backup.md explains why its steps come in this order. */
+/**
+ * One attempt to take a cut. docs/internals/backup.md explains why its steps come in this order.
+ *
+ * The cut is repeated if partitions or an internal topic are added meanwhile. So it is if ordered slots are released,
+ * because their table could then disagree with the partitions' fences.
+ */
 import type { TopicId } from '../../base/ids.ts'
 import { uint53 } from '../../base/prng.ts'
 import { cutLimits, type CutStep, noCut } from '../../protocol/domain/cut-steps.ts'

@@ -1,6 +1,8 @@
 /**
  * Kafka does not report which tombstones it has removed, but keeps each for `delete.retention.ms` after it has removed
  * the key's values. A copy that keeps up with the log within half of that time therefore misses no deletion.
+ *
+ * Only `backup compare --full` notices if the setting is lowered and raised again between two runs.
  */
 import type { Pass } from '../manifest.ts'
 

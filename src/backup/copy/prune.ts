@@ -6,6 +6,10 @@
  *
  * A version of a draft may be superseded while pruning reads it, and pruning then looks for its successor. Reading any
  * one version is enough, because later ones add only uploads that their age protects.
+ *
+ * Pruning fails if a removal is denied, because a missing right would let the bucket grow forever. If a repeated write
+ * of a manifest arrives after that backup was pruned, the backup is listed again and may lack objects. A restore
+ * refuses it, and the next pruning removes it.
  */
 import { cryptoRandom, type RandomSource, uuidHex } from '../../base/prng.ts'
 import {

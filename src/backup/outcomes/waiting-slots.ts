@@ -1,4 +1,9 @@
-/** Finds the delayed messages, half messages, jobs and schedules whose end may lie in lost offsets. */
+/**
+ * Finds the delayed messages, half messages, jobs and schedules whose end may lie in lost offsets.
+ *
+ * If a later slot takes the idempotency key or name of a waiting one, the earlier one has ended, and the restore
+ * appends its `end`. It also ends a signal whose key is used again, or that would cancel the new message.
+ */
 import { asRanges, type Loss } from '../../backup/losses.ts'
 import type { Outcomes } from '../../backup/manifest.ts'
 import { amender } from '../apply-outcomes.ts'

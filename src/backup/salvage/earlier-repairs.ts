@@ -1,4 +1,8 @@
-/** Relates a repair to the earlier ones of the same backup. See "Repairing again" in docs/internals/backup.md. */
+/**
+ * Relates a repair to the earlier ones of the same backup. A repair's id is one millisecond after that of the original,
+ * or of its latest repair, so the ids show which backups form a series. An original that is whole again is published
+ * anew, so that a repair with losses is no longer the newest.
+ */
 import { holesIn, without } from '../../backup/assembly/holdings.ts'
 import type { ListedBackup } from '../../backup/catalog.ts'
 import { allLogs, derivedKinds, logOf, type Loss } from '../../backup/losses.ts'

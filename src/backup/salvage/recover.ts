@@ -4,6 +4,9 @@
  * A log from a backup that a rollback may have undone is listed as a loss. There may be no messages left that could
  * reveal the rollback. A log is therefore also listed if its backup is newer than all the notes of the chosen metadata,
  * and that metadata is a survivor's or a later backup's. It is still used, because a note can be lost.
+ *
+ * A partition whose snapshot is lost starts from an empty state. A coordinator or the metadata gets the newest older
+ * snapshot instead, and the backup then no longer counts as a cut.
  */
 import { PartitionState } from '../../actors/partition/partition-state.ts'
 import { assemble, type AssembledLog, mixedHistories, type Sources } from '../../backup/assembly/assembler.ts'

@@ -1,4 +1,4 @@
-/** The sequences of docs/internals/backup.md for transactions, and random ones against the true outcomes. */
+/** Transactions whose markers are lost: chosen sequences, and random ones against the true outcomes. */
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { OutcomeSearch, outcomesMax } from '../../../src/backup/outcomes/outcome-search.ts'

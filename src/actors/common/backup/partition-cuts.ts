@@ -1,4 +1,8 @@
-/** A partition's part in backups: its holds keep the log's files as they are, and it says where batches are stored. */
+/**
+ * A partition's part in backups: its holds keep the log's files as they are, and it says where batches are stored.
+ *
+ * A compaction round in flight may finish, because it compares only batches below the cut's end.
+ */
 import { assert } from '../../../base/assert.ts'
 import { encode } from '../../../base/encoding/msgpack.ts'
 import type { Offset } from '../../../base/ids.ts'

@@ -1,4 +1,9 @@
-/** Translates Kafka's ACLs and quotas. Where RingMQ would read an ACL differently, the result allows less, not more. */
+/**
+ * Translates Kafka's ACLs and quotas. Where RingMQ would read an ACL differently, the result allows less, not more.
+ *
+ * An ACL is dropped if it allows a host or topic that would match more than in Kafka. One that denies a range of
+ * addresses, or a group of users that a plugin defines, denies all addresses or all users.
+ */
 import { type Acl, aclText, anyPrincipal, Permission, ResourceType, wildcard } from '../../../protocol/domain/acl.ts'
 import { aclProblem } from '../../../security/acl-filter.ts'
 import { adminPrincipal, adminUser, userNameProblem } from '../../../security/caller.ts'

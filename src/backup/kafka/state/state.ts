@@ -1,7 +1,18 @@
 /**
  * Reads all of a cluster but its logs into plain data, from Kafka or from RingMQ. It fails rather than return a part,
  * except that it leaves out ACLs, quotas, users or transactions, with a warning, if no live broker serves their
- * request. docs/internals/backup.md lists the responses in which Kafka omits something without an error.
+ * request. These responses can be partial without an error:
+ *
+ * | response | what Kafka omits | how the import notices |
+ * |---|---|---|
+ * | Metadata | topics that the login may not describe | it asks by name for the other topics of DescribeLogDirs |
+ * | DescribeLogDirs | the logs on a failed disk or broker | it then probes the rights on topics |
+ * | ListGroups | groups, unless the login may describe the cluster | DescribeAcls comes first, and needs that right |
+ * | ListTransactions | ids that the login may not describe | it probes the rights on transactional ids |
+ * | both lists | a coordinator that is not ready | each must answer for an unused id, and keep its leader epoch |
+ * | committed offsets | those in hidden topics | a hidden topic ends the run unless it is excluded |
+ * | DescribeShareGroupOffsets | the start offset, if the share coordinator fails | see share-log.ts |
+ * | DescribeConfigs | `super.users`, `allow.everyone.if.no.acl.found` | it always warns about both |
  */
 import type { KafkaIo } from '../kafka-io.ts'
 import { type KafkaTopic, type KafkaTopics, listTopics } from '../topics.ts'

@@ -1,6 +1,9 @@
 /**
  * Finds out whether Kafka hides topics or transactions from this login. It leaves them out of its lists without an
  * error, but denies a request that names one, whether that exists or not.
+ *
+ * A probe cannot find a denial that a plugin keeps outside the ACLs. A rehearsal needs the same rights as the final
+ * run, so that a missing one shows before the downtime.
  */
 import { topicNameProblem } from '../../../config/topic-config.ts'
 import { type Acl, PatternType, ResourceType, wildcard } from '../../../protocol/domain/acl.ts'
