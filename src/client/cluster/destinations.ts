@@ -1,6 +1,14 @@
 /**
- * Checks which cluster and broker each connection has reached, because an address can come to lead elsewhere. The
- * sequences of events are in docs/internals/client.md. All of a client's connection pools share one instance.
+ * Checks which cluster and broker each connection has reached, because an address can come to lead elsewhere. See
+ * docs/internals/client.md. All of a client's connection pools share one instance.
+ *
+ * | event | what the client does |
+ * |---|---|
+ * | brokers swap addresses while DNS is stale | it replaces each wrong connection, and lets its requests finish |
+ * | a load balancer's address leads to any broker | it accepts each, as no other broker advertises the address |
+ * | a proxy sends only new connections to another cluster | it searches on new ones, so it follows |
+ * | a lone broker survives beside the restored cluster | it ignores that broker, which is in doubt |
+ * | an address leads to a copy of a broker's folder | it cannot tell, because the copy has the same ids |
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { backOffMs } from '../../base/back-off.ts'

@@ -11,7 +11,7 @@
  * - Before a commit, including a manual or late one: commits carry the old id and are rejected. The member drops these
  *   offsets.
  * - Before a commit to a broker that accepts only topic names: the member first checks the id, and drops these offsets.
- *   A short race remains; see docs/internals/client.md.
+ *   A short race remains, in which the commit can reach the new topic.
  * - Before a transaction commits offsets, which it does by topic name: the producer checks the id at the same broker
  *   afterwards, and aborts the transaction.
  * - After offsets are committed: they belong to the old topic, and are deleted with it.

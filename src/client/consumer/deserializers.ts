@@ -1,6 +1,10 @@
 /**
  * Turns the keys and values of messages into a program's own types. Nothing is awaited unless a deserializer returns a
- * promise or asks to be called again. docs/internals/client.md says how each kind of consumer ends that wait.
+ * promise or asks to be called again.
+ *
+ * The wait happens in the message's own place, which keeps every order. A stop, pause or seek, or the loss of the
+ * partition, ends it, and the message then counts neither as done nor as failed. A transaction begins only after the
+ * wait, which could outlast it.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
 import { requireKnownOptions } from '../arguments.ts'

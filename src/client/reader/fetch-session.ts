@@ -3,7 +3,7 @@
  * every fetch and gets a result for each, but only the changes cross the network.
  *
  * After any doubt about what the broker remembers, the next fetch is a full one, which starts a new session. Fetches
- * are also full while a broker refuses a session, or short reads share a connection. See docs/internals/client.md.
+ * are also full while a broker refuses a session, or short reads share a connection.
  *
  * A partition that a response omits keeps its last reported end, but an empty response to a throttled client says
  * nothing about any partition. Sessions name topics by id, so a recreated topic causes an error even while it is idle.

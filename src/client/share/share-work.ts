@@ -6,7 +6,7 @@
  *                        \-----------------------\--------------\-----> give back, which counts no attempt
  * ```
  *
- * docs/internals/client.md lists the sequences of events that these steps guard against.
+ * docs/internals/client.md explains what these steps guard against.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
 import { suspectExpiries } from '../../protocol/domain/share-suspects.ts'

@@ -1,4 +1,4 @@
-/** The sequences of events in docs/internals/client.md, with a real broker whose requests are lost or delayed. */
+/** The consumer protocol, with a real broker whose requests are lost or delayed. */
 import t, { type Test } from 'tap'
 import { Connection } from '../../../src/client/cluster/connection.ts'
 import { BrokerError } from '../../../src/client/errors/broker-error.ts'

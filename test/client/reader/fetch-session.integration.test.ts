@@ -1,4 +1,4 @@
-/** How the client keeps its fetch sessions, and the bytes that they save. See docs/internals/client.md. */
+/** How the client keeps its fetch sessions, and the bytes that they save. */
 import t, { type Test } from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { idsOf } from '../../../src/client/cluster/topic-ids.ts'

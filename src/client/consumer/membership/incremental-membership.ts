@@ -1,6 +1,9 @@
 /**
  * Joins and leaves a group with the consumer protocol (KIP-848). Each generation has a member id of its own, so no late
- * request of one counts for the next. docs/internals/client.md lists the sequences of events.
+ * request of one counts for the next. See docs/internals/client.md.
+ *
+ * Kafka's rules are in its `GroupMetadataManager`, `CurrentAssignmentBuilder` and `ConsumerGroup.validateOffsetCommit`.
+ * Unlike RingMQ, it fences a member whose lost response both raised the epoch and revoked partitions.
  */
 import { systemClock } from '../../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../../base/prng.ts'
