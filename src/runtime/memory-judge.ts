@@ -1,6 +1,9 @@
 /**
  * Decides from the measurements of the process whether its broker is full. Garbage and caches must not count, so it
  * first asks all threads for a collection, and then judges the least that it has measured since.
+ *
+ * A full broker stays so until it is a quarter of the reserve below the budget, and while one thread uses 70% of its
+ * heap.
  */
 import { type Fullness, fullnessLevels, type MemoryBoard } from './memory-board.ts'
 

@@ -10,7 +10,10 @@
  *                      <- fewer threads would be at most half busy -------
  * ```
  * The load thresholds lie far apart, so that a partition does not move back and forth. docs/internals/actors.md
- * lists the cases in which that could still happen, and test/broker/thread-balance simulates them.
+ * explains the rules for the cases in which that could still happen, and test/broker/thread-balance simulates them.
+ *
+ * A partition is not packed if its last or next move is to its clients, or while it has many pending messages or large
+ * share windows. Packing resets its count of moves for load, so that regular bursts do not pin it to a thread.
  */
 import type { ActorId } from '../../base/ids.ts'
 import { calmLoadMax, calmSecondsMin } from '../../runtime/threads/thread-load.ts'

@@ -4,6 +4,10 @@
  * session per connection, so a client that reconnects starts a new one.
  *
  * Source: KIP-227.
+ *
+ * A session serves one fetch at a time. All its partitions become due if the isolation level or the rack changes, or if
+ * the connection moves to another thread. Subscriptions end with the session, its connection or one of its rights. A
+ * reply can be lost in a full mailbox, so they also expire within ten minutes, and are then renewed.
  */
 import { noActor } from '../../actors/controller/messages.ts'
 import type { RequestOf } from '../../protocol/api.ts'

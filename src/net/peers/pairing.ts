@@ -4,6 +4,9 @@
  * The peer's kernel gives a connection to a random thread. Under light load all partitions are on the first threads, so
  * any other one would wake for each message only to pass it on. The first threads of two brokers are therefore paired
  * by index: the sender dials again until a connection reaches the right thread.
+ *
+ * A broker that spreads its partitions asks for no pairs, because a partition's threads on two brokers then match only
+ * by chance. A failed attempt does no harm, because the receiver replaces a connection only when its successor is used.
  */
 import type { Acceptor } from './frames.ts'
 

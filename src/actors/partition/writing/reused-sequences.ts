@@ -4,6 +4,8 @@
  *
  * Such failures are common only while a broker is short of memory, and only then does a leader take checksums. The
  * batch's own CRC would not do, because KafkaJS gives each retry new timestamps.
+ *
+ * A new leader has no checksums to compare, so it acknowledges such a batch without storing it, as Apache Kafka does.
  */
 import { crc32c } from '../../../base/encoding/crc32c.ts'
 import { withPayload } from '../../../protocol/record/codecs/unpack.ts'
