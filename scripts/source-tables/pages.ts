@@ -2,18 +2,13 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { roles } from '../../src/cli/acl/acl-program.ts'
-import { cases } from '../../test/system/cluster/cases.ts'
-import { compactionCases } from '../../test/system/cluster/compaction/cases.ts'
-import { delayedCases } from '../../test/system/cluster/delayed/cases.ts'
 import { markdownTable, type Tables, withTables } from '../marked-tables.ts'
-import { type Program, programs } from '../programs.ts'
 import { commandTables } from './commands.ts'
-import { actorMessageTables, exitCodeTable, metadataRecordTable } from './declarations.ts'
+import { exitCodeTable, metadataRecordTable } from './declarations.ts'
 import { errorTables } from './errors.ts'
 import { figuresOf } from './header-comments.ts'
 import { metricList } from './metrics.ts'
 import { performanceTables, readmeFigures } from './published-figures.ts'
-import { invariantTables, shapeSections, trialSections } from './test-comments.ts'
 
 export const command = 'npm run docs tables'
 
@@ -22,28 +17,14 @@ function roleTable (): string {
   return markdownTable(['role', 'is for a program that'], rows)
 }
 
-function caseTable (): string {
-  const all = Object.entries({ ...cases, ...delayedCases, ...compactionCases })
-  return markdownTable(['case', 'fault'], all.map(([name, { about }]) => [`\`${name}\``, about]))
-}
-
-const releaseRuns = (name: string): string[] =>
-  ((programs.trial![name] as Program).release ?? ['']).map(flags => `npm run trial ${name}${flags && ` -- ${flags}`}`)
-
 export const tablesByPage: Readonly<Record<string, Tables>> = {
-  'docs/internals/writing-tests.md': { soaks: () => ['```sh', ...releaseRuns('soak'), '```'].join('\n') },
   'README.md': { figures: readmeFigures },
   'docs/security/quick-start.md': { roles: roleTable },
   'docs/reference/commands.md': { ...commandTables, 'exit codes': exitCodeTable },
   'docs/reference/errors.md': errorTables,
   'docs/reference/metrics.md': { metrics: metricList },
   'docs/reference/performance.md': performanceTables,
-  'docs/reference/protocol.md': figuresOf(
-    'src/protocol/frame.ts',
-    'src/net/peers/frames.ts',
-    'src/replication/raft/wire.ts'
-  ),
-  'docs/internals/actor-messages.md': { messages: actorMessageTables },
+  'docs/reference/protocol.md': figuresOf('src/protocol/frame.ts'),
   'docs/internals/controller.md': { records: metadataRecordTable },
   'docs/internals/raft.md': figuresOf(
     'src/replication/raft/follower.ts',
@@ -65,9 +46,7 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
     'src/protocol/record/transaction-marker.ts',
     'src/protocol/record/control-record.ts',
     'src/storage/log/journal/journal-format.ts'
-  ),
-  'docs/internals/invariants.md': { invariants: invariantTables, shapes: shapeSections },
-  'docs/internals/trials.md': { trials: trialSections, cases: caseTable }
+  )
 }
 
 /** Returns the page's text with the present tables in it. */

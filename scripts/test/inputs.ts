@@ -6,6 +6,9 @@
  * - The Markdown pages count for the tests that reach a module which names a page or the folder `docs`.
  * - Any other file, such as a helper or stored data, counts for the tests that reach it. A module reaches each file
  *   whose path or folder stands in one of its strings, and all below its own folder if it computes a path from that.
+ *
+ * The digest misses installed programs, and that a few tests check the text of other test files. `.ci/run` therefore
+ * trusts no recorded result.
  */
 import { hash } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'

@@ -7,7 +7,7 @@
  * --threads | --archive | --mistakes]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. The last options
- * select the shapes that docs/internals/invariants.md describes. Each has a file, such as `<state>-journal.txt`.
+ * select the shapes that shapes.ts lists. Each has a file, such as `<state>-journal.txt`.
  *
  * ```
  *  <state>.txt      seed  ok|INVARIANT  digest  operations  events  milliseconds  rounds  swaps  purges  restarts

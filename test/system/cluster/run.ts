@@ -7,6 +7,7 @@
  * Without minutes each case runs once, as short as it can be: three to five minutes.
  *
  * `--cases` also takes the first word of a name, such as `kill`, and `--messages` sizes those with messages or jobs.
+ * The files cases.ts here and in `compaction` and `delayed` describe each case.
  * `--root DIR` tests another checkout. By default the test drops packets between network namespaces, which needs
  * `unshare`, `nsenter` and `ip`. Otherwise it uses proxies, which cannot cut off clients.
  *

@@ -115,9 +115,7 @@ const frames: Readonly<Record<string, (code: string) => string>> = {
   'docs/internals/actors.md': code => `
 import type { Actor as RealActor, Message, Outbox } from '${root}/src/runtime/actor.ts'
 ${code}
-export const same = (quoted: Required<Actor<Message>>, real: Required<RealActor>): [typeof real, typeof quoted] => [quoted, real]`,
-  'docs/internals/testing.md': code =>
-    `export const scenarios: Record<string, import('${root}/test/sim/scenarios/scenario.ts').Scenario> = {${code}}`
+export const same = (quoted: Required<Actor<Message>>, real: Required<RealActor>): [typeof real, typeof quoted] => [quoted, real]`
 }
 
 t.test('every example of the manual compiles', async t => {

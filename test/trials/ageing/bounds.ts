@@ -1,4 +1,8 @@
-/** What a broker may hold in any week of the year. docs/internals/testing.md states the same bounds. */
+/**
+ * What a broker may hold in any week of a year with restarts, kills, idle weeks, long delays, schedules and kept
+ * results. The load is light: default settings, 39 partitions, and up to 5 MiB of messages a week. The bounds follow
+ * one broker's peak size of retained and waiting data over the last weeks.
+ */
 import type { Test } from 'tap'
 import { fromLoop } from '../../sim/microtasks.ts'
 import { partitionCount } from './workload.ts'

@@ -29,7 +29,7 @@ t.test('everyday questions find their answer among the first three results', asy
 t.test('the internals are found, but after a page for users', async t => {
   const query = 'messages between actors'
   t.not(firstThree(query)[0]!.kind, 'internal')
-  t.ok(finds(query, 'docs/internals/actor-messages.md'))
+  t.ok(finds(query, 'docs/internals/actors.md'))
 })
 
 t.test('the name of a command, setting or error code finds its section first', async t => {
