@@ -43,6 +43,7 @@ const valuesOf = ({ fallback, shownDefault, allowed }: Setting): Facts => ({
   Default: shownDefault ?? shown(fallback),
   // The page explains units once, where an error message gives examples each time.
   Allowed: allowed.replace(/ such as 10ms.*? 7d|, such as 1MiB/, '')
+    .replace(/ \(a number without a unit means (?:ms|B)\)/, '')
     .replace(/^a (duration|size)\b/, 'a [$1](#writing-values)')
 })
 
@@ -63,7 +64,7 @@ function topicSection (setting: TopicSetting): string {
   return section(headingOf(name), `${doc}${idle === true ? ' *Accepted, but has no effect.*' : ''}`, {
     Default: typeof fallback === 'string' ? shown(fallback) : `the broker's ${linkTo(settings[fallback.setting].key)}`,
     Allowed: allowedValues(setting),
-    'Name of its [cluster-wide default](#cluster-wide-defaults)': brokerWide && code(brokerWide)
+    '[Cluster-wide](#cluster-wide-defaults) name': brokerWide && code(brokerWide)
   })
 }
 

@@ -5,7 +5,7 @@ import * as v from 'valibot'
 import { type JsonSchema, jsonSchemaOf, templateOf } from '../src/console/api/openapi.ts'
 import type { Endpoint } from '../src/console/api/schemas/endpoint.ts'
 import { sections } from '../src/console/api/sections.ts'
-import { blocks, bullets, withTables } from './marked-tables.ts'
+import { blocks, bullets, code, sentence, withTables } from './marked-tables.ts'
 
 export const page = 'docs/reference/http-api.md'
 
@@ -18,30 +18,75 @@ function typeOf (schema: JsonSchema): string {
   return String(schema.type ?? 'any')
 }
 
-function fieldList (title: string, { properties = {}, required = [] }: JsonSchema): string {
-  const items = Object.entries(properties as Record<string, JsonSchema>).map(([name, field]) => {
-    const hasDefault = typeof field.default !== 'object' && field.default !== undefined && field.default !== ''
-    const need = required.includes(name) ? '; required' : hasDefault ? `; default \`${field.default}\`` : ''
-    return `\`${name}\` (${typeOf(field)}${need})${field.description === undefined ? '' : `: ${field.description}`}`
-  })
-  return items.length === 0 ? '' : blocks(title, bullets(items))
+/** The page explains these kinds of values once, where OpenAPI begins each description with the explanation. */
+const explained = Object.entries({
+  duration: /^A duration with a unit, such as 30s, 30m or 1h \(in a body also milliseconds\)(?:; |\.$)/,
+  time: /^A time with Z or an offset, such as \S+, or milliseconds since 1970(?:; |\.$)/
+})
+
+interface Field {
+  readonly name: string
+  /** Its line in a list. */
+  readonly item: string
+  /** A route itself lists the fields that it requires, and those with neither a description nor a default. */
+  readonly mayBeShared: boolean
 }
 
-function section ({ method, path, summary, description = '', right, query = {}, body, response }: Endpoint): string {
-  const bodySchema = typeof body === 'object' ? jsonSchemaOf(body) : {}
+const fieldsOf = ({ properties = {}, required = [] }: JsonSchema): Field[] =>
+  Object.entries(properties as Record<string, JsonSchema>).map(([name, field]) => {
+    const { description = '' } = field
+    const [kind, explanation] = explained.find(([, pattern]) => pattern.test(description)) ?? []
+    const type = kind === undefined ? typeOf(field) : `[${kind}](#conventions)`
+    const rest = explanation === undefined ? description : description.replace(explanation, '')
+    const meaning = rest === '' ? '' : `: ${kind === undefined ? rest : sentence(rest)}`
+    const hasDefault = typeof field.default !== 'object' && field.default !== undefined && field.default !== ''
+    const need = required.includes(name) ? '; required' : hasDefault ? `; default ${code(`${field.default}`)}` : ''
+    const mayBeShared = !required.includes(name) && (rest !== '' || hasDefault)
+    return { name, item: `${code(name)} (${type}${need})${meaning}`, mayBeShared }
+  })
+
+const queryOf = ({ query = {} }: Endpoint): JsonSchema => jsonSchemaOf(v.object(query))
+const bodyOf = ({ body }: Endpoint): JsonSchema => typeof body === 'object' ? jsonSchemaOf(body) : {}
+
+/** Returns the lines that several routes have in common. Of those with one name, only the most frequent counts. */
+function findSharedItems (): string[] {
+  const fields = Object.values(sections).flat()
+    .flatMap(({ endpoint }) => [...fieldsOf(queryOf(endpoint)), ...fieldsOf(bodyOf(endpoint))])
+  const byName = Map.groupBy(fields.filter(({ mayBeShared }) => mayBeShared), ({ name }) => name)
+  return [...byName.keys()].sort().flatMap(name => {
+    const [copies] = [...Map.groupBy(byName.get(name)!, ({ item }) => item).values()].sort((a, b) =>
+      b.length - a.length
+    )
+    return copies!.length > 1 ? [copies![0]!.item] : []
+  })
+}
+
+const sharedItems = findSharedItems()
+
+function fieldList (title: string, schema: JsonSchema): string {
+  const { own = [], shared = [] } = Object.groupBy(
+    fieldsOf(schema),
+    ({ item }) => sharedItems.includes(item) ? 'shared' : 'own'
+  )
+  const links = shared.map(({ name }) => `[${code(name)}](#shared-parameters-and-fields)`).join(', ')
+  if (own.length === 0) return links && `${title} ${links}`
+  return blocks(title, bullets([...own.map(({ item }) => item), ...links === '' ? [] : [links]]))
+}
+
+function section (endpoint: Endpoint): string {
+  const { method, path, summary, description = '', right, body, response } = endpoint
+  const bodySchema = bodyOf(endpoint)
   const sent = body === undefined || bodySchema.properties !== undefined
     ? []
     : [`- Body: ${body === 'bytes' ? 'any bytes' : typeOf(bodySchema)}`]
   const result = response === undefined
-    ? '204'
-    : 'kind' in response
-    ? typeOf(jsonSchemaOf(response))
-    : response.join(' or ')
+    ? []
+    : [`- Response: ${'kind' in response ? typeOf(jsonSchemaOf(response)) : response.join(' or ')}`]
   return blocks(
     `### ${method} ${templateOf(path)}`,
     `${summary}. ${description}`.trim(),
-    [`- Rights: ${right}`, ...sent, `- Response: ${result}`].join('\n'),
-    fieldList('Query parameters:', jsonSchemaOf(v.object(query))),
+    [`- Rights: ${right}`, ...sent, ...result].join('\n'),
+    fieldList('Query parameters:', queryOf(endpoint)),
     fieldList('Fields of the body:', bodySchema)
   )
 }
@@ -53,7 +98,8 @@ const routes = (): string =>
     .join('\n\n')
 
 /** Returns the page's text with the present routes in it. */
-export const pageWithRoutes = (text: string): string => withTables(page, 'npm run docs http-api', { routes }, text)
+export const pageWithRoutes = (text: string): string =>
+  withTables(page, 'npm run docs http-api', { routes, 'shared fields': () => bullets(sharedItems) }, text)
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   writeFileSync(page, pageWithRoutes(readFileSync(page, 'utf8')))

@@ -6,42 +6,101 @@ import { routedApis } from '../src/net/kafka/routes.ts'
 import type { AnyApi } from '../src/protocol/api.ts'
 import { apis } from '../src/protocol/apis.ts'
 import type { AnyField, Fields, Type } from '../src/protocol/schema.ts'
-import { type Tables, withTables } from './marked-tables.ts'
+import { blocks, code, markdownTable, type Tables, withTables } from './marked-tables.ts'
 
 export const page = 'docs/reference/protocol.md'
 
 const list: readonly AnyApi[] = Object.values(apis).sort((a, b) => a.key - b.key)
 
-function apiTable (): string {
-  const rows = list.map(api => {
-    const { key, name, versions: [first, last], advertisedFrom, flexibleSince } = api
-    const advertised = advertisedFrom === first ? '' : `; advertised from ${advertisedFrom}`
-    const isRouted = (routedApis as readonly string[]).includes(name)
-    const offered = name.startsWith('sasl') ? 'with security' : !isRouted ? 'not yet' : key < ownApiKey ? 'yes' : 'no'
-    return `| ${key} | [\`${name}\`](#${name.toLowerCase()}) | ${first}–${last}${advertised} | ${
-      flexibleSince <= last ? `${flexibleSince}+` : 'none'
-    } | ${offered} |`
-  })
-  return ['| key | API | versions | flexible | offered |', '|---|---|---|---|---|', ...rows].join('\n')
+const kafkaApis = list.filter(({ key }) => key < ownApiKey)
+const ownApis = list.filter(({ key }) => key >= ownApiKey)
+const routed: readonly string[] = routedApis
+const directions = ['request', 'response'] as const
+
+/** RingMQ numbers the tagged fields that it adds to Kafka's APIs from here. */
+const ownTagMin = 10000
+/** A struct with fewer fields is repeated, which spares the reader a link. */
+const sharedFieldsMin = 4
+/** Most responses have these fields in a row. The page describes them once. */
+const statusFields = /^ {2}throttleTimeMs: int32\n {2}errorCode: int16\n {2}errorMessage: string {3}or null$/m
+
+const linkTo = ({ name }: AnyApi): string => `[${code(name)}](#${name.toLowerCase()})`
+const fenced = (lines: readonly string[]): string => ['```', ...lines, '```'].join('\n')
+const indented = (lines: readonly string[]): string[] => lines.map(line => `  ${line}`)
+
+function versionsOf ({ name, versions: [first, last], advertisedFrom }: AnyApi): string {
+  return [
+    first === last ? first : `${first}–${last}`,
+    ...advertisedFrom === first ? [] : [`advertised from ${advertisedFrom}`],
+    ...name.startsWith('sasl') ? ['only with security'] : routed.includes(name) ? [] : ['not served yet']
+  ].join('; ')
 }
 
-function layouts (): string {
-  return list.map(api =>
-    `### ${api.name}\n\n\`\`\`\nrequest\n${layout(api, api.request as Fields)}\nresponse\n${
-      layout(api, api.response as Fields)
-    }\n\`\`\``
-  ).join('\n\n')
+const apiTable = (): string =>
+  markdownTable(
+    ['key', 'API', 'versions'],
+    kafkaApis.map(api => [
+      String(api.key),
+      additionsTo(api).length === 0 ? code(api.name) : linkTo(api),
+      versionsOf(api)
+    ])
+  )
+
+const lineOf = (api: AnyApi, name: string, field: AnyField): string =>
+  `${name}: ${typeName(field.type)}${notes(api, field)}`
+
+const layout = (api: AnyApi, fields: Fields = {}): string[] =>
+  Object.entries(fields).flatMap(([name, field]) => [
+    lineOf(api, name, field),
+    ...indented(layout(api, fieldsOf(field.type)))
+  ])
+
+/** Returns the layout of RingMQ's own tagged fields, each named by its path through Kafka's. */
+function additionsTo (api: AnyApi): string[] {
+  const within = (path: string, fields: Fields = {}): string[] =>
+    Object.entries(fields).flatMap(([name, field]) =>
+      (field.tag ?? 0) >= ownTagMin
+        ? layout(api, { [`${path}.${name}`]: field })
+        : within(`${path}.${name}${field.type.kind === 'array' ? '[]' : ''}`, fieldsOf(field.type))
+    )
+  return directions.flatMap(part => within(part, api[part] as Fields))
 }
 
-function layout (api: AnyApi, fields: Fields, depth = 1): string {
-  const lines = Object.entries(fields).flatMap(([name, field]) => {
-    const inner = fieldsOf(field.type)
-    return [
-      `${'  '.repeat(depth)}${name}: ${typeName(field.type)}${notes(api, field)}`,
-      ...inner === undefined ? [] : [layout(api, inner, depth + 1)]
+const additions = (): string =>
+  blocks(...kafkaApis.flatMap(api => {
+    const lines = additionsTo(api)
+    return lines.length === 0 ? [] : [`### ${api.name}`, fenced(lines)]
+  }))
+
+/** A struct that an earlier layout has shown is replaced by a reference to that place. */
+function ownLayouts (): string {
+  const shown = new Map<string, { readonly api: AnyApi, readonly path: string }>()
+  return blocks(...ownApis.flatMap(api => {
+    const referred = new Set<AnyApi>()
+    const struct = (path: string, fields: Fields = {}): string[] => {
+      const whole = layout(api, fields)
+      const earlier = shown.get(whole.join('\n'))
+      if (earlier !== undefined) {
+        if (earlier.api !== api) referred.add(earlier.api)
+        return [`(as ${earlier.api.name}.${earlier.path})`]
+      }
+      if (whole.length >= sharedFieldsMin) shown.set(whole.join('\n'), { api, path })
+      return Object.entries(fields).flatMap(([name, field]) => [
+        lineOf(api, name, field),
+        ...indented(struct(`${path}.${name}`, fieldsOf(field.type)))
+      ])
+    }
+    const lines = directions.flatMap(part => {
+      const fields = struct(part, api[part] as Fields)
+      return [part, ...indented(fields.length === 0 ? ['(empty)'] : fields)]
+    })
+    const facts = [
+      `Key ${api.key}, ${api.versions[0] === api.versions[1] ? 'version' : 'versions'} ${versionsOf(api)}.`,
+      ...api.flexibleSince === 0 ? [] : [`Versions below ${api.flexibleSince} are not flexible.`],
+      ...referred.size === 0 ? [] : [`See also ${Array.from(referred, linkTo).join(', ')}.`]
     ]
-  })
-  return lines.length === 0 ? `${'  '.repeat(depth)}(empty)` : lines.join('\n')
+    return [`### ${api.name}`, facts.join(' '), fenced(lines).replace(statusFields, '  (status)')]
+  }))
 }
 
 function fieldsOf (type: Type): Fields | undefined {
@@ -72,7 +131,7 @@ function notes (api: AnyApi, field: AnyField): string {
   return parts.length === 0 ? '' : `   ${parts.join(', ')}`
 }
 
-const tables: Tables = { apis: apiTable, layouts }
+const tables: Tables = { apis: apiTable, 'tagged fields': additions, layouts: ownLayouts }
 
 /** Returns the page's text with the present tables in it. */
 export const pageWithTables = (text: string): string => withTables(page, 'npm run docs protocol', tables, text)

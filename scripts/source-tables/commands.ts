@@ -1,4 +1,4 @@
-/** A section for each command, with what its `--help` shows. */
+/** A section for each command, with what its `--help` shows. Flags that many commands share are described once. */
 import { type Command, Help, type Option } from 'commander'
 import { programName } from '../../src/cli/command-line.ts'
 import { buildProgram } from '../../src/cli/program.ts'
@@ -19,10 +19,13 @@ const commonNames = commonFlags.map(({ long }) => long!)
 const settingFlags = settingNames.map(settingFlag)
 
 /** A command that has all flags of such a set links to it. */
-const sharedSets: ReadonlyArray<readonly [flags: readonly string[], text: string]> = [
-  [commonNames, 'It takes the [common flags](#common-flags).'],
-  [settingFlags, 'It takes a flag for each [broker setting](configuration.md#brokers).']
+const flagSets: ReadonlyArray<readonly [flags: readonly string[], text: string]> = [
+  [commonNames, 'the [common flags](#common-flags)'],
+  [settingFlags, 'a flag for each [broker setting](configuration.md#brokers)']
 ]
+
+/** A flag that only two commands of a noun have is repeated, which spares the reader a link. */
+const sharingCommandsMin = 3
 
 /** The written sections of the page that say more about some commands. */
 const details: ReadonlyArray<readonly [commands: RegExp, heading: string]> = [
@@ -51,6 +54,7 @@ function epilogueOf (command: Command): string {
   const output: string[] = []
   command.configureOutput({ writeOut: text => output.push(text) }).outputHelp()
   const text = output.join('').replace(command.helpInformation(), '').replaceAll(programName, 'ringmq')
+    .replace(/^Examples?:$/m, '')
     .replace(
       /^Roles:\n(?: .*\n)+/m,
       'The [quick start](../security/quick-start.md#add-users-and-rights) for security lists the roles.\n'
@@ -63,16 +67,45 @@ function epilogueOf (command: Command): string {
   ))
 }
 
-function section (command: Command): string {
+const setsOf = (command: Command): typeof flagSets =>
+  flagSets.filter(([names]) => names.every(name => flagsOf(command).some(({ long }) => long === name)))
+
+const flagsBesideSets = (command: Command): Option[] =>
+  flagsOf(command).filter(({ long }) => !setsOf(command).some(([names]) => names.includes(long!)))
+
+/** Returns the flags that several commands of a noun describe in the same words, with one description for each name. */
+function sharedFlagsOf (noun: Command): Option[] {
+  const byName = Map.groupBy(verbsOf(noun).flatMap(flagsBesideSets), ({ long }) => long)
+  return [...byName.values()].flatMap(flags =>
+    Map.groupBy(flags, flagItem).values().find(same => same.length >= sharingCommandsMin)?.[0] ?? []
+  )
+}
+
+const sharedHeading = (noun: Command): string => `Shared flags of ${nameOf(noun)}`
+
+/** Without arguments, the usage would only repeat the heading. @param flags  those that are described elsewhere */
+function usageOf (command: Command, flags: string): string {
+  if (command.usage() === '[options]') return flags && `It takes ${flags}.`
+  return `Usage: ${code(`${nameOf(command)} ${command.usage()}`)}${flags && `, with ${flags}`}.`
+}
+
+function section (command: Command, noun: Command): string {
   const name = nameOf(command)
-  const flags = flagsOf(command)
-  const shared = sharedSets.filter(([names]) => names.every(name => flags.some(({ long }) => long === name)))
-  const own = flags.filter(({ long }) => !shared.some(([names]) => names.includes(long!)))
+  const sharedItems = sharedFlagsOf(noun).map(flagItem)
+  const { own = [], shared = [] } = Object.groupBy(
+    flagsBesideSets(command),
+    flag => sharedItems.includes(flagItem(flag)) ? 'shared' : 'own'
+  )
+  const sharedNames = shared.map(({ long, mandatory }) => `${code(long!)}${mandatory ? ' (required)' : ''}`)
+  const taken = [
+    ...setsOf(command).map(([, text]) => text),
+    ...shared.length === 0 ? [] : [`the [shared flags](#${anchorOf(sharedHeading(noun))}) ${sharedNames.join(', ')}`]
+  ]
   const described = command.registeredArguments.filter(argument => help.argumentDescription(argument) !== '')
   return blocks(
     `### ${name}`,
     sentence(markdownOf(command.description())),
-    [`Usage: ${code(`${name} ${command.usage()}`)}.`, ...shared.map(([, text]) => text)].join(' '),
+    usageOf(command, taken.join(' and ')),
     bullets([
       ...described.map(argument => `${code(argument.name())}: ${markdownOf(help.argumentDescription(argument))}`),
       ...own.map(flagItem)
@@ -80,6 +113,14 @@ function section (command: Command): string {
     epilogueOf(command),
     ...details.filter(([names]) => names.test(name)).map(([, title]) => `See also [${title}](#${anchorOf(title)}).`)
   )
+}
+
+function sectionsOf (noun: Command): string[] {
+  const shared = sharedFlagsOf(noun)
+  return [
+    ...verbsOf(noun).map(verb => section(verb, noun)),
+    ...shared.length === 0 ? [] : [`### ${sharedHeading(noun)}`, bullets(shared.map(flagItem))]
+  ]
 }
 
 function indexItem (noun: Command): string {
@@ -92,6 +133,5 @@ const purposes = [...Map.groupBy(nouns, noun => noun.helpGroup().slice(0, -1))]
 export const commandTables: Tables = {
   index: () => blocks(...purposes.flatMap(([title, nouns]) => [`**${title}**`, bullets(nouns.map(indexItem))])),
   'common flags': () => bullets(commonFlags.map(flagItem)),
-  commands: () =>
-    blocks(...purposes.flatMap(([title, nouns]) => [`## ${title}`, ...nouns.flatMap(verbsOf).map(section)]))
+  commands: () => blocks(...purposes.flatMap(([title, nouns]) => [`## ${title}`, ...nouns.flatMap(sectionsOf)]))
 }

@@ -1,12 +1,30 @@
 /**
- * The frames between brokers; see docs/reference/protocol.md, "Between brokers". In both directions a frame has a
- * header like that of a client's request, and a body that depends on the key.
+ * The frames between brokers. In both directions a frame has a header like that of a client's request, and a body that
+ * depends on the key.
  *
  * ```
  *  length:int32  key:int16  version:int16  correlation:int32  body …     big-endian; the length excludes itself
+ *
+ *  hello       magic int32, lowest and highest version int16, cluster id string, member int32, node name string,
+ *              directory id uuid, intended member int32, purpose int8, thread int16, then incarnation uint32 or, from a
+ *              console, the caller: principal, mechanism, host and listener as strings, and isTls int8
+ *  welcome     agreed version int16, member int32; from version 2, the accepting thread and the number of threads
+ *              int16, and incarnation uint32 if the hello had one. After a console's welcome, Kafka's protocol follows.
+ *  rejected    code int16, reason string
+ *  raft        group (topic id of 16 bytes, partition int32), then a message of replication/raft/wire.ts
+ *  controller  MessagePack: a message between controllers
+ *  beat        incarnation int64 of the sending process
+ *  discover    empty; `discovered` is MessagePack: the listener's identity
+ *  join        MessagePack: a registration; `joined` is the controller's response
+ *  request     group, then MessagePack: life, number, thread, waitMs (absent if no reply is wanted) and message
+ *  response    MessagePack: the request's life, number and thread, and reply
  * ```
  * The frames that open a connection (hello, discover, join) and their responses only ever grow at their end, so that
- * brokers of any two versions can report a version mismatch to each other.
+ * brokers of any two versions can report a version mismatch to each other. Hello, discovered and join have an
+ * incarnation from feature level 17.
+ *
+ * A broker disconnects on a key that it does not know, so a new frame needs a feature level, as request and response
+ * need level 4. A frame of invalid size, or an invalid or misaddressed Raft message, also closes the connection.
  */
 import type { MemberId } from '../../base/ids.ts'
 import { peerRejectionReasons } from '../../runtime/metrics/metrics.ts'
@@ -53,10 +71,14 @@ export const RejectReason = {
   malformed: 1,
   version: 2,
   cluster: 3,
+  /** The hello names a wrong or duplicate member. */
   member: 4,
   full: 5,
+  /** The broker has no cluster or controller yet. */
   unavailable: 6,
+  /** The connection has been silent for too long. */
   late: 7,
+  /** The sender is a duplicate broker. This rejection follows a welcome. */
   twin: 8
 } as const
 export type RejectReason = (typeof RejectReason)[keyof typeof RejectReason]

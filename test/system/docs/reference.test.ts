@@ -54,7 +54,11 @@ t.test('each command has a section that describes its flags, or links to them', 
     const own = section(commands, `### ${name}`)
     const common = own.includes('(#common-flags)') ? section(commands, '## Common flags') : ''
     const settings = own.includes('(configuration.md#brokers)') ? section(configuration, '## Brokers') : ''
-    return found(own + common + settings, /^- (?:Flag: )?`(--[\w-]+)/gm)
+    const flagsIn = (text: string): string[] => found(text, /^- (?:Flag: )?`(--[\w-]+)/gm)
+    const noun = name.split(' ').slice(0, 2).join(' ')
+    const linked = found(found(own, /\(#shared-flags-of-[\w-]+\)(.*)/g).join(), /`(--[\w-]+)`/g)
+    const shared = flagsIn(section(commands, `### Shared flags of ${noun}`)).filter(flag => linked.includes(flag))
+    return [...flagsIn(own + common + settings), ...shared]
   }
   const listed = leaves.filter(({ name }) => !otherCommands.includes(name))
   const flags = listed.flatMap(({ command, name }) =>
