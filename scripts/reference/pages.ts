@@ -2,7 +2,7 @@
 import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { type Doc, preferred, type PublicType, PublicTypes } from './public-types.ts'
-import { type Link, typeSections } from './type-markdown.ts'
+import { homesAmong, type Link, typeSections } from './type-markdown.ts'
 
 export const folder = 'docs/reference/sdk'
 /** The package's entry points and their source files. */
@@ -165,16 +165,17 @@ export function referencePages (): Map<string, string> {
       ...calls.filter(call => isBare(call.doc) && call.title.startsWith(`${name}.`)).map(({ title }) => title)
     ])
     if (bare.length > 0) throw new Error(`${bare.join(', ')}: missing a doc comment`)
+    const homeOf = homesAmong(Array.from(placed.values(), ({ type }) => type))
     const pages = Object.entries(topics).map(([page, { title, about }]): [string, string] => {
       const link: Link = name =>
         placed.has(name)
           ? `${placed.get(name)!.page === page ? '' : `${placed.get(name)!.page}.md`}#${anchor(placed.get(name)!.type)}`
           : undefined
       const onPage = [...placed.values()].filter(each => each.page === page).map(({ type }) => type)
-      const sections = typeSections(onPage, link)
+      const sections = typeSections(onPage, link, homeOf)
       return [`${folder}/${page}.md`, [`# ${title}`, note, about, ...sections].join('\n\n') + '\n']
     })
-    return new Map([[`${folder}/README.md`, contents(placed, types.exports)], ...pages])
+    return new Map([[`${folder}/README.md`, contents], ...pages])
   } finally {
     types.close()
   }
@@ -202,29 +203,18 @@ function place (types: PublicTypes): Placed {
   return placed
 }
 
-function contents (placed: Placed, exports: ReadonlyMap<string, readonly string[]>): string {
-  const names = [...placed.keys()].sort((a, b) => a.toLowerCase() < b.toLowerCase() ? -1 : 1)
-  return [
-    '# SDK reference',
-    note,
-    'Every class, function, option and type that the package exports. Start with the [SDK guide](../../guides/sdk.md).',
-    [
-      '| page | content |',
-      '|---|---|',
-      ...Object.entries(topics).map(([page, { title, about }]) => `| [${title}](${page}.md) | ${about} |`)
-    ].join('\n'),
-    '## All names',
-    [
-      '| name | import from | page |',
-      '|---|---|---|',
-      ...names.map(name =>
-        `| [\`${name}\`](${placed.get(name)!.page}.md#${anchor(placed.get(name)!.type)}) | ${
-          (exports.get(name) ?? []).map(module => `\`${module}\``).join(', ')
-        } | ${topics[placed.get(name)!.page]!.title} |`
-      )
-    ].join('\n')
-  ].join('\n\n') + '\n'
-}
+const contents = [
+  '# SDK reference',
+  note,
+  'Every class, function, option and type that the package exports. Start with the [SDK guide](../../guides/sdk.md).',
+  [
+    '| page | content |',
+    '|---|---|',
+    ...Object.entries(topics).map(([page, { title, about }]) => `| [${title}](${page}.md) | ${about} |`)
+  ].join('\n'),
+  'Import the job library from `ringmq/jobs`, and everything else from `ringmq`, including the type `Clock`. ' +
+  '`ringmq/client` has the same names as `ringmq`, except for `Clock` and those of the embedded broker.'
+].join('\n\n') + '\n'
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   const pages = referencePages()

@@ -35,11 +35,19 @@ export interface Doc {
 /** Returns the recommended name, if the tag `@prefer` marks this one as another name for it. */
 export const preferred = ({ tags }: Doc): string | undefined => tags.find(([tag]) => tag === 'prefer')?.[1].trim()
 
+/** Where a member is declared. The types that inherit it have the same origin. */
+interface Origin {
+  /** The name of the declaring type, which need not be public. It is empty for a type literal. */
+  readonly type: string
+  readonly place: string
+}
+
 export interface Property {
   readonly name: string
   readonly isOptional: boolean
   readonly type: string
   readonly doc: Doc
+  readonly origin: Origin
 }
 
 export interface Call {
@@ -47,6 +55,7 @@ export interface Call {
   readonly title: string
   readonly signature: string
   readonly doc: Doc
+  readonly origin: Origin
 }
 
 export interface PublicType {
@@ -242,7 +251,8 @@ export class PublicTypes {
       name: member.name,
       isOptional,
       type: isOptional ? type.replace(/ \| undefined$/, '').replace(/^\((.*)\)$/s, '$1') : type,
-      doc: this.#doc(member)
+      doc: this.#doc(member),
+      origin: originOf(node)
     }]
   }
 
@@ -272,7 +282,8 @@ export class PublicTypes {
       signature: `${name}${generic}(${
         node.parameters.map(parameter => this.#parameter(parameter)).join(', ')
       })${result}`,
-      doc
+      doc,
+      origin: originOf(node)
     }
   }
 
@@ -322,3 +333,8 @@ const typeFormat = TypeFormatFlags.InTypeAlias | TypeFormatFlags.NoTruncation |
   TypeFormatFlags.UseSingleQuotesForStringLiteralType
 
 const isOwn = (node: Node): boolean => node.getSourceFile().fileName.startsWith(resolve('src'))
+
+const originOf = (node: Node): Origin => ({
+  type: (node.parent as Node & { readonly name?: Node }).name?.getText() ?? '',
+  place: `${node.getSourceFile().fileName}:${node.pos}`
+})

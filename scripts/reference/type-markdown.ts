@@ -1,4 +1,4 @@
-/** Renders public types as Markdown sections. */
+/** Renders public types as Markdown sections. A member that several types inherit is described under one of them. */
 import { type Call, type Doc, preferred, type Property, type PublicType, typeNames } from './public-types.ts'
 
 /** Returns the link to a type's section relative to the current page, or undefined for an external type. */
@@ -6,15 +6,39 @@ export type Link = (name: string) => string | undefined
 
 const isRecommended = ({ doc }: { doc: Doc }): boolean => preferred(doc) === undefined
 
+type Member = Property | Call
+
+/** Returns the name of the type under which a member is described. */
+type Home = (member: Member) => string
+
+const membersOf = ({ properties, calls }: PublicType): Member[] => [...properties, ...calls].filter(isRecommended)
+
+/** A type that inherits a property may make it optional or required, and then describes it again. */
+const identityOf = (member: Member): string => `${member.origin.place} ${'isOptional' in member && member.isOptional}`
+
+/** A member's home is the type that declares it, or else the first of `types` that has it. */
+export function homesAmong (types: readonly PublicType[]): Home {
+  const homes = new Map<string, string>()
+  for (const type of types.filter(isRecommended)) {
+    for (const member of membersOf(type)) {
+      if (member.origin.type === type.name || !homes.has(identityOf(member))) homes.set(identityOf(member), type.name)
+    }
+  }
+  return member => homes.get(identityOf(member))!
+}
+
 /** Renders the types of a page, and after them the types and members that have a recommended alternative. */
-export function typeSections (types: readonly PublicType[], link: Link): string[] {
+export function typeSections (types: readonly PublicType[], link: Link, homeOf: Home): string[] {
   const rows = types.flatMap(type => otherNames(type, link))
   const others = [
     '## Other names',
     'These names keep working. In new code, use the recommended ones.',
     ['| name | recommended | note |', '|---|---|---|', ...rows].join('\n')
   ]
-  return [...types.filter(isRecommended).map(type => typeSection(type, link)), ...rows.length === 0 ? [] : others]
+  return [
+    ...types.filter(isRecommended).map(type => typeSection(type, link, homeOf)),
+    ...rows.length === 0 ? [] : others
+  ]
 }
 
 function otherNames (type: PublicType, link: Link): string[] {
@@ -29,15 +53,18 @@ function otherNames (type: PublicType, link: Link): string[] {
   })
 }
 
-function typeSection (type: PublicType, link: Link): string {
+function typeSection (type: PublicType, link: Link, homeOf: Home): string {
   const { name, doc, declaration, isDisposable, interfaces } = type
-  const properties = type.properties.filter(isRecommended)
-  const calls = type.calls.filter(isRecommended)
+  const isDescribedHere = (member: Member): boolean => isRecommended(member) && homeOf(member) === name
+  const properties = type.properties.filter(isDescribedHere)
+  const calls = type.calls.filter(isDescribedHere)
+  const inherited = Map.groupBy(membersOf(type).filter(member => !isDescribedHere(member)), homeOf)
   return [
     `## ${name}`,
     prose(doc.text),
     ...details(doc),
     ...declaration === undefined ? [] : [code(declaration), ...typeLinks(declaration, link, name)],
+    ...Array.from(inherited, ([home, members]) => `Like [${home}](${link(home)}), it has ${namesOf(members)}.`),
     ...properties.length === 0 ? [] : [table(properties, link)],
     ...interfaces.map(each => `It implements [${each}](${link(each)}), which documents its methods.`),
     ...isDisposable ? ['`await using` closes it at the end of the block.'] : [],
@@ -45,14 +72,22 @@ function typeSection (type: PublicType, link: Link): string {
   ].filter(text => text !== '').join('\n\n')
 }
 
+function namesOf (members: readonly Member[]): string {
+  const nameOf = (member: Member): string =>
+    'title' in member ? member.title.replace(/^\w+\.|(?<=\().*(?=\))| of \w+$/g, '') : propertyName(member)
+  return new Intl.ListFormat('en-GB').format(members.map(member => `\`${nameOf(member)}\``))
+}
+
+const propertyName = ({ name, isOptional }: Property): string => `${name}${isOptional ? '?' : ''}`
+
 function callSection ({ title, signature, doc }: Call, link: Link, type: string): string[] {
   const heading = title.startsWith(`${type}(`) ? [] : [`### ${title.replace('[', '\\[')}`]
   return [...heading, code(signature), prose(doc.text), ...details(doc), ...typeLinks(signature, link, type)]
 }
 
 function table (properties: readonly Property[], link: Link): string {
-  const rows = properties.map(({ name, isOptional, type, doc }) =>
-    `| \`${name}${isOptional ? '?' : ''}\` | ${typeCell(type, link)} | ${cell(prose(doc.text))} |`
+  const rows = properties.map(property =>
+    `| \`${propertyName(property)}\` | ${typeCell(property.type, link)} | ${cell(prose(property.doc.text))} |`
   )
   return ['| name | type | meaning |', '|---|---|---|', ...rows].join('\n')
 }
