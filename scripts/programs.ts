@@ -455,7 +455,7 @@ const docs: Choices = {
     command: 'scripts/reference/pages.ts'
   },
   tables: {
-    about: 'writes the reference of commands, errors, metrics, roles, actor messages, formats and more',
+    about: 'writes the reference of commands, errors, metrics, roles, formats and more',
     command: 'scripts/source-tables/pages.ts'
   },
   configuration: { about: 'writes the reference of settings', command: 'scripts/configuration-table.ts' },
@@ -470,7 +470,7 @@ const docs: Choices = {
     command: 'scripts/monitoring/files.ts'
   },
   promises: {
-    about: "lists what the last release's manual and tests said that has since been removed or changed",
+    about: "lists the last release's promises that have been removed or changed, and how the manual has grown",
     command: 'scripts/promises/run.ts'
   },
   site: { about: "builds the manual's site, and serves it on 127.0.0.1", command: 'scripts/site/run.ts' },

@@ -1,9 +1,10 @@
 import { execFileSync } from 'node:child_process'
-import { renameSync, writeFileSync } from 'node:fs'
+import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { changesBetween } from '../../../scripts/promises/changes.ts'
 import { statementsOfTest } from '../../../scripts/promises/expectations.ts'
+import { growth } from '../../../scripts/promises/growth.ts'
 import { statementsOfPage } from '../../../scripts/promises/pages.ts'
 import { lastRelease, report } from '../../../scripts/promises/report.ts'
 import { projectRoot } from '../../support/folders.ts'
@@ -58,19 +59,19 @@ t.test('changes are listed, and formatting is not', async t => {
   }
 })
 
+/** Commits all files of a folder, and makes it a repository if it is none yet. */
+function commit (root: string): void {
+  for (const args of [['init', '--quiet'], ['add', '.'], ['commit', '--no-gpg-sign', '-m', 'A version']]) {
+    execFileSync('git', ['-c', 'user.name=Test', '-c', 'user.email=test@example.com', ...args], { cwd: root })
+  }
+}
+
 t.test('a commit is compared with the working tree or another commit, apart from moves and internals', async t => {
   const root = t.testdir({
     docs: { 'old.md': '# Puts\nA put waits 1 µs. It ends.', internals: { 'log.md': 'It syncs.' } },
     test: { client: { 'put.test.ts': 't.ok(put)' }, raft: { 'vote.test.ts': 't.ok(vote)' } }
   })
-  const git = (...args: string[]) =>
-    execFileSync('git', ['-c', 'user.name=Test', '-c', 'user.email=test@example.com', ...args], { cwd: root })
-  const commit = (): void => {
-    git('add', '.')
-    git('commit', '--no-gpg-sign', '-m', 'A version')
-  }
-  git('init', '--quiet')
-  commit()
+  commit(root)
   renameSync(join(root, 'test/client'), join(root, 'test/sdk'))
   for (const path of ['docs/old.md', 'docs/internals/log.md', 'test/raft/vote.test.ts']) {
     writeFileSync(join(root, path), '')
@@ -84,8 +85,45 @@ t.test('a commit is compared with the working tree or another commit, apart from
 Entries from ${versions}: 1
   sentences changed: 1`
   t.equal(report(root, 'HEAD'), listOf('HEAD to the working tree'))
-  commit()
+  commit(root)
   t.equal(report(root, 'HEAD~', 'HEAD'), listOf('HEAD~ to HEAD'))
+})
+
+t.test('the internals neither make a promise nor keep one', async t => {
+  const root = t.testdir({
+    docs: { 'puts.md': 'A put waits.', internals: { 'log.md': 'It syncs.', decisions: { 'one.md': 'It is fast.' } } }
+  })
+  commit(root)
+  rmSync(join(root, 'docs/internals/decisions/one.md'))
+  writeFileSync(join(root, 'docs/puts.md'), '')
+  writeFileSync(join(root, 'docs/internals/log.md'), 'A put waits.')
+  t.strictSame(report(root, 'HEAD').match(/^\w+ docs.*/gm), ['removed docs/puts.md:1'])
+})
+
+t.test('the words of each part are counted, with new and deleted pages', async t => {
+  const root = t.testdir({
+    'README.md': 'Not in the manual.',
+    docs: {
+      'faq.md': '# Why\n\nFor  speed.\n',
+      internals: { 'log.md': 'It syncs.', decisions: { 'one.md': 'It is fast.' } },
+      reference: { 'limits.md': 'None.', 'figures.json': '[1, 2]', sdk: { 'jobs.md': 'A put.' } }
+    }
+  })
+  commit(root)
+  rmSync(join(root, 'docs/internals/decisions/one.md'))
+  mkdirSync(join(root, 'docs/guides'))
+  writeFileSync(join(root, 'docs/guides/puts.md'), 'Put a job.')
+  writeFileSync(join(root, 'docs/reference/sdk/jobs.md'), 'A put waits 1 µs.')
+  const table = `
+  docs/*.md                4       4       0
+  docs/guides              0       3      +3
+  docs/internals           5       2      -3
+  docs/reference           1       1       0
+  docs/reference/sdk       2       5      +3
+  total                   12      15      +3`
+  t.equal(growth(root, 'HEAD'), `Words in HEAD, in the working tree, and gained:${table}`)
+  commit(root)
+  t.equal(growth(root, 'HEAD~', 'HEAD'), `Words in HEAD~, in HEAD, and gained:${table}`)
 })
 
 t.test('the table of versions names the last release', async t => {
