@@ -15,6 +15,7 @@ export interface Holder {
 }
 
 const mib = 2 ** 20
+/** A request that has waited this long gets status 429. */
 const waitMsMax = 30_000
 
 export class MemoryPool {

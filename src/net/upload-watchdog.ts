@@ -17,6 +17,7 @@ export const stallChecks = 4
 /** Requests that are pipelined behind long polls or a quota could keep their buffer for hours. */
 export const pipelineChecks = 20
 const advanceBytes = 16 * 1024
+/** The most that a thread sets aside. All threads together get at most a sixteenth of the memory limit. */
 const asideBytesMax = 256 * 2 ** 20
 /** New memory shows in the measurement within this time. */
 const measuredMs = 150

@@ -9,6 +9,7 @@ import type { ActiveRequest, Respond, PlainReply } from './replies.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { CreateExpired } from './messages.ts'
 
+/** Further creations get NOT_CONTROLLER, which clients retry. */
 const creationsMax = 10_000
 
 interface Creation {

@@ -27,6 +27,7 @@ export interface RunningClusterOptions extends BrokersOptions {
 /** The start of a snapshot of the metadata. */
 type Snapshot = readonly [form: string, offset: number, topics: unknown, tables: Noted]
 
+/** After this many cuts the backup fails, and names the partitions. */
 const cutsMax = 5
 
 export class RunningCluster implements ClusterSource {

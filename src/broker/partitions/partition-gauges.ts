@@ -28,6 +28,7 @@ import type { PartitionReports } from './partition-reports.ts'
 const missedTicksShownMs = 15 * 60_000
 /** A thread with more partitions updates their gauges less often, or that would be most of its work at rest. */
 const measuredPerSecond = 500
+/** However many partitions a thread has, their gauges are updated at least this often. */
 const unmeasuredSecondsMax = 10
 
 export interface PartitionGaugesOptions extends RetentionReportOptions {

@@ -10,6 +10,7 @@ import { keptOpenMax } from './thread-budgets.ts'
 
 /** An open file takes about 2 KiB, so the files take at most a 64th of the memory, as the indexes do. */
 const memoryBytesPerFile = 128 * 1024
+/** The files that all threads keep open for reading. Further ones are opened for each read. */
 const filesMax = 32_768
 const indexBytesMax = 32 * 2 ** 20
 /** Closing files ends a shortage of descriptors, so the reader must not take them back at once. */

@@ -38,6 +38,10 @@ export function showBytes (bytes: Uint8Array, { as, truncate = Infinity }: Showi
   return { ...isJson ? { json: new JsonText(text) } : { text: stringOf('utf8') }, ...facts }
 }
 
+/**
+ * For the JSON of a body, a filter or `as=json`. Beyond them, a body gets status 413, a search lists the message as
+ * incomplete, and a value is shown as text.
+ */
 export const jsonLimits = { bytes: Math.max(4 * 2 ** 20, heapBytes / 50), containers: 2 ** 19, values: 2 ** 21 }
 
 /** Whether JSON is small enough to parse. Even an empty object or list takes about 60 bytes of memory. */

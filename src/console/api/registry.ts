@@ -11,6 +11,7 @@ import { conflict, invalid, notFound, Refusal } from './problem.ts'
 import type { BySubject, Subjects } from './schemas/messages.ts'
 
 const advice = 'start the brokers with schema_registry.url'
+/** The most schemas in a batch that is sent by subject. */
 const subjectsMax = 16
 const subjectWaitMs = 2000
 /** A schema's defaults can make the messages much larger than the request. */

@@ -18,6 +18,7 @@ import { FetchPart, type FetchTopic } from './fetch-part.ts'
 
 type Request = Pick<RequestOf<typeof fetch>, 'topics' | 'forgottenTopics'>
 
+/** A fetch of more partitions gets no session. */
 export const sessionPartitionsMax = 100_000
 /** The memory of a partition or a topic in a session, with its subscription and its entry in a response. */
 export const entryBytes = 512

@@ -46,6 +46,9 @@ import { routedApis, routes, type Guard, type Routes } from './routes.ts'
 import { Exchange, type Session, type SessionHost } from './session.ts'
 import { handleWithQuotas } from './throttling.ts'
 
+/**
+ * For a thread's open HTTP requests, which get status 429 beyond it. All threads get at most a quarter of the memory.
+ */
 const httpBacklogBytes = 256 * 2 ** 20
 
 export interface KafkaServerOptions extends RequestOptions, ConnectionOptions {

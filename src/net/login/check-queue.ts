@@ -5,6 +5,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { ByAddress } from '../by-address.ts'
 
+/** The waiting checks of one thread, and (below) their size. A further one loses its connection. */
 const countMax = 1024
 const bytesMax = 8 * 1024 * 1024
 /** A check that has waited longer is dropped, because its connection is about to time out or has already closed. */

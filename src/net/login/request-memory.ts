@@ -4,6 +4,7 @@
  */
 import { type FrameMemory, FramePool, type FrameWaiter, type Upload } from '../frame-pool.ts'
 
+/** For all connections of a thread that have not logged in. Beyond it, a connection waits. */
 const unauthenticatedBytesMax = 4 * 1024 * 1024
 const unauthenticatedIdleBytesMax = 64 * 1024
 /** Buffers up to this size bypass the pool. A typical OAuth token fits; Go clients send theirs in several parts. */

@@ -6,6 +6,12 @@
 import { type MemoryBudget, roomBytesMin } from '../../runtime/memory-budget.ts'
 
 const mib = 2 ** 20
+/**
+ * A thread's least allowance. The threads divide half of what is free of the budget, and bytes that are sent straight
+ * from files do not count. From half of the allowance on, fetches shrink, and connections with unread responses are not
+ * read. Sessions and watched tubes have a second allowance of that size. Beyond it, fetches go on without a session, a
+ * share session gets SHARE_SESSION_LIMIT_REACHED, and a watch OUT_OF_MEMORY.
+ */
 const allowedBytesMin = 4 * mib
 /** A response of up to this size never waits for memory. */
 export const ordinaryBytesMax = 64 * 1024

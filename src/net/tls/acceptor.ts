@@ -25,6 +25,7 @@ import { parentOf } from '../socket-internals.ts'
 import { StreamSocket } from '../stream-socket.ts'
 import { type Handshake, HandshakeQueue } from './handshake-queue.ts'
 
+/** For each thread. When the stage is full, the address with the most connections loses its oldest. */
 export const acceptorLimits = { connectionsMax: 1024, openMsMax: 10_000 }
 /** The connection limit while file descriptors are scarce. It still lets health probes and other brokers in. */
 const reservedConnectionsMax = 16

@@ -21,6 +21,10 @@ export interface NotedStore extends Pick<StoreNote, 'store'> {
   readonly replaces: readonly string[]
 }
 
+/**
+ * The stores whose last backup a cluster remembers. A forgotten one may get new copies of compacted topics, and no
+ * warning if it is empty.
+ */
 export const storeNotesMax = 16
 
 /** The parts of the metadata that hold notes. */

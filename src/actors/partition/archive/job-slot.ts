@@ -15,6 +15,7 @@ export interface ArchiveDone extends Message {
   readonly resume: (out: Outbox, now: number) => void
 }
 
+/** The pause before a failed upload is repeated. */
 export const retryBackoff = { pauseMsMin: 1000, pauseMsMax: 30_000 } // shorter in simulations
 
 export class JobSlot<Job extends ArchiveJob> {

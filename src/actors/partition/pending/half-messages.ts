@@ -26,6 +26,7 @@ import type { PendingReads } from './reads.ts'
 import { readBodies, reportUnread, retryLater, type SlotBodies } from './slot-bodies.ts'
 import type { QueueTime } from './queue-time.ts'
 
+/** Further waiting polls of a partition get THROTTLING_QUOTA_EXCEEDED. */
 const pollsMax = 1000
 /** The limits of one poll response. A single message may exceed the byte limit. */
 const checksMax = 100

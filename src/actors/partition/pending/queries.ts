@@ -46,6 +46,7 @@ import type { Signals } from './signals.ts'
 import { fixedDeadline, machineColumns } from '../../../storage/pending/deadlines.ts'
 import type { QueueTime } from './queue-time.ts'
 
+/** Further waiting queries of a partition get THROTTLING_QUOTA_EXCEEDED. */
 const queriesMax = 1000
 const listedMax = 1000
 /** Once requests have examined this many pending messages in one event loop turn, the rest wait for the next turn. */

@@ -6,6 +6,7 @@
 import { assert } from '../../../base/assert.ts'
 import { copyBytes } from '../../../base/copy-bytes.ts'
 
+/** Further batches get NOT_ENOUGH_REPLICAS, which producers retry. */
 const countMax = 1000
 /** The base-2 logarithm of the smallest buffer's size. */
 const sizeClassMin = 10

@@ -20,6 +20,7 @@ export type Rejected = Fetch | EpochEnd | ListOffset | RejectedAppend
  */
 export type RespondRejected = (rejected: Rejected, confirmed: boolean, out: Outbox) => void
 
+/** For each partition. Beyond it, fetches return empty, and other requests get NOT_LEADER_OR_FOLLOWER. */
 const waitingMax = 1000
 
 export class ConfirmedRejections {

@@ -14,7 +14,9 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import type { MemoryBudget } from '../../../runtime/memory-budget.ts'
 import type { Append } from '../messages.ts'
 
+/** The bytes that a thread decompresses in one turn, beyond 32 times the batches' size. */
 export const turnWorkMax = 24 * 2 ** 20
+/** A batch that has waited this long gets NOT_ENOUGH_REPLICAS. */
 const waitMsMax = 5000
 /** For the waiting batches of all partitions of the thread. */
 const waitingBytesMax = 32 * 2 ** 20

@@ -34,6 +34,7 @@ import { ProviderDown } from './provider-fetch.ts'
 const requestMsMax = 40_000
 /** The provider's discovery document is cached this long, so that anonymous clients cannot flood the provider. */
 const discoveryMs = 1000
+/** Further open requests of a thread get status 429. */
 const openMax = 64
 /** The length limit for the page to show after sign-in. Its path goes in a cookie; nginx defaults to 4 KiB headers. */
 const nextLengthMax = 1500

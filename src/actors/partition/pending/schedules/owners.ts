@@ -35,6 +35,7 @@ interface Owned {
   readonly ownership?: Ownership | undefined
 }
 
+/** A missing right for a flow's further tubes is noticed only when a run is due. */
 const storedTubesMax = 8
 /**
  * A throttled user may still trigger a run by hand if the throttle delay is at most this long. The allowance is needed

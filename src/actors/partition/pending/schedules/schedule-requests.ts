@@ -35,6 +35,7 @@ import { describeTicks, type Schedule, type ScheduleTable } from './schedule-tab
 import type { ScheduleBodiesRead } from './ticks.ts'
 import type { WallMs } from '../../../../base/timing/dates.ts'
 
+/** Further open requests of a partition get THROTTLING_QUOTA_EXCEEDED. */
 const openMax = 1000
 const openBytesMax = 32 << 20
 const pageMax = 200
