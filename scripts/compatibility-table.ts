@@ -10,7 +10,7 @@ import { markdownTable, type Tables, withTables } from './marked-tables.ts'
 export const page = 'docs/reference/compatibility.md'
 
 const recorded = Object.values(readRecorded())
-const ofKafka = recorded.flatMap(({ requests, ...client }) => requests === null ? [] : [{ ...client, requests }])
+const ofKafka = recorded.filter(({ requests }) => requests !== null)
 const ofJobs = recorded.filter(({ requests }) => requests === null)
 
 /** What users do with a client, and the checks that show it. */
@@ -37,21 +37,12 @@ function result (checks: Recorded['checks'], pattern = /^/): string {
   return chosen.length === 0 ? '' : failed.length === 0 ? 'works' : `**fails**: ${failed.join('; ')}`
 }
 
-function apiTable (): string {
-  const names = [...new Set(ofKafka.flatMap(({ requests }) => Object.keys(requests)))].sort()
-  const rows = names.map(
-    name => [`[\`${name}\`](protocol.md#${name.toLowerCase()})`, ...ofKafka.map(({ requests }) => requests[name] ?? '')]
-  )
-  return markdownTable(['API', ...ofKafka.map(({ title, version }) => `${title} ${version.split(' ')[0]}`)], rows)
-}
-
 function jobTable (): string {
-  const checks = [...new Set(ofJobs.flatMap(({ checks }) => Object.keys(checks)))].sort()
   const rows = ofJobs.map(({ title, language, version, checks }) => [title, language, version, result(checks)])
-  return `${markdownTable(['client', 'language', 'version', 'result'], rows)}\n\nChecks run: ${checks.join('; ')}.`
+  return markdownTable(['client', 'language', 'version', 'result'], rows)
 }
 
-const tables: Tables = { clients: clientTable, APIs: apiTable, 'clients of beanstalkd': jobTable }
+const tables: Tables = { clients: clientTable, 'clients of beanstalkd': jobTable }
 
 /** Returns the page's text with the present tables in it. */
 export const pageWithRecorded = (text: string): string => withTables(page, 'npm run docs compatibility', tables, text)

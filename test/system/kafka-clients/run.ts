@@ -10,6 +10,14 @@
  *   --megabytes N        size of the text file, default 100
  *
  * A client that cannot be had is a failure.
+ *
+ * The clients' own group and admin tests are not part of this trial. These fail on RingMQ for deliberate differences:
+ * - librdkafka 2.15: 0081 changes a Kerberos setting of a running broker. 0173, 0177 and 0180 meet the differences of
+ *   share groups in docs/reference/compatibility.md. On overloaded brokers, CreateTopics can time out while it waits
+ *   for the first leaders.
+ * - franz-go 1.22.2: `Test848RegexBrokerResolves` expects a pattern to match `__consumer_offsets`.
+ * - KafkaJS: some tests name broker 0, expect no warning in `errorMessage` when they create a topic with two replicas,
+ *   or expect aborted batches, which the broker leaves out under `read_committed`.
  */
 import { parseArgs } from 'node:util'
 import { clients } from './clients.ts'

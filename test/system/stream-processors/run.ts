@@ -8,6 +8,8 @@
  *                  default 10
  *   --workers N    workers of Kafka Connect; default 2
  *   --seed N       chooses the words and the victims, but not the timing
+ *
+ * The brokers compact every second, and the trials check in each replica's files that a program's state was compacted.
  */
 import { parseArgs } from 'node:util'
 import { Results } from '../kafka-clients/results.ts'

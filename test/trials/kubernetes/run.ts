@@ -8,6 +8,15 @@
  *
  * It needs the Helm and SeaweedFS that `.ci/run` installs, and takes Kubernetes and etcd from conda-forge. A failed run
  * leaves the logs of the servers and pods in the folder that it prints first.
+ *
+ * These parts are imitated:
+ * - All pods are bound to one node, so the scheduler, affinity and the timing of the CronJob are not tested.
+ * - The image is the build with the Dockerfile's variables and entry point, and the host's Node.js and `/usr`. There is
+ *   no seccomp, and no limit on CPU or memory.
+ * - A claim is a folder. Secrets and ConfigMaps change by an exchange of links, without a kubelet's delay.
+ * - The name server is the trial's own, and caches for five seconds. Services and node ports are TCP proxies.
+ *
+ * The brokers have one thread and an election timeout of two seconds, and the client has a timeout of a minute.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync } from 'node:fs'

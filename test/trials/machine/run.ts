@@ -7,6 +7,11 @@
  * - With `--folder`, the next run reuses the installed systems, and the image unless the package has changed.
  * - `--load` chooses the load of `npm run trial growth` for the part `memory`.
  * - With `--preinstall`, the host performs the Dockerfile's `npm install`, which takes the emulator many minutes.
+ *
+ * QEMU emulates one core, and its clock counts instructions, so the trial shows nothing about speed. The base image is
+ * a stand-in with Debian and Node.js, and the health checks of Compose have longer intervals. A reset loses the
+ * kernel's unwritten data, but not a disk's cache. A stuck thread is one that the kernel has frozen, and no volume
+ * really hangs. There is no time server. CI only checks the files, and runs their commands without systemd or Docker.
  */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
