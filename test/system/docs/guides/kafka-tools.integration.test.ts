@@ -31,7 +31,10 @@ RINGMQ_BIND_PORT=9093 RINGMQ_JOBS_PORT=9094 ringmq broker --data-dir ~/source & 
 until RINGMQ_BROKER=127.0.0.1:9093 ringmq produce orders 'a lamp'; do sleep 0.2; done
 `
 
-await followGuide(t, 'docs/guides/share-groups-java.md', { before })
+await followGuide(t, 'docs/guides/java.md', {
+  before: `${before}export CLASSPATH="$KAFKA/libs/*"`,
+  follows: heading => heading.startsWith('Order by key')
+})
 await followGuide(t, 'docs/guides/stream-processing.md', { before, replace })
 await followGuide(t, 'docs/guides/connectors.md', { before, replace })
 await followGuide(t, 'docs/guides/mirrormaker.md', { before: before + source, replace })

@@ -20,6 +20,22 @@ const goVariables =
 const versionIn = (file: string, pattern: RegExp) => pattern.exec(readFileSync(join(clients, file), 'utf8'))![1]!
 const isInstallation = (heading: string): boolean => heading.startsWith('Install ')
 
+/** The steps of docs/security/quick-start.md to which the pages link. */
+const securedBroker = `
+  $ kill %1; wait
+  …
+  $ ringmq security init security localhost:9092
+  …
+  $ ringmq broker --security on --security-dir security/broker --data-dir secure-data --log-dir logs &
+  $ export RINGMQ_PROFILE=security/profile.yaml
+  $ ringmq topic create orders
+  …
+  $ openssl rand -hex 20 > shop.password
+  $ ringmq user add shop --password-file shop.password
+  …
+  $ ringmq acl grant --user shop --role producer --topic orders
+  …`
+
 t.setTimeout(installMsMax)
 
 /**
@@ -45,8 +61,8 @@ async function follow (language: Language, ...before: string[]): Promise<void> {
     ...ownBrokers,
     before: [noJobsPort, 'export RINGMQ_THREADS=1', ...before].join('\n'),
     follows: heading => !isInstallation(heading),
-    // first-steps.nightly.test.ts runs the commands that install the package.
-    replace: { 'npm ': ': npm ', 'ringmq broker --data-dir': 'RINGMQ_JOBS_PORT=11300 ringmq broker --data-dir' },
+    replace: { 'ringmq broker --data-dir': 'RINGMQ_JOBS_PORT=11300 ringmq broker --data-dir' },
+    given: { [`Log in from ${language} with TLS and SCRAM`]: securedBroker },
     outcomes: {
       // The stopped consumer has committed everything, and has left its group.
       [`Read messages with a ${language} consumer`]: `
