@@ -16,6 +16,7 @@ export const expected: Readonly<Record<string, RegExp>> = {
   'jobs-control.mjs': /^indexed version 3\nthe export is cancelled\n$/,
   'jobs-flow.mjs':
     /^done holiday.zip: small-sea small-sand small-sun small-boat small-fish\ndone pets.zip: small-cat\nat most 2 photos/,
+  'jobs-key-rates.mjs': /^anna: first\nben: invoice\nanna: first\nanna: second\n$/,
   'jobs-order-timeout.mjs': /^lamp was paid\nbook was not paid: cancelled\n$/,
   'jobs-persistence.mjs': /^waiting: 2\nresize cat\.png\nresize dog\.png\n$/,
   'jobs-redis.mjs': /^pack one lamp\n$/,
