@@ -49,5 +49,5 @@ t.test('the manual names the differences that surprise users of Kafka', async t 
     'nearly the whole topic',
     'default_replication_factor'
   ]
-  t.same(missing('docs/guides/mirrormaker.md', ...losses), [])
+  t.same(missing('docs/guides/from-kafka.md', ...losses), [])
 })

@@ -7,7 +7,7 @@ import { loadClient } from '../../../src/config/client-config.ts'
 import { isClientFile } from '../../../src/config/config-file.ts'
 import { loadConfig } from '../../../src/config/config.ts'
 import { buildProgram } from '../../../src/cli/program.ts'
-import { blocksOf, fileNameOf, pages, platformGuides, root, textOf, transcriptOf } from './pages.ts'
+import { blocksOf, fileNameOf, isForJest, pages, platformGuides, root, textOf, transcriptOf } from './pages.ts'
 
 process.chdir(root)
 
@@ -52,6 +52,7 @@ t.test('a test follows each guide, and reaches each of its programs', async t =>
     const blocks = blocksOf(page, 'js', 'ts', 'sh', 'console')
     if (blocks.length > 0) t.ok(tests.includes(`'${page}'`), page)
     for (const program of blocksOf(page, 'js', 'ts')) {
+      if (page === 'docs/guides/embedding.md' && isForJest(program)) continue
       const name = fileNameOf(program)
       t.ok(name && blocks.some(other => fileNameOf(other) !== name && other.code.includes(name)), program.place)
     }

@@ -62,5 +62,8 @@ export function transcriptOf ({ code }: Block): Array<{ command: string, output:
   )
 }
 
-/** These guides need a test runner, bundler or framework, so the targets in test/system/platforms run their programs. */
-export const platformGuides = ['test-runners', 'bundlers', 'nestjs', 'nextjs'].map(name => `docs/guides/${name}.md`)
+/** These guides need a framework, so the targets in test/system/platforms run their programs. */
+export const platformGuides = ['nestjs', 'nextjs'].map(name => `docs/guides/${name}.md`)
+
+/** Those targets also run the test files for Jest and Vitest, which are in the guide to embedding. */
+export const isForJest = (block: Block): boolean => fileNameOf(block)?.endsWith('.test.js') === true

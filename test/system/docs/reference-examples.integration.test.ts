@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { API } from 'typescript-native/sync'
 import { modules } from '../../../scripts/reference/pages.ts'
 import { PublicTypes } from '../../../scripts/reference/public-types.ts'
-import { blocksOf, fileNameOf, pages, platformGuides, root } from './pages.ts'
+import { blocksOf, fileNameOf, isForJest, pages, platformGuides, root } from './pages.ts'
 
 process.chdir(root)
 
@@ -124,7 +124,7 @@ t.test('every example of the manual compiles', async t => {
     [
       page.replace(/\W/g, '-'),
       Object.fromEntries(
-        blocksOf(page, 'js', 'ts').map(block => [
+        blocksOf(page, 'js', 'ts').filter(block => !isForJest(block)).map(block => [
           fileNameOf(block) ?? `line-${block.place.split(':')[1]}.${block.language}`,
           frames[page]?.(block.code) ?? block.code
         ])

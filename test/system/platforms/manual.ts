@@ -1,7 +1,7 @@
 /** Targets take their files from the guides, so that they try what a reader would copy. */
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
-import { blocksOf, fileNameOf, root } from '../docs/pages.ts'
+import { blocksOf, fileNameOf, isForJest, root } from '../docs/pages.ts'
 import { Project } from './project.ts'
 
 export const esbuild = join(root, 'node_modules/.bin/esbuild')
@@ -10,11 +10,27 @@ export function saveGuideFiles (project: Project, page: string, change = (code: 
   for (const block of blocksOf(page, 'js', 'ts')) project.write(`${folder}/${fileNameOf(block)}`, change(block.code))
 }
 
-/** Bundles the program of the guide to bundlers. @returns a project that has only the bundle */
+export function saveJestFiles (project: Project, change = (code: string) => code): void {
+  for (const block of blocksOf('docs/guides/embedding.md', 'js').filter(isForJest)) {
+    project.write(fileNameOf(block)!, change(block.code))
+  }
+}
+
+/** Calls the guide's function, and also uses a codec and a schedule. */
+const invocation = `
+await handler({ id: 17 })
+await client.producer({ compression: 'zstd' }).send({ topic: 'orders', value: 'a lamp' })
+await client.jobs().setSchedule('nightly', { topic: 'reports', body: '' }, { cron: '0 3 * * *' })
+await client.close()
+console.log('sent')
+`
+
+/** Bundles the serverless guide's function with that guide's command. @returns a project that has only the bundle */
 export async function deployBundle (project: Project): Promise<Project> {
-  const [guide, deployed] = ['docs/guides/bundlers.md', new Project()] as const
-  saveGuideFiles(project, guide)
-  await project.output(blocksOf(guide, 'sh')[0]!.code.trim().split(' ').toSpliced(0, 2, esbuild))
+  const [guide, deployed] = ['docs/guides/serverless.md', new Project()] as const
+  project.write('order.mjs', blocksOf(guide, 'js')[0]!.code + invocation)
+  const command = blocksOf(guide, 'sh').find(({ code }) => code.startsWith('npx esbuild'))!
+  await project.output(command.code.trim().split(' ').toSpliced(0, 2, esbuild))
   cpSync(project.path('out'), deployed.folder, { recursive: true })
   return deployed
 }

@@ -1,5 +1,5 @@
 /** The test files that Jest and Vitest both run. */
-import { saveGuideFiles } from './manual.ts'
+import { saveJestFiles } from './manual.ts'
 import type { Project } from './project.ts'
 
 export const jestPackage = 'jest@30.5.2'
@@ -15,7 +15,7 @@ export function writeTests (project: Project, fake: 'jest' | 'vi', imports?: str
       .replaceAll('require(', 'await import(')
       .replaceAll('jest.', `${fake}.`)
   if (imports !== undefined) project.write('package.json', '{ "type": "module" }')
-  saveGuideFiles(project, 'docs/guides/test-runners.md', adapt)
+  saveJestFiles(project, adapt)
   project.write(
     'timers.test.js',
     adapt(`

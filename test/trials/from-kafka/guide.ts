@@ -17,6 +17,7 @@ export async function followImport (t: Test, kafka: KafkaCluster): Promise<void>
   await kafka.client.producer().send({ topic: 'guided', value: 'before the rehearsal' })
   await followGuide(t, page, {
     ...ownBrokers,
+    follows: heading => !heading.includes('MirrorMaker'),
     before: `${noJobsPort}
       cp '${kafka.commandConfig('guided')}' kafka.properties
       openssl rand -hex 20 > shop.password`,

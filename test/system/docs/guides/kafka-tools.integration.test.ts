@@ -36,5 +36,9 @@ await followGuide(t, 'docs/guides/java.md', {
   follows: heading => heading.startsWith('Order by key')
 })
 await followGuide(t, 'docs/guides/stream-processing.md', { before, replace })
-await followGuide(t, 'docs/guides/connectors.md', { before, replace })
-await followGuide(t, 'docs/guides/mirrormaker.md', { before: before + source, replace })
+// test/trials/from-kafka follows the rest of this page.
+await followGuide(t, 'docs/guides/from-kafka.md', {
+  before: before + source,
+  replace,
+  follows: heading => heading.includes('MirrorMaker')
+})

@@ -16,7 +16,8 @@ const page = 'docs/guides/serverless.md'
 /** The first is longer than the function's `timeout`, so that all of its timers are overdue. */
 const freezesMs = [10_500, 100]
 
-await followGuide(t, page)
+// test/system/platforms runs the command that bundles.
+await followGuide(t, page, { follows: heading => !heading.includes('esbuild') })
 
 t.jobs = 3
 for (const fate of ['keep', 'reset', 'drop'] as const) {
