@@ -141,7 +141,7 @@ groups:
         annotations:
           summary: A closed segment of a tiered topic has waited more than 15 min for its upload
           description: '"ringmq topic describe" shows the backlog and any error. Without an error, check the bandwidth to the
-            store. The disks grow until the uploads catch up.'
+            store. An open transaction can also hold the uploads back. The disks grow until the uploads catch up.'
       - alert: RingMQArchiveUnavailable
         expr: ringmq_archive_problems{problem="unavailable"} > 0
         for: 1m
@@ -149,8 +149,8 @@ groups:
           severity: critical
         annotations:
           summary: The archive's store is down, too slow or full, or denies a broker's requests
-          description: The broker's log has the error. Check the store, its mount, archive.store and the credentials. Uploads and
-            reads resume by themselves.
+          description: The broker's log has the error. Check the store, its mount, archive.store and the credentials. Also check
+            that the store has free space. Changed variables need a restart. Uploads and reads resume by themselves.
       - alert: RingMQArchiveUnverified
         expr: ringmq_archive_problems{problem="unverified"} > 0
         labels:

@@ -239,7 +239,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       condition: `A closed segment of a tiered topic has waited more than ${span(backlog)} for its upload`,
       remedy: '"ringmq topic describe" shows the backlog and any error. Without an error, check the bandwidth to ' +
-        'the store. The disks grow until the uploads catch up.',
+        'the store. An open transaction can also hold the uploads back. The disks grow until the uploads catch up.',
       forMs: 0,
       promql: `ringmq_archive_backlog_seconds > ${backlog}`,
       check: above('archiveBacklog', backlog),
@@ -249,7 +249,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       ...ofArchive('unavailable'),
       condition: "The archive's store is down, too slow or full, or denies a broker's requests",
       remedy: "The broker's log has the error. Check the store, its mount, archive.store and the credentials. " +
-        'Uploads and reads resume by themselves.',
+        'Also check that the store has free space. Changed variables need a restart. Uploads and reads resume by themselves.',
       summary: (broker, _count, sample) => {
         const cause = outageCauses.find(cause => sample.get(`archiveOutage-${cause}`) > 0)
         const because = cause === undefined ? '' : `, because ${outageReasons[cause]}`
