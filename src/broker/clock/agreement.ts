@@ -3,6 +3,8 @@
  *
  * In a dispute that has never had a majority, a new delay counts from its leader's clock, so a leader that is ahead
  * makes it late.
+ *
+ * A restart forgets the others' time, so a wrong clock must be corrected before the cluster shrinks to its broker.
  */
 import { clockToleranceMs } from '../../base/timing/dates.ts'
 

@@ -5,11 +5,16 @@
  * During such an estimate, no timestamp is rejected for lying in the future, a backup looks older by the downtime, and
  * a new token with the claim `nbf` is rejected. A date in the future becomes the floor only once deletions have
  * followed it, or if the folder was new.
+ *
+ * Finished jobs do not expire meanwhile, so their idempotency keys stay taken.
  */
 import { clockToleranceMs } from '../../base/timing/dates.ts'
 import { agrees, type PeerClock } from './agreement.ts'
 
-/** A clock that is at most this far behind the estimate may be right, because the last run may have been ahead. */
+/**
+ * A clock that is at most this far behind the estimate may be right, because the last run may have been ahead. The
+ * dates that clients name, and new schedules, then go by that clock.
+ */
 export const leadMsMax = 7 * 86_400_000
 
 /** The clocks are offsets from the monotonic time `now`. */

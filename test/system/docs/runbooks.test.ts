@@ -20,7 +20,6 @@ const checklists = [
   'A partition has no leader',
   'On three machines',
   'Too many open files',
-  'What to do',
   'When memory is short',
   'Write errors'
 ]

@@ -10,6 +10,7 @@ import { kafkaClasspath, kafkaTool } from '../../../support/programs/kafka.ts'
 import { EtcdServer, withoutEtcd } from '../../../net/discovery/kit.ts'
 import { freePorts } from '../../../support/ports.ts'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
+import { splitAt } from './page-parts.ts'
 import { saveSettings } from './practice-cluster.ts'
 import { tiered, withArchive } from './tiered-topic.ts'
 
@@ -19,6 +20,9 @@ const kafkaConfigs = async (): Promise<Record<string, string>> => ({
 
 /** These pages start many brokers, and each thread of a broker loads all its code. */
 const small = `${noJobsPort}; export RINGMQ_THREADS=1`
+
+const cores = splitAt('docs/operations/cores.md', 'An address for each thread')
+const cluster = splitAt('docs/operations/cluster.md', 'Finding brokers through etcd')
 
 t.setTimeout(1_200_000)
 
@@ -36,14 +40,17 @@ t.test('the security guides', needs('openssl', 'kcat'), async t => {
 
 t.test('the console', async t => await followGuide(t, 'docs/guides/console.md'))
 
-t.test('making backups', async t => await followGuide(t, 'docs/operations/backup.md'))
+t.test('making backups', async t => {
+  const before = "ringmq produce orders 'a lamp' && ringmq produce clicks 'home page'"
+  await followGuide(t, 'docs/operations/backup.md', { before })
+})
 
 t.test('one broker', needs('openssl', 'jq'), async t => {
   // test/system/package packs and installs the package.
   const replace = { 'npm ': ': npm ', 'docker ': ': docker ', '0.0.0.0': '127.0.0.1', 'mq.example.com': 'localhost' }
   await followGuide(t, 'docs/operations/install.md', { ...ownBrokers, replace })
   await followGuide(t, 'docs/operations/alerts.md', ownBrokers)
-  await followGuide(t, 'docs/operations/thread-addresses.md', ownBrokers)
+  await followGuide(t, 'docs/operations/cores.md', { ...ownBrokers, follows: cores.bottom })
 })
 
 t.test('tiered storage', async t => {
@@ -64,11 +71,19 @@ t.test('tiered storage', async t => {
 })
 
 t.test('a restore', needs('jq'), async t => {
-  const produce = "ringmq produce orders 'a lamp'"
   await followGuide(t, 'docs/operations/restore.md', {
     ...ownBrokers,
     before: `${small}\n${saveSettings}\n${withArchive}`,
-    replace: { [produce]: `ringmq topic create orders ${tiered} && ${produce} && archived 'a lamp'` }
+    follows: splitAt('docs/operations/restore.md', 'Repairing a damaged backup').top,
+    given: {
+      'Choose a backup': `
+        $ ringmq broker --data-dir original &
+        $ ringmq topic create orders ${tiered} && ringmq produce orders 'a lamp' && archived 'a lamp'
+        …
+        $ ringmq backup create --store backups
+        …
+        $ kill %1`
+    }
   })
 })
 
@@ -87,7 +102,7 @@ t.test('short benchmarks, with RingMQ in the place of Kafka', async t => {
     '--compare': '--threads 1 --compare',
     scaling: short
   }
-  await followGuide(t, 'docs/operations/cores.md', { isRepeatable: false, replace })
+  await followGuide(t, 'docs/operations/cores.md', { isRepeatable: false, replace, follows: cores.top })
 })
 
 t.test('certificates and secrets', needs('openssl'), async t => {
@@ -119,13 +134,23 @@ t.test('certificates and secrets', needs('openssl'), async t => {
   })
 })
 
-t.test('a cluster that changes', needs('jq', 'java', 'mvn'), async t => {
+t.test('a cluster that changes', needs('jq'), async t => {
   const port = await freePorts(2)
   await followGuide(t, 'docs/operations/cluster.md', {
     ...ownBrokers,
-    continuedBy: ['docs/operations/rebalance.md', 'docs/operations/cluster-changes.md'],
+    continuedBy: ['docs/operations/cluster-changes.md'],
+    follows: cluster.top,
     before: small,
-    replace: { 'port 9095': `port ${port}`, ':7004': `:${port + 1}`, ...await kafkaConfigs() },
+    replace: { 'port 9095': `port ${port}`, ':7004': `:${port + 1}` },
+    given: {
+      'Increase the replication factor': `
+        $ ringmq topic create invoices --partitions 3 --replicas 1
+        created topic invoices: 3 partitions, 1 replica
+        $ ringmq cluster status
+        …
+        1 topic with only one replica: invoices
+        …`
+    },
     repeat: /cluster (status|remove)/
   })
 })
@@ -138,12 +163,11 @@ t.test('a secured cluster', needs('openssl'), async t => {
   })
 })
 
-t.test('racks', async t => {
-  const before = `${small}\n${saveSettings}`
-  await followGuide(t, 'docs/operations/racks.md', { broker: false, before, repeat: /topic create/ })
-})
-
 t.test('etcd', { skip: withoutEtcd ?? false }, async t => {
   const { endpoint } = await EtcdServer.start(t)
-  await followGuide(t, 'docs/operations/etcd.md', { ...ownBrokers, replace: { '127.0.0.1:2379': endpoint } })
+  await followGuide(t, 'docs/operations/cluster.md', {
+    ...ownBrokers,
+    follows: cluster.bottom,
+    replace: { '127.0.0.1:2379': endpoint }
+  })
 })

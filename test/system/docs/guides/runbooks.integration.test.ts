@@ -6,6 +6,7 @@ import t from 'tap'
 import { openRelease, withoutRelease } from '../../../compat/0.6.0/release.ts'
 import { builtCommand } from '../../../support/start-command.ts'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
+import { splitAt } from './page-parts.ts'
 import { saveSettings, startCluster, startThird } from './practice-cluster.ts'
 import { paused, tiered, withArchive } from './tiered-topic.ts'
 
@@ -30,10 +31,15 @@ const startSingle = '$ ringmq broker --data-dir data &'
 const quarantined = (count: number): string => `$ curl -s http://127.0.0.1:9092/health
   …"quarantinedPartitions":${count}…`
 
+const restore = splitAt('docs/operations/restore.md', 'Repairing a damaged backup')
+const replay = splitAt('docs/operations/replay.md', 'Taking history back from the archive')
+const damagedData = splitAt('docs/operations/damaged-data.md', 'Repairing a partition in a cluster')
+
 t.test('disasters', needs('jq'), async t => {
   await followGuide(t, 'docs/operations/disasters.md', {
     ...ownBrokers,
-    continuedBy: ['docs/operations/salvage.md', 'docs/operations/backup-repair.md', 'docs/operations/replay.md'],
+    continuedBy: ['docs/operations/salvage.md', 'docs/operations/restore.md', 'docs/operations/replay.md'],
+    follows: heading => restore.bottom(heading) && replay.top(heading),
     before: beforeCluster,
     repeat,
     replace: {
@@ -70,8 +76,9 @@ t.test('disasters', needs('jq'), async t => {
 t.test('partitions of a cluster', needs('jq'), async t => {
   const toEachPartition = (text: string): string =>
     `$ for n in 0 1 2; do ringmq produce clicks ${text} --partition $n; done\n…`
-  await followGuide(t, 'docs/operations/partition-repair.md', {
+  await followGuide(t, 'docs/operations/damaged-data.md', {
     ...ownBrokers,
+    follows: damagedData.bottom,
     before: beforeCluster,
     repeat,
     replace: searchArchive,
@@ -84,7 +91,11 @@ t.test('partitions of a cluster', needs('jq'), async t => {
         …
         $ for n in 1 2 3; do until grep -rqs unlucky data-$n/topics; do sleep 0.1; done; done
         $ until ringmq cluster status | grep ' 0 under-replicated' > /dev/null; do sleep 0.1; done
-        $ until damage unlucky data-3/topics; do sleep 0.1; done`,
+        $ until damage unlucky data-3/topics; do sleep 0.1; done
+        $ ringmq cluster status
+        …
+        …: 0 without a leader, 0 under-replicated, 0 moving
+        …`,
       'Rebuild a topic': `
         $ ringmq topic create clicks --partitions 3 --replicas 1 ${tiered}
         …
@@ -101,7 +112,12 @@ t.test('partitions of a cluster', needs('jq'), async t => {
         $ ringmq cluster status
         …
         …: 1 without a leader, …
-        …`
+        …`,
+      '3. Salvage the copies': `
+        $ kill %?broker-2
+        …
+        $ mkdir copy-2 && cp -a data-2/. copy-2
+        ${startThird.replaceAll('-3', '-2').replace('9094', '9093').replace('7003', '7002')}`
     },
     outcomes: {
       'Replace one replica': `
@@ -119,6 +135,7 @@ t.test('damaged data of a single broker', needs('jq'), async t => {
   const holds = (messages: string): string => `$ ringmq consume orders | cut -d' ' -f1 | xargs\n${messages}`
   await followGuide(t, 'docs/operations/damaged-data.md', {
     ...ownBrokers,
+    follows: damagedData.top,
     before,
     repeat,
     replace: searchArchive,
@@ -167,9 +184,13 @@ t.test('a rollback, and a deletion that makes room', async t => {
     ...ownBrokers,
     continuedBy: ['docs/operations/troubleshooting.md'],
     before,
-    replace: { '/mnt/spare/backups': 'spare', '2026-01-01': 'latest', '--if-not-exists': tiered },
+    replace: { '/mnt/spare/backups': 'spare', '2026-01-01': 'latest' },
     given: {
-      Backup: "$ archived 'before the backup'",
+      Backup: `
+        ${startSingle}
+        $ ringmq topic create orders ${tiered} && ringmq produce orders 'before the backup'
+        …
+        $ archived 'before the backup'`,
       Restore: '$ ringmq produce orders undone && archived undone && ringmq backup create --store backups\n…'
     },
     outcomes: {
@@ -187,12 +208,15 @@ t.test('a rollback, and a deletion that makes room', async t => {
 })
 
 t.test('archived history', async t => {
-  await followGuide(t, 'docs/operations/archived-history.md', {
+  await followGuide(t, 'docs/operations/replay.md', {
     ...ownBrokers,
+    follows: replay.bottom,
     before,
-    replace: { '--set remote.storage.enable=true --set local.retention.ms=1s': tiered },
     given: {
       'A retention was too short': `
+        $ ringmq broker --data-dir data --archive-store history --archive-grace 7d &
+        $ ringmq topic create orders ${tiered} && ringmq produce orders lamp
+        …
         $ archived lamp && deleted=$(echo history/*/*-1) && ringmq topic alter orders --set retention.ms=1s
         …
         $ until grep -rqs '"age"' history/*/notes; do sleep 0.2; done`,
@@ -205,7 +229,10 @@ t.test('archived history', async t => {
         $ kill -9 %1; rm -r data; cp -a history lost-history
         …`,
       // Of the three topics that have had this name, only that of the lost cluster stays.
-      'Without a backup': '$ kill %1\n$ rm -r history; mv lost-history history; rm -r $deleted'
+      'Without a backup': `
+        $ kill %1
+        $ rm -r history; mv lost-history history; rm -r $deleted
+        $ ringmq broker --data-dir new --archive-store history --archive-grace 7d &`
     },
     outcomes: {
       'A retention was too short': '$ ringmq consume orders-history\nlamp',
@@ -215,13 +242,29 @@ t.test('archived history', async t => {
   })
 })
 
+/** Sends three messages with one key, and cannot handle the first. */
+const saveAccounts = `cat > accounts.mjs <<'END'
+import { RingMQ } from 'ringmq'
+
+const client = new RingMQ({ brokers: '127.0.0.1:9092' })
+await client.admin().ensureTopic({ name: 'payments', partitions: 1 })
+const producer = client.producer()
+for (const value of ['{ broken', '20', '30']) await producer.send({ topic: 'payments', key: 'anna', value })
+console.log('sent')
+
+await client.shareConsumer({ group: 'accounts', topics: ['payments'], orderBy: 'key' })
+  .run(async message => JSON.parse(String(message.value)))
+END
+true`
+
 t.test('a blocked key, and deleted messages', needs('jq'), async t => {
   await followGuide(t, 'docs/operations/blocked-keys.md', {
-    continuedBy: ['docs/operations/deleted-messages.md'],
+    before: saveAccounts,
     isRepeatable: false,
     repeat: /^ringmq group keys /,
     given: {
-      'What to do': `
+      'Find the key': '$ node accounts.mjs &\nsent',
+      'A share group has lost messages': `
         $ ringmq topic alter payments ${tiered}
         …
         $ until grep -rqs broken ~/data/archive; do sleep 0.2; done
@@ -236,7 +279,7 @@ t.test('a blocked key, and deleted messages', needs('jq'), async t => {
         …it is already finished…
         $ ringmq group skip accounts --topic payments --partition 7 --offset 0 # fails
         ringmq: topic payments has no partition 7`,
-      'What to do': '$ ringmq consume payments-before\n…{ broken\n…20\n…30'
+      'A share group has lost messages': '$ ringmq consume payments-before\n…{ broken\n…20\n…30'
     }
   })
 })

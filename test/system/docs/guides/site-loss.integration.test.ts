@@ -43,6 +43,11 @@ t.test('the loss of a site', needs('jq'), async t => {
         …`
     },
     outcomes: {
+      'When one of three sites is down': `
+        $ ringmq cluster status
+        …
+        1 partition: 0 without a leader, 0 under-replicated, 0 moving
+        …`,
       'Fail over to the second site': `
         $ ringmq consume orders --group shipping
         desk
