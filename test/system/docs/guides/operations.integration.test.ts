@@ -9,6 +9,7 @@ import { lightJavaFlags } from '../../../support/programs/jvm.ts'
 import { kafkaClasspath, kafkaTool } from '../../../support/programs/kafka.ts'
 import { EtcdServer, withoutEtcd } from '../../../net/discovery/kit.ts'
 import { freePorts } from '../../../support/ports.ts'
+import { sectionsOf } from '../pages.ts'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
 import { splitAt } from './page-parts.ts'
 import { saveSettings } from './practice-cluster.ts'
@@ -107,14 +108,19 @@ t.test('short benchmarks, with RingMQ in the place of Kafka', async t => {
 
 t.test('certificates and secrets', needs('openssl'), async t => {
   await followGuide(t, 'docs/security/logins.md', { ...ownBrokers, before: small })
+  // The first sections of this page renew what `security init` wrote, and the others begin anew with a company's CA.
+  const headings = sectionsOf('docs/security/certificates.md').map(({ heading }) => heading)
+  const withCompanyCa = headings.slice(headings.indexOf("A new cluster with your company's CA"))
   await followGuide(t, 'docs/security/certificates.md', {
     ...ownBrokers,
+    follows: heading => withCompanyCa.includes(heading),
     before: `${small}; bash '${join(import.meta.dirname, 'company-certificates.sh')}'`
   })
   const migration = 'Turning security on in a running cluster'
   await followGuide(t, 'docs/security/brokers.md', {
     ...ownBrokers,
-    continuedBy: ['docs/security/rotation.md', 'docs/security/migrate.md'],
+    continuedBy: ['docs/security/certificates.md', 'docs/security/migrate.md'],
+    follows: heading => !withCompanyCa.includes(heading),
     before: `${small}; export RINGMQ_PROFILE=security/profile.yaml
       ringmq security init security localhost:9092
       ringmq broker --security on --security-dir security/broker --data-dir secure-data &`,
