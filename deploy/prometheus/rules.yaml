@@ -150,7 +150,8 @@ groups:
         annotations:
           summary: The archive's store is down, too slow or full, or denies a broker's requests
           description: The broker's log has the error. Check the store, its mount, archive.store and the credentials. Also check
-            that the store has free space. Changed variables need a restart. Uploads and reads resume by themselves.
+            that the store has free space. Changed environment variables need a restart. Uploads and reads resume by
+            themselves.
       - alert: RingMQArchiveUnverified
         expr: ringmq_archive_problems{problem="unverified"} > 0
         labels:

@@ -249,7 +249,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       ...ofArchive('unavailable'),
       condition: "The archive's store is down, too slow or full, or denies a broker's requests",
       remedy: "The broker's log has the error. Check the store, its mount, archive.store and the credentials. " +
-        'Also check that the store has free space. Changed variables need a restart. Uploads and reads resume by themselves.',
+        'Also check that the store has free space. Changed environment variables need a restart. ' +
+        'Uploads and reads resume by themselves.',
       summary: (broker, _count, sample) => {
         const cause = outageCauses.find(cause => sample.get(`archiveOutage-${cause}`) > 0)
         const because = cause === undefined ? '' : `, because ${outageReasons[cause]}`
