@@ -12,6 +12,8 @@
  * ```
  * A reused file gets a new index, so its old records no longer match. The salt keeps the bytes of a client's message
  * from being mistaken for a journal record.
+ *
+ * Files are numbered, and not named by their first record, so that the next one can be renamed before it is needed.
  */
 import { join } from 'node:path'
 import { assert } from '../../../base/assert.ts'

@@ -10,6 +10,8 @@
  * A group is deferred only where the file has zeros, so that a full disk cannot refuse what has been acknowledged. If
  * the write fails nevertheless, that counts as a failed sync: the log reopens, and replays the journal.
  *
+ * On btrfs and ZFS, replacing zeros needs new space, so only ext4, XFS and tmpfs have deferred groups.
+ *
  * Deferring groups of more than 16 KiB saved no CPU, whether their space was padded or reserved with `fallocate`.
  */
 import { assert } from '../../../base/assert.ts'
