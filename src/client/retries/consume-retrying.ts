@@ -91,6 +91,7 @@ export async function consumeRetrying (
   }
   await consume(
     // The default assignor evens out only the totals, so it could give one member nothing but idle retry partitions.
+    // `range` gives each consumer an equal share of each topic, so that none is left with only retry topics.
     { ...loop, prepare, companions, retriesOf: loop.group, onRevoked, assignor: 'range' },
     reading => new RetryingWork(reading, shared),
     signals

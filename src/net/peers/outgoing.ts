@@ -49,7 +49,7 @@ import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
  */
 const openMsMax = { [Purpose.bulk]: 2000, [Purpose.beat]: 1000 } as const
 const retryBackOff = { firstMs: 50, msMax: 2000 }
-/** A connection that stayed open this long resets the back-off. */
+/** A connection that stayed open this long resets the back-off, or repeated failovers would take ever longer. */
 const stableMs = 1000
 /**
  * An open connection is probed with a hello frame every second, and is closed after this many probes in a row get no

@@ -1,6 +1,6 @@
 /**
  * Holds the replies to batches whose messages were due on arrival, until those are delivered. Otherwise the producer's
- * next message could overtake them. docs/internals/pending.md explains the rules.
+ * next message could overtake them. docs/internals/pending.md says which batches do not wait.
  *
  * If the delivery takes too long, or the partition moves to another thread, an idempotent producer gets
  * REQUEST_TIMED_OUT. Others are told of success, because their retry would be stored twice.

@@ -310,6 +310,7 @@ export class JobViews {
       using,
       watching,
       ...totals,
+      // A new leader knows when a pause ends but not when it began, so it reports the time left as its length.
       pauseMs: Math.max(tube.pauseMs, pauseLeftMs),
       pauseLeftMs
     }
