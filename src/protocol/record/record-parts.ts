@@ -72,7 +72,8 @@ const keptAttributes = 0x18
 
 /**
  * Copies selected records of a client's batch into a new, uncompressed batch. The new batch takes over the original's
- * header and covers the same offsets.
+ * header and covers the same offsets. Its last record takes the batch's last offset, because some clients expect a
+ * record there.
  *
  * @param payload  the batch's records, uncompressed
  * @param kept     the start and end in `payload` of each kept record; there must be at least one
