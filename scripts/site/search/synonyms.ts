@@ -250,6 +250,8 @@ remote, external client, external access, outside > another machine, advertised
 liveness, readiness, probe, healthcheck, healthy > health
 jmx, exporter, observability > metrics, prometheus, monitoring
 alert, alarm, notify, notification
+checksum, crc > damaged, corrupt
+arm, arm64, aarch64, graviton, apple silicon, x64 > platforms
 practice, recommendation > checklist
 prod > production
 runbook, playbook, oncall, incident > troubleshooting
