@@ -252,6 +252,19 @@ t.test('a wait outlasts an outage, and ends with its timeout, its signal or the 
   await Promise.all([t.rejects(stopped, { code: 'CLOSED' }), queue.stop()])
 })
 
+t.test("a program's own storage is refused for control first, and gets a schedule's job with fixed keys", async t => {
+  const storage = Object.assign(new MemoryStorage(), { cancel: undefined, setLimits: undefined })
+  await using queue = await new JobQueue({ storage: storage as unknown as JobStorage }).start()
+  await t.rejects(queue.put('a', '', { key: 'anna', keepFailed: '1d' }), { message: /not support control of jobs/ })
+
+  const keysWith = (options: object): string[] =>
+    Object.keys(newSchedule('nightly', { topic: 'a', body: '', ...options }, { every: '1h' }).job)
+  const always = ['topic', 'body', 'priority', 'ttrMs', 'key', 'keepMs']
+  t.strictSame(keysWith({}), always)
+  t.strictSame(keysWith({ keep: '1h' }), always)
+  t.strictSame(keysWith({ keepFailed: '1h' }), [...always, 'keepFailedMs'])
+})
+
 t.test('a storage that rejects progress does not cost the job its reservation', async t => {
   const storage = new MemoryStorage()
   const extend = storage.extend.bind(storage)

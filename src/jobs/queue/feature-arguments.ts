@@ -1,6 +1,7 @@
 /** The arguments of results, flows, limits and schedules, and their validation. */
 import { isDate } from '../../base/host/realms.ts'
 import { jobBounds } from '../../protocol/domain/job-bounds.ts'
+import { fieldsFrom, presentFields } from '../../protocol/domain/job-fields.ts'
 import { keyRateProblem } from '../../protocol/domain/key-rate.ts'
 import { scheduleNameProblem, timingProblem } from '../../protocol/domain/schedules/timing.ts'
 import { type Duration, durationMs, requireObject } from '../../client/arguments.ts'
@@ -96,10 +97,11 @@ export function newSchedule (name: string, job: ScheduledJob, options: JobSchedu
   if (problem !== undefined) throw rejection(problem)
   const { jobs, onChildFailure } = newFlow(job)
   if (hasDate(job)) throw rejection('delay: a scheduled flow repeats, so its jobs take a duration instead of a Date')
-  const { delayMs, uniqueId, debounceId, ...root } = jobs.pop()!
+  const root = jobs.pop()!
+  const { topic, body, priority, ttrMs, key, keepMs } = root
   return {
     name: checkedScheduleName(name),
-    job: root,
+    job: { topic, body, priority, ttrMs, key, keepMs, ...presentFields(fieldsFrom(({ field }) => root[field])) },
     ...jobs.length > 0 && { flow: { descendants: jobs, onChildFailure } },
     timing
   }

@@ -43,6 +43,6 @@ const unsupported = (name: string): RingMQError =>
 
 /** @throws RingMQError  NOT_SUPPORTED */
 export function checkSupport (storage: JobStorage, job: Partial<NewJob>): void {
-  if (job.debounceId !== undefined) withFeature(storage, 'control')
+  if ((job.debounceId ?? job.keepFailedMs) !== undefined) withFeature(storage, 'control')
   for (const option of jobFields) if (job[option.field] !== undefined) withFeature(storage, option.storage)
 }
