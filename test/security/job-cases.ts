@@ -55,7 +55,7 @@ export function responseText ({ errorCode, ...fields }: { readonly errorCode: nu
 const topicDenied = new RegExp(`^${errorName(ErrorCode.TOPIC_AUTHORIZATION_FAILED)} .*:tube:TUBE`)
 const clusterDenied = new RegExp(`^${errorName(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)} `)
 const noJobs = /^NONE .*"jobs":\[\]/
-const unknownJob = /^NONE .*"state":-1,"tube":""/
+const unknownJob = /^NONE .*"state":"unknown","tube":""/
 const withBody = /^NONE .*"body":"secret"/
 const withoutBody = /^NONE .*"tube":"TUBE".*"body":""/
 const finished = { allowed: /"isDone":true/, denied: /^NONE .*"errorCode":0,"isDone":false/ }
@@ -112,8 +112,8 @@ export const apiCases: readonly ApiCase[] = [
   api('jobCancel', ({ id }) => ({ id }), {
     needs: 'Delete',
     job: 'reserved',
-    allowed: /^NONE .*"found":1/,
-    denied: /^NONE .*"found":0,"tube":""|^TOPIC_AUTHORIZATION_FAILED .*needs Delete on :tube:TUBE/
+    allowed: /^NONE .*"found":"cancelled"/,
+    denied: /^NONE .*"found":"unknown","tube":""|^TOPIC_AUTHORIZATION_FAILED .*needs Delete on :tube:TUBE/
   }),
   api('jobTubes', () => ({}), { needs: 'Describe', allowed: /"name":"TUBE"/, denied: /^NONE (?!.*TUBE).*"omitted":0/ }),
   api('jobTubes', ({ tube }) => ({ tube }), { needs: 'Describe', allowed: /"name":"TUBE"/, denied: topicDenied }),
