@@ -12,7 +12,7 @@ export function addDlqCommands (program: Command): void {
   )
   const topicOption = ['--topic <name>', 'the topic that the consumers read'] as const
   const ofGroup = (command: Command): Command =>
-    command.option('--group <name>', 'the consumer group; optional if only one group has dead letters for the topic')
+    command.option('--group <name>', 'the consumer group; optional if the topic has only one dead-letter topic')
   const filtered = (command: Command): Command =>
     addSchemaFlags(
       ofGroup(command)
