@@ -77,6 +77,7 @@ export class ArchivedPartition {
   /**
    * Returns the offset below which the manifests call the messages deleted. A manifest does not count if one of the
    * extents that it covers is newer, because a rollback has then undone that deletion.
+   * Without manifests, deleted messages return as far as their objects exist.
    * @param sinceMs  older manifests do not count either
    */
   async deletedEnd (extents: readonly ArchiveIndex[], sinceMs = 0): Promise<number> {

@@ -23,7 +23,10 @@ export type NodeId = Brand<number, 'NodeId'>
  * more; 0 means no member.
  */
 export type MemberId = Brand<number, 'MemberId'>
-/** Names a Raft group on disk and between brokers: `<topic id>-<partition>`. */
+/**
+ * Names a Raft group on disk and between brokers: `<topic id>-<partition>`. File names hold only ids and offsets, so
+ * topics such as `nul`, or `Orders` beside `orders`, work on every file system.
+ */
 export type RaftGroupKey = Brand<string, 'GroupKey'>
 
 export function groupOf (topicId: TopicId, partition: number): RaftGroupKey {

@@ -1,6 +1,9 @@
 /**
  * The retention of tiered topics. What their leader expires is gone for all replicas, so one broker's own settings must
  * not decide it. Each broker registers them, and keeps a message for as long as any broker would.
+ *
+ * The result also applies to a log without extents, because the first upload makes its leader's start that of all
+ * replicas. `local.retention.*` deletes no message, so it still falls back on the broker's own default.
  */
 import type { Grace } from '../protocol/domain/archive.ts'
 import { isTiered } from './tiering.ts'

@@ -4,6 +4,9 @@
  * Manifests are read one at a time, and only while something is missing. Each damaged log remembers a few other copies
  * for its proofs. Memory therefore grows with the size of one manifest, and not with the number of backups or their
  * data.
+ *
+ * An older backup is considered only for a log that has no good copy, because one of an undone history may have the
+ * highest term.
  */
 import { BackupError, ifArchived, ifDamaged } from '../../storage/objects/backup-error.ts'
 import type { LogEnd, Range } from '../../storage/objects/batches.ts'

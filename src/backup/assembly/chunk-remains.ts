@@ -4,6 +4,9 @@
  * A batch's CRC covers neither its offset nor its term, and does not say to which log it belongs. An offset therefore
  * counts only if a neighbour or an end of the chunk confirms it. A changed term or appended bytes are corrected only if
  * that restores the SHA-256. A file with no damaged batch to explain its hash is another chunk, and is not used.
+ *
+ * If another chunk has taken the file's place and is damaged too, nothing is used if its offsets, terms or last CRC
+ * contradict the manifest. Otherwise it cannot be recognized.
  */
 import {
   baseOffsetOf,

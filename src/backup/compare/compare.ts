@@ -1,4 +1,9 @@
-/** Compares a Kafka cluster with the RingMQ cluster that was restored from its import. It only reads from both. */
+/**
+ * Compares a Kafka cluster with the RingMQ cluster that was restored from its import. It only reads from both. A
+ * *difference* fails the command, whereas an *expected change*, such as one that the import has warned of, is only
+ * listed. An open transaction is a difference, because it may still commit. If a cluster cannot be read completely,
+ * there is no result.
+ */
 import { BackupError } from '../../storage/objects/backup-error.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { forEach } from '../../base/overlap.ts'

@@ -178,6 +178,7 @@ export class Copier {
     const mayBePurged = status.pass?.tombstoneMs !== undefined
     // Kafka's sizes leave out tiered storage, which only compacted topics cannot use.
     const hasSize = status.pass === undefined || (mayBePurged && status.bytes > 0)
+    // Compaction may have shrunk the log to less than half of its copy, which is then worth making again.
     const isWasteful = !isFinal && hasSize && sizeOf(copy.chunks) > 2 * status.bytes
     // Batches from before the copy's start could bring back a key whose tombstone the copy no longer has.
     const needsUnsafeHead = status.firstOffset < start && (purgeEnd > start || mayBePurged)

@@ -1,4 +1,7 @@
-/** Builds the snapshots of the metadata and of the group coordinators from what an import has read. */
+/**
+ * Builds the snapshots of the metadata and of the group coordinators from what an import has read. That needs the
+ * actors' tables, which is why this folder is separate from `backup/kafka`.
+ */
 import { partitionsMax } from '../../actors/controller/options.ts'
 import { groupConfigDefaults, partitionBytesMax } from '../../actors/coordinator/groups/group-config.ts'
 import type { GroupEntry, SavedOffset } from '../../actors/coordinator/groups/group-entry.ts'

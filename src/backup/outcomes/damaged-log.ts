@@ -30,7 +30,7 @@ export class DamagedLog {
   readonly #distrustsGaps: boolean
   readonly copy: PartitionCopy
   readonly lacksEnd: boolean
-  /** Whether the log cannot lag any other. */
+  /** Whether the log cannot lag any other, as in a cut or a single broker's folder, unless it has lost its end. */
   readonly isCurrent: boolean
 
   constructor ({ store, copy, losses, distrustsGaps, endsTogether }: DamagedLogOptions) {

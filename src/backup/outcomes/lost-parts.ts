@@ -10,6 +10,7 @@ import type { Loss } from '../../backup/losses.ts'
 import type { Marker } from '../../protocol/record/transaction-marker.ts'
 import type { DamagedLog } from './damaged-log.ts'
 
+/** These bound the list, and clocks can be wrong, so a general warning follows the named transactions. */
 const producersMax = 100
 const partitionsMax = 8
 /** The markers of one transaction get their times from different leaders, and may wait for an election. */

@@ -4,6 +4,11 @@
  *
  * The search reads at most the cluster's last 100 backups, and keeps the markers of at most {@link outcomesMax}
  * transactions. The outcome of a wider range stays unknown.
+ *
+ * It relies on two rules: markers are written only after the coordinator's decision is committed, and a transaction
+ * begins only after all markers of the previous one are. An open transaction proves an abort only in a coordinator that
+ * cannot lag, because another partition may already have its commit. An epoch that a timeout has raised only ends the
+ * range, because an older client's earlier transactions share one epoch.
  */
 import type { Identity } from '../../actors/coordinator/transactions/transaction-entry.ts'
 import type { TransactionMetadata } from '../../actors/coordinator/transactions/transaction-table.ts'

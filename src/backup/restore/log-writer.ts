@@ -1,6 +1,9 @@
 /**
  * Writes a new log's files as a clean stop would leave them: segments, indexes, a snapshot and a checkpoint. The broker
  * therefore opens a restored log without reading it again.
+ *
+ * Three things are left to the running broker. It rebuilds the table of pending messages from the log, compacts the log
+ * again from its start, and begins without saved votes, in the term of the log's last entry.
  */
 import type { LogBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'

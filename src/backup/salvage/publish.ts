@@ -1,4 +1,8 @@
-/** The last step of a repair and of a salvage, which turns the assembled logs into a backup. */
+/**
+ * The last step of a repair and of a salvage, which turns the assembled logs into a backup. Both only add objects, and
+ * the manifest comes last, so a killed command harms no backup. The check before the manifest fails if pruning has
+ * meanwhile removed an object that fills a hole.
+ */
 import { listRecoverable, writeManifest } from '../../backup/catalog.ts'
 import type { Manifest } from '../../backup/manifest.ts'
 import { checkPresent } from '../../backup/manifest-objects.ts'

@@ -162,6 +162,7 @@ export async function readStateMachine (
 /**
  * The log start reveals most missing segments. Jobs and pending messages also need segments below it, of which only the
  * indexes tell. An interrupted deletion can leave those behind too, so they count only where nothing better is known.
+ * If the indexes are lost too, nothing tells the loss from a deletion.
  * @param owner  the state of the snapshot
  */
 function firstOffsetOf ({ bases, indexed, checkpoint, snapshot }: SurvivingFiles, owner: PartitionState): Offset {

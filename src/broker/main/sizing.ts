@@ -65,6 +65,7 @@ export function sizeBroker (wanted: BrokerConfig, isGiven: (name: SettingName) =
     ...Object.fromEntries(Object.entries(fitted).filter(([name]) => !isGiven(name as SettingName)))
   }
   // The memory limit is not divided among the threads, because one, such as the job queue's, may hold most state.
+  // A soft limit lowers only the default threads and caches.
   const heapBytes = limit === 'hard' ? Math.min(usualHeapBytes, memoryBytes) : usualHeapBytes
   return {
     config,
@@ -100,7 +101,7 @@ function fitCaches (usual: BrokerConfig, threads: number, memoryBytes: number): 
   }
 }
 
-/** With its copies and garbage, a request takes many times its size, and each thread can be receiving another. */
+/** With its copies and garbage, a request takes five to nine times its size, and each thread may receive one. */
 function fitRequests ({ messageMaxBytes }: BrokerConfig, memoryBytes: number): number {
   const fitting = Math.floor((memoryBytes - 2 * allowanceBytes) / 16 / mib) * mib
   return Math.min(usualRequestBytes, Math.max(fitting, requestBytesMin, messageMaxBytes + mib))

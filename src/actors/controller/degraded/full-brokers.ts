@@ -14,6 +14,7 @@ import type { ClusterImage } from '../messages.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { FullnessReport } from '../peer-messages.ts'
 
+/** A report expires after this time, so a full broker that stops counts as full for that long. */
 export const fullnessReportMs = 30_000
 /** The further replicas that a full broker takes. Retry and dead-letter topics get as many again. */
 export const spareReplicas = 64

@@ -1,6 +1,10 @@
 /**
  * Compares a replica's extents with the store, has lost objects stored again, and remembers the losses that remain. The
  * leader checks all extents, and a follower those of which it has files.
+ *
+ * A check runs daily, at a start and at an election, so no date needs storing. A replica that has only the newer
+ * messages of a lost object keeps those files and all later ones, and uploads them again once the lost offsets are
+ * deleted.
  */
 import type { ArchiveFailure, ArchiveRequests, CheckDepth, RunArchiveJob } from '../../../storage/tiering/requests.ts'
 import { backOffMs } from '../../../base/back-off.ts'

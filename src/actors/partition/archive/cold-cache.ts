@@ -8,7 +8,8 @@
  *    +------- failed
  * ```
  *
- * A partition reads ahead only if no download waits and half of the cache is spare.
+ * Downloads wait for space, because a reader of many partitions would otherwise evict its own unread chunks. A
+ * partition reads ahead only if no download waits and half of the cache is spare.
  */
 import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'

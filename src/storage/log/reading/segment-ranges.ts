@@ -7,7 +7,8 @@
  *  position   start                                 index hint
  *     [ below | first | ....... not read ......... | batch | batch | too much ]
  * ```
- * A damaged header that is not read reaches the client, as damaged records always do, and fails the client's checks.
+ * A damaged header that is not read reaches the client, as damaged records always do. No CRC covers the base offset, so
+ * a client notices a wrong one only if it compares the batch with its neighbours, as the SDK does.
  *
  * A range keeps its file open, so retention, compaction and repair, which unlink or replace files, do not affect it.
  *

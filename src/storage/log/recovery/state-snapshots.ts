@@ -86,7 +86,10 @@ export class StateSnapshots {
     return (await this.#disk.stat(this.#path(offset)))?.size ?? 0
   }
 
-  /** Writes the first snapshot of a log that has no segment yet. The caller must sync the folder. */
+  /**
+   * Writes the first snapshot of a log that has no segment yet. The caller must sync the folder. A replica keeps its
+   * group's initial configuration there, because no entry of the log has it.
+   */
   async create (bytes: Uint8Array): Promise<void> {
     await this.removeBelow(Infinity as Offset)
     await createWhole(this.#disk, this.#path(0 as Offset), checkedParts(formatVersion, bytes))
