@@ -254,6 +254,7 @@ class Reactor {
         share: fairShare(init.shares, 'write-cache', thread),
         burstFactor: init.isWriteCacheGiven === true ? 1 : burstFactor(init)
       },
+      // Batches that are held for a follower must leave while they are still in memory.
       onCacheTurnover: () => this.#replicas.linger.releaseAll(),
       journals: this.#journals,
       spares: descriptors?.spares,

@@ -6,7 +6,10 @@ import { hasPreloads } from '../base/node-flags.ts'
 /** With that compiler on a helper thread, a process can hang when it exits: nodejs/node issue 54918. */
 const safeExit = '--no-concurrent-sparkplug'
 
-/** The first flag fits the number of V8's helper threads to the cores. It takes effect only when a process starts. */
+/**
+ * The first flag gives V8 one helper thread less than there are cores, instead of four, which saves memory and CPU on a
+ * small machine. It takes effect only when a process starts.
+ */
 export const brokerV8Flags = ['--v8-pool-size=0', safeExit]
 
 /** For a broker, this replaces the process with one that has the flags and the same process id, where that is safe. */

@@ -1,6 +1,8 @@
 /**
  * All access to the undocumented parts of Node's sockets. Callers consult `base/private-interfaces.ts` first, and each
  * function here is tried by `handle-check.ts` or `tls/internals-checks.ts`.
+ *
+ * Writing past the stream layer of a TLS socket gave no clear gain.
  */
 import net from 'node:net'
 import type tls from 'node:tls'

@@ -9,6 +9,9 @@
  * An operator may start a broker from its old data folder in place of the broker that replaced it, and it then takes
  * its node id back. It *yields* (leaves the id alone) if it merely wakes from a pause, or has long been rejected
  * because the replacement runs. In those cases the replacement may only be restarting.
+ *
+ * A broker stops only if the active controller says that it was removed, because another broker's metadata may lack a
+ * later admission.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { Message } from '../../base/effect.ts'

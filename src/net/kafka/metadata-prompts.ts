@@ -70,6 +70,7 @@ export class MetadataPrompts {
   /** Prompts the clients if a silent broker has been fenced in the `elapsedMs` since the last call. */
   sweep (sessions: Iterable<Session>, elapsedMs: number, { metadata, options, gateway }: RequestContext): void {
     const { live, cluster: { brokers, self } } = metadata
+    // If the broker has refused a connection since it went down, its clients have noticed that too.
     const isNeeded = brokers.some(({ member, fenced }) =>
       fenced && this.#live.has(member) && options.outages?.get(member) === 'silent'
     )

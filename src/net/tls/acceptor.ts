@@ -37,6 +37,7 @@ const handshakeRecord = 0x16
 /** A fatal TLS alert. It tells a plaintext Kafka client, whose first byte is 0, that the port requires TLS. */
 const tlsAlert = Uint8Array.of(0x15, 3, 3, 0, 2, 2, 80)
 const firstByte = new Uint8Array(1)
+/** If Node read a handshake's first bytes itself, it would give each connection a buffer of 64 KiB. */
 const helloBytes = new Uint8Array(4096)
 
 /** The TLS policy of one port. A method that returns a string instead of a channel rejects with that reason. */

@@ -1,6 +1,16 @@
 /**
  * The messages between the members of a Raft group. Any message may be lost, duplicated, delayed or reordered, so the
  * receiver judges it by `term` and by its own log. Offsets are Raft indexes, and ends are exclusive.
+ *
+ * A late or duplicate message is safe for these reasons:
+ * - `pre-vote` changes no term or vote. `pre-voted` counts only in its round, so a delayed yes deposes no leader.
+ * - `vote` gets the same response again, because the one vote of a term is on disk. `voted` counts once per member.
+ * - `append-entries` is compared with the entries that exist, and commits nothing beyond what was compared.
+ * - `entries-appended` only raises the acknowledged offset. A stale rejection costs at most one probe.
+ * - `heartbeat` repeats facts, and a follower with a different log ignores its request to sleep.
+ * - `heartbeat-response` at worst causes a probe, and confirms no read that began after its heartbeat.
+ * - `reset-log` is only acknowledged by a follower that has the offset, below which everything is committed.
+ * - `timeout-now` starts an ordinary election, and is void in a later term. Its seal stays true for the whole term.
  */
 import type { MemberId, Offset, Term } from '../../base/ids.ts'
 

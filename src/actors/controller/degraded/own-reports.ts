@@ -1,6 +1,9 @@
 /**
  * Turns what this broker's replicas say about their leadership into reports for the table of leaders and the other
  * brokers. A replica that steps down withdraws its report, because a broker that is cut off never hears of a successor.
+ *
+ * The withdrawal is the last report of its term, so a late report cannot undo it. The other brokers hear of it from
+ * feature level 15 on. One that misses it sends clients to the former leader, which rejects them, and they retry.
  */
 import type { Message } from '../../../base/effect.ts'
 import type { ActorId, PartitionIndex, Term, TopicId } from '../../../base/ids.ts'

@@ -104,6 +104,7 @@ function fullDisks (observations: Observations): Fault[] {
 /** A broker reports its last need until it has twice as much. That prolongs a fault, but must not begin one. */
 const lacksSpace = ({ freeBytes, neededBytes }: Observation): boolean => freeBytes < neededBytes
 
+/** One report suffices, because a majority of the clocks has already contradicted that broker. */
 function wrongClocks (observations: Observations): Fault[] {
   return [...observations].filter(([, { isClockWrong }]) => isClockWrong)
     .map(([member]) => ({ cause: 'clock', members: [member], quietMs: 0, holdMs }))

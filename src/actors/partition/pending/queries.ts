@@ -186,6 +186,7 @@ export class Queries {
     // Earlier cancels, releases and replacements for this idempotency key must take effect first. If this message is
     // itself waiting to replace another, wait for the later ones too.
     if (this.#signals.names(key, slots.state(slot) === SlotState.signal ? Infinity : signalsEnd)) {
+      // Do not wait for an open transaction, or `delay why` would hang just when it is needed.
       if (this.#signals.awaitsTransaction(key)) {
         const errorCode = action === 'query' ? ErrorCode.NONE : ErrorCode.CONCURRENT_TRANSACTIONS
         return this.#respondOne(open, index, { ...describe(), errorCode, awaitsTransaction: true }, out)

@@ -73,6 +73,7 @@ function brokerArguments (threads: number, folder: string, { flush, threadAddres
   const main = fileURLToPath(entryUrl('cli/main'))
   const settings = {
     threads,
+    // The partitions must use all threads from the first second on.
     'thread-placement': 'spread',
     'thread-addresses': threadAddresses,
     'data-dir': folder,

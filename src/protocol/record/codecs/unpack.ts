@@ -65,7 +65,10 @@ export function withPayload<Result> (
   return codec === Codec.none ? use(stored) : withUnpacked(codec, stored, bytesMax, use)
 }
 
-/** Like {@link compress}, but zstd reuses its context. The result belongs to the caller. */
+/**
+ * Like {@link compress}, but zstd reuses its context. For gzip, that gave no clear gain. The result belongs to the
+ * caller.
+ */
 export function pack (codec: Codec, bytes: Uint8Array): Uint8Array {
   if (codec !== Codec.zstd || bytes.length > packedBytesMax) return compress(codec, bytes)
   return withWorkspace(into => {

@@ -4,7 +4,8 @@
  * crowd all get several.
  *
  * A leader that lingers for healthy followers has nothing to do between two releases, so its clock runs at half
- * speed. It then also stays awake through short gaps in its stream.
+ * speed. It then also stays awake through short gaps in its stream. The price is that it notices a follower's lag or a
+ * lost message up to 300 ms later. The first late commit ends the linger, and no read relies on the clock.
  */
 import { backstopTicks } from '../../raft/heartbeat-timer.ts'
 import type { Message } from '../../../base/effect.ts'

@@ -26,7 +26,10 @@ import { offsetName } from '../segments/segment.ts'
 export const blockBytes = 4096
 export const recordHeaderBytes = 24
 export const groupHeaderBytes = 16
-/** A journal grows to this many files, and then reuses the oldest. Replay relies on the number. */
+/**
+ * A journal grows to this many files, and then reuses the oldest. Replay relies on the number. The format fixes no size
+ * of a file, so version 0.3.0 also replays files that have grown.
+ */
 export const filesMax = 4
 /** No record is larger. Replay relies on that to read a file in pieces. */
 export const recordBytesCeiling = 8 << 20

@@ -12,7 +12,8 @@ import type { ReadPlan } from './read-plan.ts'
 export const stalePosition = -1
 /**
  * Compaction or retention may replace or remove a file just before it is read. So a read that misses its file counts as
- * an error only once reads have been missing that file for this long.
+ * an error only once reads have been missing that file for this long. Without the limit, consumers would wait for ever
+ * for a file that an operator has removed.
  */
 const staleMsMax = 5000
 const filesMax = 1000

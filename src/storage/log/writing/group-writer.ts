@@ -7,6 +7,8 @@
  *  behind such groups                  plain write, then the log syncs the whole file
  *  otherwise                           synced write
  * ```
+ * A synced write covers only its own bytes, so behind journaled groups it would leave those unsynced in the file.
+ *
  * The completion message is one reused object, so a group write allocates no closure.
  */
 import { untouchedBuffer } from '../../../base/buffers.ts'

@@ -5,6 +5,9 @@
  * A done job is removed when it expires, or earlier if results exceed their budget. Eviction takes the oldest results
  * first, not the ones that expire soonest. Otherwise a tube that keeps results for days would push out other tubes' new
  * results before anyone had read them. A job with an unfinished parent or child is never removed.
+ *
+ * An idempotency key is free by the date for deliveries, although the job's removal may wait longer after a clock jump.
+ * Otherwise a new job with that key would be dropped as a duplicate.
  */
 import { assert } from '../../../../base/assert.ts'
 import { resized } from '../../../../base/collections/columns.ts'

@@ -64,6 +64,7 @@ export class ScheduleChanges {
       previous.before = dropUntil(previous.table, previous.before, dateMs)
     }
     // A new timing goes by the machine's clock, so it must not wait for a date that the estimate has reached.
+    // An unchanged timing, as workers set it at their start, stays with its clock and keeps the runs that it misses.
     const mark = isNewTiming ? machineColumns(time.jump) : undefined
     const nowMs = mark === undefined ? dateMs : time.dueMs - time.leadMs
     if (previous !== undefined && mark !== undefined) {
