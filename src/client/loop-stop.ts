@@ -4,7 +4,7 @@
  *
  * The client waits for its own handlers anyway. For a *guest*, such as the handler of a job in Redis, it waits only for
  * a limited time. A handler may also follow a topic until the client closes, so a `close` without a timeout lets a loop
- * finish its backlog, and gives it a limited time beyond that.
+ * finish its backlog, and gives it a limited time beyond that. A consumer's `forEach` or `run` gets only that time.
  *
  * A job's loop never fails for this, because the program may not be awaiting it. The job runs again instead.
  */

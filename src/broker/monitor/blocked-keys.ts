@@ -4,6 +4,7 @@
  * A leader reports a full window as soon as a busy key has failed once, so the watchdog also needs the heads to stay
  * the same. It times them itself, because a new leader knows nothing of earlier failures, and a handler that hangs
  * while its lock is renewed never fails. A window that leaves members without work counts although its heads move.
+ * Leaders time the heads too, so an age starts again only if the leader and the group's coordinator change together.
  *
  * Java's consumer leaves its group when its handler hangs, and others crash. So a head that was stuck when the last
  * member went keeps its time, until the group's start moves.
@@ -166,6 +167,7 @@ const effects = {
   window: 'which blocks its key, and holds up the others while the window is full'
 }
 
+/** Names the position of the message, but never its key, which may be personal data. */
 export function blockageAsText (
   group: string,
   { topic, partition, offset, effect }: BlockedKeyStats,

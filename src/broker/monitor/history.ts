@@ -115,7 +115,10 @@ export class History {
     return { lastMs: Math.floor(this.#slot / tier.intervals) * stepMs, stepMs, series }
   }
 
-  /** Moves to a new time slot and clears the outdated slots in between, also if the clock was set back. */
+  /**
+   * Moves to a new time slot and clears the outdated slots in between, also if the clock was set back. A jump by more
+   * than the coarse ring spans, which is a day by default, therefore empties the history.
+   */
   #moveTo (slot: number): void {
     const [low, high] = [Math.min(slot, this.#slot), Math.max(slot, this.#slot)]
     for (const tier of Object.values(tiers)) {

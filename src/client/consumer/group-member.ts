@@ -125,6 +125,7 @@ export class GroupMember {
         // Ask which topics were deleted, and skip them. When committing by topic name, ask before every attempt. When
         // committing by topic id, ask only before a retry. The rejection alone does not prove that a topic is gone,
         // because the coordinator may not know a new topic yet.
+        // A commit by name can still reach a topic that is recreated just after this check.
         if (!isById || attempts++ > 0) {
           const topicIds = new Map(topics.map(({ name, topicId }) => [name, topicId]))
           const deleted = await deletedTopics(this.#cluster, connection, [...topicIds.keys()], topicIds)

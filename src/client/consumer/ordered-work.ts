@@ -167,7 +167,10 @@ export class OrderedWork implements ReadingWork {
     }
   }
 
-  /** Retries a failed message, and returns true if the handler eventually succeeds. It never rejects. */
+  /**
+   * Retries a failed message, and returns true if the handler eventually succeeds. It never rejects. The message keeps
+   * its worker meanwhile, and so its place in `concurrency`.
+   */
   async #retry (tracked: TrackedMessage): Promise<boolean> {
     const { waiting } = this.#reading
     const { message, partition: { handlers: { over, context } } } = tracked

@@ -92,6 +92,7 @@ export class PartitionTurns<Partition> {
   #report (changed: Iterable<Partition>): void {
     const taker = this.#taker
     const isAtBound = this.isInRound && taker.heldBytes() >= roundBytesMax.all
+    // The restriction is separate from pauses, so that its end resumes nothing that the program has paused.
     if (isAtBound !== this.#isAtBound) taker.restrictToRetries(isAtBound)
     this.#isAtBound = isAtBound
     // Fetched retries may fill their bound alone, and then only taking them makes room.

@@ -274,6 +274,7 @@ export class RetryingWork implements ReadingWork {
     const { concurrency, policy } = this.#options
     const { topic, key, offset } = message
     // A retry that waits for the end of a pause must not hold up those of other partitions.
+    // It waits in memory, so they pass it only until the retry partition has read as far ahead as it may.
     const origin = this.#namesOf(message).topic === topic ? '' : `<${this.#original(message).partition}`
     const name = backlog.name + origin
     if (concurrency === 1 || policy.mode === 'wait') return name

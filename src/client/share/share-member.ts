@@ -90,6 +90,7 @@ export class ShareMember {
   readonly #beat = async (connection: Connection): Promise<void> => {
     if (!this.#left.signal.aborted) await this.#prepare()
     // Repeating the subscription makes the coordinator repeat the assignment, so a lost response does no harm.
+    // A stopping member still subscribes, so that a new leader can open the share state for its acknowledgements.
     const response = await connection.request(shareGroupHeartbeat, 1, {
       ...this.name,
       memberEpoch: this.#left.signal.aborted ? leaveEpoch : this.#epoch,

@@ -51,6 +51,7 @@ export const isDerivedName = (name: string, source: RetrySource): boolean =>
 /**
  * Returns how many members a range assignor skips for each topic that a group reads together with its retry topic.
  * Otherwise the first members would get all small topics. A topic and its retry topic stay with the same members.
+ * Only one process computes a whole assignment, so versions may differ in this.
  * @param small  the partition counts of the topics that have more subscribers than partitions
  */
 export function rangeShifts (group: string, small: ReadonlyMap<string, number>): Map<string, number> {

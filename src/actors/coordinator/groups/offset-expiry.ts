@@ -2,6 +2,7 @@
  * Finds expired offsets. A group's offsets for a topic expire if it no longer subscribes to the topic, and has not
  * committed to it for the retention time. Offsets are stored by topic id, but subscriptions use names. So the
  * coordinator calls `candidates`, asks the controller for the names of those topics, and passes them to `expired`.
+ * The time counts from the last commit to the whole topic, whereas Kafka counts it for each partition.
  */
 import type { TopicId } from '../../../base/ids.ts'
 import type { OffsetsExpired } from './group-entry.ts'

@@ -115,7 +115,8 @@ export class Scan {
   }
 
   /**
-   * Finishes the records below the log start. A locked one stays until its lock ends, so that its key waits.
+   * Finishes the records below the log start. A locked one stays until its lock ends, so that its key waits. The
+   * count is reported as the group's loss, which leaves out the records that compaction removes.
    * @returns how many unfinished offsets were dropped. Those that were never scanned may have had no record
    */
   dropDeleted (logStart: number): number {

@@ -109,6 +109,7 @@ export class StateStore implements GroupFacts {
     const window = saved === undefined
       ? new Window(this.chooseStart(startOffset), new Map())
       : windowOf(saved, this.survivingEnd(saved), shared(state => this.inherit(state)))
+    // A new start is saved at once, or with `latest` the next leader would start at a later end and skip records.
     window.isUnsaved = window.end !== saved?.end
     return window
   }

@@ -54,6 +54,7 @@ export class Skips {
       locks.replace(slot, finished)
       this.#events.skipped(groupId, offset, 'operator')
     } else if (step === 'hold') {
+      // The hold lasts at least as long as the lock that it replaces, so that no second member overlaps with the first.
       const until = Math.max(now + skipHoldMs, state.until, state.expired?.barredUntil ?? 0)
       const held = { ...unlocked(state), memberId, until, expired: null }
       this.#holds.set(held, { before: isOwn ? hold!.before : state, renewedAt: now })

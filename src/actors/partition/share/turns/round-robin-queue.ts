@@ -1,6 +1,7 @@
 /**
  * Lets the available records of one kind take turns. A record joins the end of the line only when all before it have
  * been offered, so no low offset can come again and again. A record that is given back keeps its place.
+ * The line is not saved, so a new leader starts again at the lowest offset.
  */
 import { finished, type RecordState } from '../record-state.ts'
 import type { Window } from '../window.ts'

@@ -43,7 +43,8 @@ const waitMs = 2000
 const makeTopicMs = 5000
 /**
  * A request that seems delayed may come from a connection that its client has abandoned, in which case the close
- * arrives right behind it. This is how long to wait for that close, allowing for one TCP retransmission.
+ * arrives right behind it. This is how long to wait for that close, allowing for one TCP retransmission. A delayed
+ * InitProducerId whose connection stays open fences the producer between two transactions, as it would in Kafka.
  */
 const closeFollowsMs = 250
 /** Connections that have taken over a transactional id from a newer connection. Pooled producers do this routinely. */
