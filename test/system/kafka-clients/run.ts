@@ -16,8 +16,8 @@
  *   share groups in docs/reference/compatibility.md. On overloaded brokers, CreateTopics can time out while it waits
  *   for the first leaders.
  * - franz-go 1.22.2: `Test848RegexBrokerResolves` expects a pattern to match `__consumer_offsets`.
- * - KafkaJS: some tests name broker 0, expect no warning in `errorMessage` when they create a topic with two replicas,
- *   or expect aborted batches, which the broker leaves out under `read_committed`.
+ * - KafkaJS: some tests name broker 0, although ids start at 1. Others expect no warning in `errorMessage` when they
+ *   create a topic with two replicas, or expect aborted batches, which the broker leaves out under `read_committed`.
  */
 import { parseArgs } from 'node:util'
 import { clients } from './clients.ts'

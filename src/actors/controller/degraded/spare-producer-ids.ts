@@ -12,6 +12,7 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import type { MetadataState } from '../metadata/state.ts'
 import type { ActiveRequest, Respond } from '../replies.ts'
 
+/** The size of a block. It is replaced once half is used, so an outage finds at least 5,000 ids. */
 const spareCount = 10_000
 /** How long a producer waits for the active controller before it gets a spare id, and the pause between refills. */
 const waitMs = 1000
