@@ -4,6 +4,9 @@
  *
  * Three things are left to the running broker. It rebuilds the table of pending messages from the log, compacts the log
  * again from its start, and begins without saved votes, in the term of the log's last entry.
+ *
+ * Segments are filled whatever the age of their batches, and retention deletes only whole segments. The oldest messages
+ * of a small partition may therefore stay longer than in the original.
  */
 import type { LogBounds } from '../../backup/manifest.ts'
 import type { Offset, Term } from '../../base/ids.ts'
