@@ -7,7 +7,10 @@ import type { SecureContext } from 'node:tls'
 import { inspect } from 'node:util'
 import { ffiProblem, loadFfi } from './ffi.ts'
 
-/** The most intermediate CAs allowed between a client's certificate and the trusted CA. */
+/**
+ * The most intermediate CAs allowed between a client's certificate and the trusted CA. OpenSSL then checks at most four
+ * signatures of a stranger's chain, which takes a thread about 40 ms with the slowest keys.
+ */
 const intermediatesMax = 3
 /** The largest certificate chain accepted. It equals Java's limit for a TLS handshake message. */
 const chainBytesMax = 32n * 1024n
