@@ -72,8 +72,8 @@ export const settings = {
     'jobs_port',
     11300,
     integer(0, 65535),
-    'Port for beanstalkd clients; 0: none. The broker starts without the default port if that is in use, ' +
-      'under `security.mode: on`, or if `listeners` has one for jobs'
+    'Port for beanstalkd clients; 0: none. The default port is not opened if it is in use, if security is on, ' +
+      'or if `listeners` has a port for jobs'
   ),
   jobsMaxBytes: setting(
     'jobs_max_bytes',
@@ -459,8 +459,8 @@ export const settings = {
     'archive.grace',
     '',
     orEmpty(duration(0)),
-    'How long the objects of expired or deleted messages and topics stay in the archive; the longest of any broker ' +
-      'applies; empty: a day for what expires by age in a bucket, and otherwise none'
+    'How long the objects of expired or deleted messages and topics stay in the archive. If brokers differ, the ' +
+      'longest applies. If empty, a bucket keeps what expires by age for a day, and all else is erased at once'
   ),
   archiveCacheBytes: setting(
     'archive.cache_size',
@@ -477,9 +477,8 @@ export const settings = {
     'log.clock_jump_wait',
     '30m',
     duration(0),
-    'Running time for which retention and expiry ignore a forward jump of the date, or the time that the broker was ' +
-      'down, in case the clock is wrong. With 0, a starting broker also believes a date before its last run. ' +
-      'It does not delay size limits'
+    'How long retention and expiry wait before they trust the clock, after a start or a forward jump of the date. ' +
+      'Size limits do not wait. With 0, a starting broker also believes a date before its last run'
   ),
 
   compressionEnabled: setting(
@@ -520,7 +519,8 @@ export const settings = {
     'deduplication_max_size',
     100000,
     integer(1, maxInt32),
-    'Messages that a partition remembers for deduplication, unless the topic sets `ringmq.dedup.max`; at most 500,000'
+    'Messages that a partition remembers for deduplication, unless the topic sets `ringmq.dedup.max`. Values above ' +
+      '500,000 count as 500,000'
   )
 } as const satisfies Record<string, Setting>
 
