@@ -7,6 +7,8 @@
  *  30 2 * * *       runs at 03:00                         runs at the first 02:30           a fixed time
  *  30 * * * *       01:30, 03:30                          runs at both                      has `*` or `/` in its time
  * ```
+ *
+ * The package `cron-parser` repeated a time in autumn, and croner's own time zones lost 23:30 in Nuuk.
  */
 import type * as Croner from 'croner'
 import { partitionPoint } from '../collections/partition-point.ts'

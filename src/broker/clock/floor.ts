@@ -7,6 +7,8 @@
  * followed it, or if the folder was new.
  *
  * Finished jobs do not expire meanwhile, so their idempotency keys stay taken.
+ *
+ * A peer's stale clock does have a vote at a broker whose own clock agrees with it and is not stale.
  */
 import { clockToleranceMs } from '../../base/timing/dates.ts'
 import { agrees, type PeerClock } from './agreement.ts'

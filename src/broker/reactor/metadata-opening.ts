@@ -1,4 +1,9 @@
-/** Opens this broker's metadata log and replays it. */
+/**
+ * Opens this broker's metadata log and replays it.
+ *
+ * A broker that began alone and now has peers replaces its damaged metadata log even if none of those peers can vote.
+ * The old folder stays, with the suffix `.damaged`.
+ */
 import { Metadata } from '../../actors/controller/metadata/metadata.ts'
 import type { MetadataRecord } from '../../actors/controller/metadata/record.ts'
 import { metadataTopicId } from '../../actors/controller/options.ts'

@@ -156,6 +156,9 @@ export class Throttle {
   /**
    * Normally a client is paused after its request, for a limited time. If it is too far over its quota for that, this
    * pauses it before the request. Otherwise it could exceed a low quota, or escape each pause by reconnecting.
+   *
+   * Fetches get empty responses only at such a large debt. If any debt were enough, a user's consumers would wake
+   * together, and the slowest could lose every time.
    * @returns whether the connection was throttled
    */
   holdIfExhausted (name: QuotaName): boolean {

@@ -65,6 +65,9 @@ export class Raft implements Member {
    * The other voter, if the group is certain to have exactly two; otherwise 0. With two voters, both store every
    * committed log entry, so a voter that is known to have lost data can safely vote for the other. It must not vote for
    * a third replica, which could be a former member that lacks committed entries.
+   *
+   * The count of voters comes from the local controller. If that has missed the addition of a third voter, and this
+   * member loses its log again just then, its vote can elect a leader that lacks the newest records.
    */
   otherOfTwo: MemberId = noMember
   /** Whether the group is asleep: it is idle and needs no ticks until something happens. See docs/internals/raft.md. */

@@ -2,6 +2,9 @@
  * Reads the kernel's page cache without waiting for the disk (`preadv2` with `RWF_NOWAIT`), and sends from it without a
  * copy (`sendfile`). The calls are bound on first use. If the C library, a seccomp filter or the file system rejects
  * one, this class reports that once and from then on finds nothing cached, so that its callers copy.
+ *
+ * Two other ways to detect cached pages were rejected. Timing the reads mistakes preemption for a slow disk. A
+ * service's system call filter may kill the process for calling `mincore` or `cachestat`.
  */
 import { getSystemErrorName } from 'node:util'
 import { assert } from '../../base/assert.ts'

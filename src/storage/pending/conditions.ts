@@ -9,6 +9,9 @@
  * | is held | `held` | `due` is the expiry; `afterReleaseMs` |
  *
  * A stored 0 means "not set", so 1 is added to the priority and to `afterReleaseMs` before they are stored.
+ *
+ * A delayed message that cancels or releases must have a value, because the id of its signal's slot is the offset at
+ * which the message is delivered.
  */
 import { AppendProblem } from '../../protocol/domain/append-problem.ts'
 import {

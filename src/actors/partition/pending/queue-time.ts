@@ -1,4 +1,10 @@
-/** The time of the current request or event about pending messages or jobs, in milliseconds. */
+/**
+ * The time of the current request or event about pending messages or jobs, in milliseconds.
+ *
+ * During an estimate, a date or schedule that a client gives may go by the machine's clock. Its slot stores the real
+ * due time, and has the column `otherBeganMs` without `beganMs`. The leader adds the *lead*, by which the estimate is
+ * ahead of that clock, to the slot's timer.
+ */
 import type { DueMs, WallMs } from '../../../base/timing/dates.ts'
 import { type ClockJump, type Due, dueAfter } from '../../../storage/pending/deadlines.ts'
 import type { OptionalColumns } from '../../../storage/pending/optional-columns.ts'

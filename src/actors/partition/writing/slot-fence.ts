@@ -1,6 +1,8 @@
 /**
  * Ordered producers choose partitions with a routing table (slot table). This rejects producers whose table is
  * outdated. The minimum version (generation) is stored in a log entry, the *fence*, so later leaders enforce it too.
+ *
+ * Each partition logs its own fence, because a leader with stale metadata would miss a fence in the metadata.
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'

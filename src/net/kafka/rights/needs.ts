@@ -74,6 +74,8 @@ export const rightsOf = ({ gateway }: RequestContext): Rights => gateway.rights!
  * An unknown topic id is denied, because the topic could appear while the handler runs and so escape the ACL check. The
  * error is retriable, because this broker's metadata may just be stale. An authorization error would end the client's
  * application.
+ *
+ * Super users are exempt, or deleting a new topic through a lagging broker would fail.
  */
 const unknownId: Denial = { errorCode: ErrorCode.UNKNOWN_TOPIC_ID, errorMessage: 'no topic has this id' }
 

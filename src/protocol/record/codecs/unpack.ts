@@ -4,6 +4,9 @@
  *
  * The results, errors and limits are those of `decompress`, whose libraries take over wherever this layer cannot serve.
  * The SDK must not import it, because it uses a private interface of Node.js.
+ *
+ * An exact `chunkSize` for the public functions of `node:zlib` helps gzip, but zstd still takes twice as long. Decoding
+ * LZ4 in JavaScript takes four times as long as in WebAssembly.
  */
 import { assert } from '../../../base/assert.ts'
 import { avoidedInterfaces, failedCheck, privateInterfaces } from '../../../base/private-interfaces.ts'
