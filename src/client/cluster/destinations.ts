@@ -9,6 +9,9 @@
  * | a proxy sends only new connections to another cluster | it searches on new ones, so it follows |
  * | a lone broker survives beside the restored cluster | it ignores that broker, which is in doubt |
  * | an address leads to a copy of a broker's folder | it cannot tell, because the copy has the same ids |
+ *
+ * KIP-1242 lets the broker compare the ids in ApiVersions. The client uses Metadata instead, because that also works
+ * with older brokers, and names the new cluster.
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { backOffMs } from '../../base/back-off.ts'

@@ -12,6 +12,8 @@
  * beginning. A group without any offsets cannot have been idle for long, so it reads only their most recent messages.
  * The consumer commits these starts for all available partitions, whichever member owns them, because kafkajs may keep
  * a topic and commit nothing there.
+ *
+ * The offsets of such a consumer are recognized by `ringmq-partitions` in their metadata.
  */
 import { systemClock } from '../../base/clock.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'

@@ -7,6 +7,9 @@
  *
  * A broker that spreads its partitions asks for no pairs, because a partition's threads on two brokers then match only
  * by chance. A failed attempt does no harm, because the receiver replaces a connection only when its successor is used.
+ *
+ * At the switch to the new connection, a frame may overtake one that still lies in a ring. Raft and the controller
+ * tolerate that. Job commands need their order, so a link keeps a connection that has carried one.
  */
 import type { Acceptor } from './frames.ts'
 

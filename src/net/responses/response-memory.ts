@@ -24,7 +24,10 @@ const turnsMax = 16
 /** Looking up as much as the free memory must take `freeMemoryMs`. Shorter pauses than `msMin` are left out. */
 const pause = { freeMemoryMs: 6000, msMin: 20, msMax: 5000 }
 
-/** Clients by what they have read. Each lane has memory of its own, so a flood in one does not stop the others. */
+/**
+ * Clients by what they have read. Each lane has memory of its own, so a flood in one does not stop the others. Only a
+ * client that has taken more than the kernel buffers has proved that it reads.
+ */
 export const Lane = { newcomer: 0, unproven: 1, reader: 2 } as const
 export type Lane = typeof Lane[keyof typeof Lane]
 

@@ -1,6 +1,8 @@
 /**
  * Decides whether a client's certificate chain is still valid after OpenSSL has accepted it. OpenSSL checks the
  * certificates' purposes and constraints, but only during the handshake, and it is not given the revocation lists.
+ *
+ * Node does not tell which path OpenSSL took, so a client is refused if any of its paths has a revoked CA.
  */
 import { X509Certificate } from 'node:crypto'
 import type { Revocations, TlsFiles } from '../../security/security-files.ts'

@@ -6,7 +6,8 @@
  * - If another replica leads for a while, it may have served the result, so the next failure here starts a new search.
  * - If an intact replica loses leadership at once for another reason, the next periodic search finds it again.
  *
- * Without an intact copy, reads fail until the result expires.
+ * Without an intact copy, reads fail until the result expires. Reads that are several seconds apart can then keep
+ * changing the leader.
  */
 import type { Offset } from '../../../../base/ids.ts'
 import type { Outbox } from '../../../../runtime/actor.ts'

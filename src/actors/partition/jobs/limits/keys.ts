@@ -8,6 +8,8 @@
  * Plain round-robin would give nearly all worker time to the key with the slowest jobs. A key is *at a limit* while
  * its concurrency, its rate or a hold keeps it from starting a job. Such keys wait in a separate heap, so every
  * operation takes logarithmic time however many of them there are.
+ *
+ * A key is held while one of its jobs is delayed with the column `holdsKey`, so a hold needs no slot or timer.
  */
 import { assert } from '../../../../base/assert.ts'
 import { ChurnMap } from '../../../../base/collections/churn-map.ts'

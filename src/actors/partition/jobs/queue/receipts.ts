@@ -6,6 +6,9 @@
  *
  * The leader's heap limits the number of receipts, and beyond that limit the leader removes the oldest. It then refuses
  * the retries that are old enough to have lost their receipts, and so does a successor that finds as many.
+ *
+ * Debounced puts of different senders are compared only by this leader's monotonic clock, because a difference between
+ * two brokers' clocks could discard the newest put.
  */
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
