@@ -80,6 +80,7 @@ const earlierPlaces = [
   ['/backup/manifest-objects', '/backup/objects'],
   ['/protocol/domain/', '/domain/'],
   ['/protocol/record/', '/record/'],
+  ['/storage/disk/', '/disk/'],
   ['/storage/log/', '/log/']
 ] as const
 
