@@ -110,14 +110,6 @@ declare module 'jackd' {
 declare module '@opentelemetry/sdk-node'
 `
 
-/** Pages that quote a part of the code, each with what makes a program of it and ties it to the real types. */
-const frames: Readonly<Record<string, (code: string) => string>> = {
-  'docs/internals/actors.md': code => `
-import type { Actor as RealActor, Message, Outbox } from '${root}/src/runtime/actor.ts'
-${code}
-export const same = (quoted: Required<Actor<Message>>, real: Required<RealActor>): [typeof real, typeof quoted] => [quoted, real]`
-}
-
 t.test('every example of the manual compiles', async t => {
   // The programs of a page import each other, so each page gets a folder.
   const files = pages.filter(page => !platformGuides.includes(page)).map(page =>
@@ -126,7 +118,7 @@ t.test('every example of the manual compiles', async t => {
       Object.fromEntries(
         blocksOf(page, 'js', 'ts').filter(block => !isForJest(block)).map(block => [
           fileNameOf(block) ?? `line-${block.place.split(':')[1]}.${block.language}`,
-          frames[page]?.(block.code) ?? block.code
+          block.code
         ])
       )
     ] as const

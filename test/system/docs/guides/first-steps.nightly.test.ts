@@ -1,4 +1,4 @@
-/** Runs the commands with which the README and the first programs pack and install RingMQ, in a copy of the checkout. */
+/** Runs the commands with which the README and the page on installation pack and install RingMQ, in a copy. */
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -20,7 +20,7 @@ writeFileSync(join(shop, 'package.json'), '{ "private": true }')
 const env = { ...environment, npm_config_prefix: prefix, npm_config_audit: 'false', npm_config_prefer_offline: 'true' }
 const shell = async (cwd: string, script: string) => (await run('bash', ['-ec', script], { cwd, env })).stdout.trim()
 
-const commands = ['README.md', ...['java', 'python', 'go'].map(name => `docs/guides/${name}.md`)]
+const commands = ['README.md', 'docs/operations/install.md']
   .flatMap(page => blocksOf(page, 'sh'))
   .flatMap(({ code }) => code.match(/npm (?:pack|install).*/g) ?? [])
 
