@@ -83,7 +83,10 @@ const rateSections = (): string[] =>
   )
 
 const quotas: Readonly<Record<QuotaName, readonly [flag: string, meaning: string]>> = {
-  producer_byte_rate: ['--produce-rate', 'Bytes per second that clients may send, also as delayed messages and jobs.'],
+  producer_byte_rate: [
+    '--produce-rate',
+    'Bytes per second that clients may send, including delayed messages and jobs.'
+  ],
   consumer_byte_rate: ['--consume-rate', 'Bytes per second that clients may fetch.'],
   request_percentage: ['--request-percentage', "Share of one thread's time that requests may take, in percent."],
   controller_mutation_rate: ['--mutation-rate', 'Partitions that clients may create or delete per second.'],

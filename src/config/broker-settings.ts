@@ -48,13 +48,13 @@ export const settings = {
     'advertised_addr',
     '',
     advertisedHost,
-    'Address that clients connect to, if it differs; empty: `bind_addr`, or the host name if that is a wildcard'
+    'Address that clients connect to; empty: `bind_addr`, or the host name if `bind_addr` is a wildcard'
   ),
   advertisedPort: setting(
     'advertised_port',
     0,
     integer(0, 65535),
-    'Port that clients connect to, if it differs; 0: the port that was bound'
+    'Port that clients connect to; 0: the port on which the broker listens'
   ),
   threadAddresses: setting(
     'thread_addresses',
@@ -66,7 +66,7 @@ export const settings = {
     'thread_port',
     0,
     integer(0, 65535),
-    'Port of the first thread with `thread_addresses`; the others follow it. 0: the ports after `bind_port`'
+    "With `thread_addresses`, the first of the threads' consecutive ports; 0: the ports after `bind_port`"
   ),
   jobsPort: setting(
     'jobs_port',
@@ -92,27 +92,28 @@ export const settings = {
     'threads',
     0,
     integer(0, 256),
-    'Threads that serve clients and partitions; 0: one per core, as far as they fit into memory'
+    'Threads that serve clients and partitions; 0: one per core, or fewer if memory is short'
   ),
   threadPlacement: setting(
     'thread_placement',
     'packed',
     oneOf('packed', 'spread'),
-    '`packed` runs busy partitions on as few threads as the load needs; `spread`, which `thread_addresses` implies, ' +
-      'divides them among all threads'
+    '`packed` runs busy partitions on as few threads as the load needs; `spread` divides them among all threads. ' +
+      '`thread_addresses` implies `spread`'
   ),
   io: setting(
     'io',
     'auto',
     oneOf('auto', 'portable'),
-    '`auto` uses the faster I/O paths that the system offers; `portable`, the default of `startBroker`, uses none'
+    '`auto` uses the faster I/O paths that the system offers; `portable` uses none. ' +
+      '`startBroker()` defaults to `portable`'
   ),
   privateInterfacesOff: setting(
     'private_interfaces_off',
     '',
     // The type keeps the names that version 0.5.0 released. A program gives later ones as text.
     listOf(oneOf('all', ...privateInterfaceNames as ReadonlyArray<Exclude<PrivateInterface, 'zlib-handles'>>)),
-    'Undocumented or experimental interfaces of Node.js that the broker does not use; their fallbacks are slower'
+    'Undocumented or experimental Node.js interfaces to turn off. The broker then uses slower fallbacks'
   ),
   maxConnections: setting(
     'max_connections',
@@ -133,7 +134,7 @@ export const settings = {
     'num_partitions',
     1,
     integer(1, 10_000),
-    'Default number of partitions of a new topic; `ringmq topic create` makes one unless it gets `--partitions`'
+    'Default number of partitions of a new topic. `ringmq topic create` ignores it, and defaults to one partition'
   ),
   ...coordinatorSettings,
 
@@ -172,7 +173,7 @@ export const settings = {
     'log.cleaner_memory',
     '128MiB',
     size(32 * 2 ** 20, maxInt32),
-    'Memory for the keys of one compaction round; a broker runs at most two at a time. ' +
+    'Memory for the keys of one compaction round. A broker runs at most two rounds at once. ' +
       'The default is lower with less than 1 GiB of memory'
   ),
   logCleanerThrottleBytes: setting(
@@ -205,22 +206,22 @@ export const settings = {
     '16MiB',
     size(2 ** 20, 2 ** 40),
     'Total memory for write buffers and for the cache of the newest records. ' +
-      'The default rises to 4 MiB per thread, within a sixteenth of the memory. ' +
-      'If this is not set and memory is plentiful, a burst may take up to eight times the default'
+      'The default rises to 4 MiB per thread, up to a sixteenth of the memory. ' +
+      'If you leave it unset and memory is plentiful, a burst may take up to eight times the default'
   ),
   performanceReadCacheBytes: setting(
     'performance.read_cache_size',
     '64MiB',
     size(2 ** 20, 2 ** 40),
     'Total memory for data that is read from disk for clients. ' +
-      'The default rises to 16 MiB per thread, within an eighth of the memory'
+      'The default rises to 16 MiB per thread, up to an eighth of the memory'
   ),
   memoryReserveBytes: setting(
     'memory_reserve',
     '256MiB',
     size(0, 2 ** 40),
     'Memory that the broker keeps free by refusing new jobs, delayed messages and producers; 0 turns these refusals ' +
-      'off. The default is smaller below 2 GiB of memory, and no more than half is ever kept free'
+      'off. The default is lower with less than 2 GiB of memory. At most half the memory is kept free'
   ),
   connectionIdleTimeoutMs: setting(
     'performance.connection_idle_timeout',
@@ -240,7 +241,7 @@ export const settings = {
     'performance.max_batch_bytes',
     '1MiB',
     size(1024, maxInt32),
-    'Maximum bytes per replication message; only a single batch makes one larger than this or than 31 MiB'
+    'Maximum bytes per replication message, capped at 31 MiB. A larger batch is still sent whole'
   ),
   performanceBatchTimeoutMs: setting(
     'performance.batch_timeout',
@@ -305,20 +306,21 @@ export const settings = {
     'metrics.group_partitions',
     10_000,
     integer(0, 50_000),
-    'Maximum number of committed offsets with consumer lag metrics; further groups have only sums. 0: none'
+    'Maximum number of per-partition lag metrics over all groups; 0: none. Further groups report only their total lag'
   ),
 
   httpConsole: setting(
     'http.console',
     'auto',
     oneOf('auto', 'on', 'off'),
-    'Where `/ui` and `/api/v1` are served; `auto`: on listeners with a login or on loopback. `startBroker` has `off`'
+    'Whether to serve `/ui` and `/api/v1`; `auto`: only on listeners that have a login or a loopback address. ' +
+      '`startBroker()` defaults to `off`'
   ),
   httpHosts: setting(
     'http.hosts',
     '',
     listOf(webHost),
-    'Further names, as `HOST` or `HOST:PORT`, under which browsers reach the console, such as that of a proxy'
+    "Further host names under which browsers reach the console, such as a proxy's"
   ),
 
   raftAddr: setting(
@@ -331,7 +333,7 @@ export const settings = {
     'advertised_raft_addr',
     '',
     advertisedAddress,
-    'Address that other brokers connect to, if it differs; empty: `raft_addr`, with the host name if that is a wildcard'
+    'Address that other brokers connect to; empty: `raft_addr`, with the host name in place of a wildcard'
   ),
   rack: setting(
     'rack',
@@ -362,14 +364,14 @@ export const settings = {
     'raft.election_rtt',
     10,
     integer(2, 10_000),
-    'Ticks for which a leader may be silent before an election; more than `raft.heartbeat_rtt`'
+    'Ticks for which a leader may be silent before an election. It must exceed `raft.heartbeat_rtt`'
   ),
   defaultReplicationFactor: setting(
     'default_replication_factor',
     1,
     integer(1, 7),
-    'Default number of replicas of a new topic. A cluster that has shrunk to two brokers uses 2, and an upgraded ' +
-      'cluster keeps its default',
+    'Default number of replicas of a new topic. A cluster that has shrunk to two brokers defaults to 2. ' +
+      'An upgrade does not change the default',
     { shownDefault: '3, or 1 with fewer brokers' }
   ),
   controllerVoters: setting(
@@ -402,13 +404,13 @@ export const settings = {
     'raft.snapshot_entries',
     10000,
     integer(0, maxInt32),
-    'Metadata changes between two snapshots, if that is less than `raft.controller_snapshot_freq`; 0: not used'
+    'Like `raft.controller_snapshot_freq`; the lower of the two applies. With 0, this one is ignored'
   ),
   raftCompactionOverhead: setting(
     'raft.compaction_overhead',
     5000,
     integer(0, maxInt32),
-    'Metadata changes that the log retains before the older of its two snapshots, for lagging brokers'
+    'Number of metadata changes kept for lagging brokers, counted back from the older of the two snapshots'
   ),
   raftMaxInMemLogBytes: setting(
     'raft.max_in_mem_log_size',
@@ -452,15 +454,16 @@ export const settings = {
     'archive.store',
     '',
     pathOrUrl('a folder, s3://BUCKET/PREFIX, or empty'),
-    'Folder or `s3://BUCKET/PREFIX` for the history of topics with `remote.storage.enable`, which all brokers must ' +
-      'share; empty: `archive` in `data_dir`, or none if `raft_addr` is set'
+    'Folder or `s3://BUCKET/PREFIX` for the history of topics with `remote.storage.enable`. ' +
+      'All brokers must share it. If empty, a broker without `raft_addr` uses `archive` in `data_dir`, and a cluster ' +
+      'has no archive'
   ),
   archiveGraceMs: setting(
     'archive.grace',
     '',
     orEmpty(duration(0)),
-    'How long the objects of expired or deleted messages and topics stay in the archive. If brokers differ, the ' +
-      'longest applies. If empty, a bucket keeps what expires by age for a day, and all else is erased at once'
+    'How long expired or deleted messages and topics stay in the archive. The longest value of any broker applies. ' +
+      'If empty, they are erased at once, but an S3 bucket keeps messages that have expired by age for one more day'
   ),
   archiveCacheBytes: setting(
     'archive.cache_size',
@@ -477,8 +480,9 @@ export const settings = {
     'log.clock_jump_wait',
     '30m',
     duration(0),
-    'How long retention and expiry wait before they trust the clock, after a start or a forward jump of the date. ' +
-      'Size limits do not wait. With 0, a starting broker also believes a date before its last run'
+    'How long retention and expiry wait to trust the clock after a start or a forward jump. ' +
+      'Retention by size does not wait. With 0, a starting broker trusts its clock even if it shows a date before ' +
+      "the broker's last run"
   ),
 
   compressionEnabled: setting(
@@ -491,7 +495,7 @@ export const settings = {
     'compression_type',
     'snappy',
     oneOf('gzip', 'zlib', 'snappy', 'lz4', 'zstd'),
-    'Codec of new topics with `compression_enabled`; `zlib` means `gzip`. ' +
+    'Codec that `compression_enabled` sets on new topics; `zlib` means `gzip`. ' +
       'Files may also use `performance.compression_type`',
     { alias: 'performance.compression_type' }
   ),

@@ -31,7 +31,7 @@ export const coordinatorSettings = {
     'offsets.retention_minutes',
     '7d',
     duration(60_000, 'm'),
-    'Time for which a consumer group without members keeps its offsets; if brokers differ, the longest applies. ' +
+    'Time for which a consumer group without members keeps its offsets. The longest value of any broker applies. ' +
       "Files may also use Kafka's `offsets.retention.minutes`",
     { alias: 'offsets.retention.minutes' }
   )

@@ -40,20 +40,19 @@ export const monitorSettings = {
     'monitor.interval',
     '10s',
     duration(0),
-    'Time between the samples for history and alerts; 0, the default of `startBroker`, turns both off'
+    'Time between samples for the metrics history and alerts; 0 turns both off. `startBroker()` defaults to 0'
   ),
   monitorSeries: setting(
     'monitor.series',
     2000,
     integer(0, 20_000),
-    'Maximum number of series of topics, groups and tubes in the history; each takes 2.6 KB'
+    'Maximum number of time series that the history keeps for topics, groups and tubes; each takes 2.6 KB'
   ),
   alertsWebhooks: setting(
     'alerts.webhooks',
     '',
     entries<WebhookEntry>(16, parseText),
-    'Receivers of alerts, each with `name`, `url` or `url_file`, `format` (`alertmanager`, `slack` or `heartbeat`), ' +
-      'and optionally `ca_file`, and `secret` or `secret_file`',
+    'Webhooks that receive alerts. Each needs a `name`, and either `url` or `url_file`',
     { isSecret: true }
   ),
   alertsRepeatMs: setting('alerts.repeat', '1h', duration(1), 'Time after which a firing alert is sent again'),
@@ -69,16 +68,26 @@ export const monitorSettings = {
     'alerts.broker_for',
     '5m',
     duration(0),
-    'How long a broker may be down or out of sync; keep it above the time of a restart'
+    'How long a broker may be down or out of sync before an alert fires. Allow enough for a restart'
   ),
-  alertsDiskPercent: setting('alerts.disk_percent', 90, integer(1, 100), 'Used share at which a disk counts as full'),
+  alertsDiskPercent: setting(
+    'alerts.disk_percent',
+    90,
+    integer(1, 100),
+    'Disk usage in percent at which `DiskFull` fires'
+  ),
   alertsArchiveBacklogMs: setting(
     'alerts.archive_backlog',
     '15m',
     duration(1),
-    'How long a closed segment may wait for its upload'
+    'How long a closed segment may wait for its upload to the archive'
   ),
-  alertsBackupAgeMs: setting('alerts.backup_age', '2d', duration(1), 'How old the newest backup may be'),
+  alertsBackupAgeMs: setting(
+    'alerts.backup_age',
+    '2d',
+    duration(1),
+    'Age of the newest backup at which `BackupOld` fires'
+  ),
   alertsBackupRequired: setting(
     'alerts.backup_required',
     false,
@@ -89,45 +98,50 @@ export const monitorSettings = {
     'alerts.skew_percent',
     200,
     integer(101, 100_000),
-    "Rate at which an ordered topic's busiest partition counts as skewed, in percent of the mean of the others"
+    "An ordered topic is skewed if its busiest partition exceeds this percentage of the other partitions' mean rate"
   ),
   alertsSkewRate: setting(
     'alerts.skew_rate',
     100,
     integer(0, countMax),
-    'Messages per second that a skewed partition must exceed'
+    'Messages per second that the busiest partition must exceed before `TopicSkew` fires'
   ),
-  alertsSkewForMs: setting('alerts.skew_for', '10m', duration(0), 'How long a topic may be skewed'),
+  alertsSkewForMs: setting(
+    'alerts.skew_for',
+    '10m',
+    duration(0),
+    'How long a topic may be skewed before `TopicSkew` fires'
+  ),
   alertsLateMs: setting(
     'alerts.late',
     '1s',
     duration(1),
-    'Limit for the 99th percentile of the lateness of deliveries'
+    '`DeliveriesLate` fires if over 1% of delayed messages are late by more than this'
   ),
   alertsOverdueMs: setting(
     'alerts.overdue',
     '10s',
     duration(1),
-    "How long a due message or a schedule's run may wait"
+    "How long a delayed message or a schedule's run may be overdue"
   ),
   alertsLagForMs: setting('alerts.lag_for', '15m', duration(1), "How long a consumer group's lag may rise"),
   alertsLagAgeMs: setting(
     'alerts.lag_age',
     '1m',
     duration(0),
-    "Age of a group's oldest unread message below which a rising lag is ignored"
+    "A rising lag is ignored while the group's oldest unread message is younger than this"
   ),
   alertsAbandonedAfterMs: setting(
     'alerts.abandoned_after',
     '1d',
     duration(1),
-    "Time without members and commits after which a consumer group's lag is ignored"
+    "A group's lag is ignored once it has had no members or commits for this long"
   ),
   alertsWaitingRetries: setting(
     'alerts.waiting_retries',
     100,
     integer(0, countMax),
-    "How many messages of a retrying consumer's group may wait for another attempt"
+    'How many messages of a consumer group may wait for a retry before an alert fires'
   ),
   alertsKeyBlockedMs: setting(
     'alerts.key_blocked',
@@ -140,7 +154,7 @@ export const monitorSettings = {
     'alerts.dead_letters',
     '15m',
     duration(1),
-    'How long the alert fires after the newest dead letter'
+    'How long `DeadLetters` keeps firing after the newest dead letter'
   ),
   alertsCertificateMs: setting(
     'alerts.certificate',

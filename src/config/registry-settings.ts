@@ -8,7 +8,7 @@ export const registrySettings = {
     'schema_registry.url',
     '',
     orEmpty(serviceUrls),
-    "Instances of a schema registry with Confluent's API, with which the console reads and writes Avro and Protobuf"
+    'Addresses of a Confluent-compatible schema registry. The console uses it to read and write Avro and Protobuf'
   ),
   schemaRegistryUser: setting('schema_registry.user', '', text('a name, or empty'), 'User or API key at the registry'),
   schemaRegistryPasswordFile: setting(
@@ -25,7 +25,12 @@ export const registrySettings = {
     'CA certificates (PEM) of the registry; empty: those that Node.js trusts'
   ),
   schemaRegistryCertFile: setting('schema_registry.cert_file', '', file, 'Client certificate (PEM) for the registry'),
-  schemaRegistryKeyFile: setting('schema_registry.key_file', '', file, 'Private key (PEM) of that certificate')
+  schemaRegistryKeyFile: setting(
+    'schema_registry.key_file',
+    '',
+    file,
+    'Private key (PEM) of `schema_registry.cert_file`'
+  )
 } as const
 
 type RegistryConfig = Values<typeof registrySettings>

@@ -19,8 +19,8 @@ export const restoreSettings = {
     'restore.archive',
     '',
     pathOrUrl('a folder, s3://BUCKET/PREFIX, or empty'),
-    "The original cluster's archive, for history that is in neither the backup nor `archive.store`; " +
-      'empty: the one that the backup names'
+    "The original cluster's archive, used for history that the backup and `archive.store` lack; empty: the archive " +
+      'named in the backup'
   )
 } as const
 

@@ -52,8 +52,8 @@ export const securitySettings = {
     'security.links',
     'tls',
     oneOf('tls', 'mixed', 'plain'),
-    'How brokers connect to each other unless security is off; `mixed` is the step between the other two. ' +
-      'Except with `tls`, whoever reaches `raft_addr` is a broker'
+    'How secured brokers connect to each other. Use `mixed` while you switch between `plain` and `tls`. ' +
+      'With `plain` or `mixed`, or in mode `migrate`, anyone who reaches `raft_addr` can act as a broker'
   ),
   securityReauthMs: setting(
     'security.reauth',

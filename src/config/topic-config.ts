@@ -96,7 +96,8 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     fallback: '1',
     brokerWide: 'min.insync.replicas',
-    doc: 'Replicas that must have a batch before acks=all succeeds. A partition with fewer replicas needs all.'
+    doc: 'Replicas that must have a batch before acks=all succeeds. ' +
+      'If a partition has fewer replicas, all must have it.'
   },
   {
     name: 'ringmq.flush',
@@ -111,7 +112,7 @@ export const topicSettings: readonly TopicSetting[] = [
     name: 'ringmq.delay',
     type: 'boolean',
     fallback: 'false',
-    doc: 'Whether headers of a message can delay it. Such a topic cannot be compacted.'
+    doc: 'Whether the topic accepts delayed messages. Such a topic cannot be compacted.'
   },
   {
     name: 'ringmq.delay.max',
@@ -127,7 +128,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 0,
     fallback: '0',
     doc: 'Number of partitions over which the SDK spreads the idempotency keys of delayed messages; 0 means all. ' +
-      'Adding partitions while such messages wait sets it to the old number.'
+      'If you add partitions while such messages wait, it is set to the previous partition count.'
   },
   {
     name: 'ringmq.pending.max',
@@ -143,7 +144,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 0,
     max: dayMs,
     fallback: '30000',
-    doc: 'Milliseconds that a producer has to decide a half message before the first check with its group. ' +
+    doc: 'Milliseconds after which the broker first asks the producer group whether to commit a half message. ' +
       'A message can override this.'
   },
   {
@@ -152,7 +153,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 100,
     max: dayMs,
     fallback: '60000',
-    doc: 'Milliseconds between checks of an undecided half message with its producer group.'
+    doc: 'How often, in milliseconds, the broker asks the producer group again about an undecided half message.'
   },
   {
     name: 'ringmq.half.check.max',
@@ -160,15 +161,16 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     max: 1000,
     fallback: '15',
-    doc: 'Maximum number of checks of a half message. After that it is in doubt, and an operator must decide it.'
+    doc: 'How many times the broker asks about a half message. ' +
+      'After that it is in doubt, and an operator must commit it or roll it back.'
   },
   {
     name: 'ringmq.retry.of',
     type: 'string',
     fallback: '',
     doc: 'The TOPIC/GROUP whose failed messages this topic holds. ' +
-      'The SDK sets it, and rejects a topic that belongs to another group. With security on, ' +
-      'it is ignored if whoever has set it lacks rights on what it names.'
+      'The SDK sets it, and rejects a topic that belongs to another group. ' +
+      'With security on, the user who sets it needs Read on TOPIC and GROUP, or it is ignored.'
   },
   {
     name: 'ringmq.dedup',
@@ -212,7 +214,7 @@ export const topicSettings: readonly TopicSetting[] = [
     fallback: never,
     brokerWide: 'log.flush.interval.ms',
     lastSynonym: { name: 'log.flush.scheduler.interval.ms', value: never },
-    doc: 'Longest time in milliseconds until a batch is on disk. It cannot make syncs rarer than `log.flush`.'
+    doc: 'Longest time in milliseconds until a batch is on disk. If `log.flush` syncs sooner, that applies.'
   },
   {
     name: 'index.interval.bytes',
@@ -229,9 +231,9 @@ export const topicSettings: readonly TopicSetting[] = [
     fallback: 'producer',
     brokerWide: 'compression.type',
     doc: 'Codec of stored batches; `producer` keeps the codec of the producer. ' +
-      'Batches below `compression_threshold` or above 2 MiB, those of topics with `ringmq.delay` and, under high ' +
-      'load, some others are not recompressed. Delayed messages are compressed while they wait. ' +
-      '`compression_enabled` and `compression_type` set it for new topics.'
+      'A batch is not recompressed if it is below `compression_threshold`, above 2 MiB, or in a topic with ' +
+      '`ringmq.delay`. Under high load, others may be skipped too. Delayed messages are compressed while they wait. ' +
+      'With `compression_enabled`, new topics get `compression_type`.'
   },
   {
     name: 'message.timestamp.type',
@@ -404,7 +406,8 @@ export const topicSettings: readonly TopicSetting[] = [
     name: 'remote.log.copy.disable',
     type: 'boolean',
     fallback: 'false',
-    doc: 'Pauses uploads, while the archive stays readable. Each `local.retention.*` must be -2 or equal `retention.*`.'
+    doc: 'Pauses uploads; the archive stays readable. First set each `local.retention.*` to -2 or to the value of ' +
+      '`retention.*`.'
   },
   {
     name: 'remote.log.delete.on.disable',
@@ -417,16 +420,14 @@ export const topicSettings: readonly TopicSetting[] = [
     type: 'list',
     element: replicas,
     fallback: '',
-    doc: "The replicas, as `PARTITION:BROKER` or `*`, that send at most their broker's " +
-      '`leader.replication.throttled.rate` to replicas that are catching up.'
+    doc: 'The replicas that `leader.replication.throttled.rate` limits when they send to lagging followers.'
   },
   {
     name: 'follower.replication.throttled.replicas',
     type: 'list',
     element: replicas,
     fallback: '',
-    doc: "The replicas, as `PARTITION:BROKER` or `*`, that catch up at no more than their broker's " +
-      '`follower.replication.throttled.rate`.'
+    doc: 'The replicas that `follower.replication.throttled.rate` limits while they catch up.'
   }
 ]
 

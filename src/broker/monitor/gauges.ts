@@ -21,25 +21,45 @@ const own: readonly Exported[] = [
     'lost.group',
     'consumergroup_lost_offsets',
     'consumergroup',
-    'Unfinished offsets of a share group that were deleted; 0 after 15 minutes without a loss'
+    'Offsets deleted before a share group had finished them; 0 after 15 minutes without a loss'
   ],
   [
     'retries.group',
     'consumergroup_waiting_retries',
     'consumergroup',
-    'Failed and postponed messages of a retrying consumer whose next attempt is not due yet'
+    "A group's failed and postponed messages whose retry is not due yet"
   ],
   ['group.messagesOut', 'consumergroup_committed_rate', 'consumergroup', 'Offsets per second that a group commits']
 ]
 
 /** Cluster-wide gauges. Only the active controller exports them, because other brokers' values may be out of date. */
 const ofCluster: readonly Exported[] = [
-  ['isDown.broker', 'broker_down', 'broker', 'Whether a broker is fenced'],
+  ['isDown.broker', 'broker_down', 'broker', 'Whether the controller considers a broker down (fenced)'],
   ['behind.broker', 'broker_replicas_behind', 'broker', 'Replicas of a broker that are out of sync'],
-  ['hasOddRetention.broker', 'broker_retention_differs', 'broker', 'Whether a broker has another default retention'],
-  ['exposed.topic', 'topic_rack_exposed_partitions', 'topic', 'Partitions of a topic that one rack could stop'],
-  ['isExposedVoter.broker', 'voter_rack_exposed', 'broker', 'Whether the controller depends on the rack of a voter'],
-  ['topic.skew', 'topic_skew_ratio', 'topic', "Rate of an ordered topic's busiest partition over the others' mean"],
+  [
+    'hasOddRetention.broker',
+    'broker_retention_differs',
+    'broker',
+    "Whether a broker's default retention differs from the other brokers'"
+  ],
+  [
+    'exposed.topic',
+    'topic_rack_exposed_partitions',
+    'topic',
+    'Partitions of a topic that the loss of one rack would stop'
+  ],
+  [
+    'isExposedVoter.broker',
+    'voter_rack_exposed',
+    'broker',
+    "Whether losing this voter's rack would leave the cluster without a controller"
+  ],
+  [
+    'topic.skew',
+    'topic_skew_ratio',
+    'topic',
+    "Rate of an ordered topic's busiest partition, divided by the others' mean"
+  ],
   [
     'busiestRate.topic',
     'topic_busiest_partition_rate',

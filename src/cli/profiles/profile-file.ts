@@ -31,7 +31,7 @@ const file = path('a file')
 const mechanisms = oneOf('', ...saslMechanisms.map(name => name.toLowerCase()))
 
 const settings = {
-  brokers: setting('broker_addrs', '', brokers, 'The only brokers that get the credentials'),
+  brokers: setting('broker_addrs', '', brokers, 'Brokers to connect to; no others get the credentials'),
   tls: setting('tls.enabled', false, boolean, 'Use TLS; any other tls key implies it'),
   caFile: setting('tls.ca_file', '', file, "The brokers' CA; by default those that Node.js trusts"),
   certFile: setting('tls.cert_file', '', file, 'Client certificate'),

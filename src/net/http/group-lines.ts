@@ -66,7 +66,7 @@ export function groupLines ({ groups, omitted }: GroupLags): string {
   return offsets + lags + sums + sizes +
     metricHead(
       'ringmq_consumergroups_omitted',
-      'Consumer groups coordinated here whose partitions are left out because of metrics.group_partitions'
+      'Consumer groups coordinated here that lack per-partition metrics because of metrics.group_partitions'
     ) +
     `ringmq_consumergroups_omitted ${omitted}\n`
 }

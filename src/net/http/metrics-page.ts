@@ -101,7 +101,7 @@ export async function metricsPage (
     labels: { version },
     value: 1
   }])
-  addGauge('ringmq_active_controller', 'Whether the active controller of the cluster is here', Number(isController))
+  addGauge('ringmq_active_controller', 'Whether this broker is the active controller', Number(isController))
   addGauge('ringmq_controller_known', 'Whether this broker knows an active controller', Number(facts.knowsController))
   addGauge(
     'ringmq_last_backup_timestamp_seconds',
@@ -116,7 +116,7 @@ export async function metricsPage (
   )
   addGauge(
     'ringmq_under_replicated_partitions',
-    'Partitions led here that have fewer replicas in sync than replicas',
+    'Partitions led here that have a replica out of sync',
     partitions.underReplicated
   )
   for (const [index, { kind, name, help }] of topicMetricList.entries()) {
@@ -138,7 +138,7 @@ export async function metricsPage (
   add(
     'ringmq_ordered_slots',
     'gauge',
-    'Slots of message groups that belong to the partition, of 4096 in a topic; shown by the active controller',
+    "How many of a topic's 4096 hash slots for message groups the partition has; served by the active controller",
     [...slots].flatMap(([topic, counts]) => counts.map((value, partition) => ({ labels: { topic, partition }, value })))
   )
   const { user, system } = process.cpuUsage()

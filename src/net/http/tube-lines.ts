@@ -37,7 +37,7 @@ const tubeMetrics: readonly TubeMetric[] = [
   },
   {
     name: 'at_concurrency_limit',
-    help: 'Whether ready jobs wait because the tube has as many reservations as it may',
+    help: 'Whether ready jobs wait because of the concurrency limit',
     value: ({ limits, heldBy }) => limits && Number(heldBy === 'concurrency')
   },
   {
@@ -45,10 +45,10 @@ const tubeMetrics: readonly TubeMetric[] = [
     help: 'Whether ready jobs wait because of the rate limit',
     value: ({ limits, heldBy }) => limits && Number(heldBy === 'rate')
   },
-  { name: 'keys', help: 'Keys with unfinished jobs', value: ({ keys }) => keys },
+  { name: 'keys', help: 'Fairness keys with unfinished jobs', value: ({ keys }) => keys },
   {
     name: 'keys_at_limit',
-    help: 'Keys whose ready jobs wait because the key is held, or at its concurrency or rate',
+    help: 'Fairness keys whose ready jobs wait because of a hold, concurrency limit or rate limit',
     value: ({ limits, heldBy, keysAtLimit }) => keysAtLimit || (limits && Number(heldBy === 'keyConcurrency'))
   },
   { name: 'put_total', help: 'Jobs put', type: 'counter', value: ({ put }) => put },

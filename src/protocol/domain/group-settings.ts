@@ -82,7 +82,7 @@ const definitions = {
   'share.isolation.level': either(
     'read_uncommitted',
     'read_committed',
-    'Whether the group gets the records of open and aborted transactions. It changes only while the group is empty.'
+    'Whether the group gets the records of open and aborted transactions. Change this only while the group is empty.'
   ),
   'share.record.lock.duration.ms': integer(
     30_000,
@@ -101,12 +101,12 @@ const definitions = {
     5,
     0,
     32_767,
-    'How often a record is delivered before the group skips it. 0 means no limit.'
+    'How many times a record is delivered before the group skips it. 0 means no limit.'
   ),
   'ringmq.share.order': either(
     'none',
     'key',
-    'With key, a record waits for the earlier records of its key. It changes only while the group is empty.'
+    'With `key`, a record waits for earlier records with its key. Change this only while the group is empty.'
   ),
   'ringmq.share.backoff.ms': integer(
     0,

@@ -148,14 +148,23 @@ const byName = {
   connectionsOpened: counter('connections_opened_total', 'Connections accepted'),
   connectionMoves: counter('connection_moves_total', 'Connections moved to another thread'),
   connectionsRefused: counter('connections_refused_total', 'Connections closed at once because there were too many'),
-  surplusConnections: gauge('surplus_connections', 'Open connections beyond a limit, which are kept for HTTP'),
+  surplusConnections: gauge(
+    'surplus_connections',
+    'Open connections beyond a connection limit, which can make only HTTP requests'
+  ),
   tlsHandshakes: counter('tls_handshakes_total', 'TLS connections accepted from clients and brokers'),
   tlsRejections: counter('tls_rejections_total', 'Connections closed because of plaintext or a failed TLS handshake'),
-  loginsUnavailable: gauge('logins_unavailable', 'Ways to log in that admit nobody, counted for each listener'),
+  loginsUnavailable: gauge('logins_unavailable', 'Login methods that work for nobody, counted once per listener'),
   incompleteChains: gauge('certificate_chains_incomplete', 'Served certificates that seem to lack an intermediate'),
-  certificateExpiry: gauge('certificate_expiry_seconds', 'Unix time of the first expiry in security.dir, or 0'),
-  adminOnly: gauge('admin_only', '1 while the broker admits only admin, because it has not reached the controller'),
-  securityFilesInvalid: gauge('security_files_invalid', 'Changes in security.dir that are invalid and not in use'),
+  certificateExpiry: gauge(
+    'certificate_expiry_seconds',
+    'Unix time of the earliest certificate expiry in security.dir, or 0'
+  ),
+  adminOnly: gauge(
+    'admin_only',
+    '1 while the broker admits only the user admin, because it has not reached the controller'
+  ),
+  securityFilesInvalid: gauge('security_files_invalid', 'Changes in security.dir that the broker ignores as invalid'),
   malformedFrames: counter('malformed_frames_total', 'Connections closed because of a malformed request'),
   orderedRoutingFailures: counter(
     'ordered_routing_failures_total',
@@ -189,7 +198,7 @@ const byName = {
     'repeated_records_total',
     'Records dropped as duplicates by `ringmq.dedup`'
   ),
-  groupCommitBytes: histogram('group_commit_bytes', 'Bytes in one group write', [
+  groupCommitBytes: histogram('group_commit_bytes', 'Bytes in one group write (batches written together)', [
     1024,
     4096,
     16384,
@@ -203,12 +212,12 @@ const byName = {
   journalWrites: counter('journal_writes_total', 'Synced writes to journals, each for one or more group writes'),
   fetchedMemoryBytes: counter(
     'fetched_memory_bytes_total',
-    'Bytes of fetches served from memory, and of share fetches'
+    'Bytes fetched from memory, plus all bytes fetched by share groups'
   ),
   fetchedFileBytes: counter('fetched_file_bytes_total', 'Bytes of fetches read from segment files'),
   sendfileBytes: counter('sendfile_bytes_total', 'Bytes of fetches sent from segment files without a copy'),
   sendfileThreads: gauge('sendfile_threads', 'Threads that send large fetches with sendfile'),
-  uringThreads: gauge('uring_threads', 'Threads that send the responses of a turn together, with io_uring'),
+  uringThreads: gauge('uring_threads', 'Threads that send responses in batches with io_uring'),
   uringSends: counter('uring_sends_total', 'Writes to clients that were passed to io_uring'),
   uringCalls: counter('uring_calls_total', 'System calls that passed writes to io_uring'),
   logBytes: gauge('log_bytes', 'Total size of the partition logs on this broker', { perThread: true }),
@@ -222,7 +231,7 @@ const byName = {
   ),
   compactionDirtyRatio: gauge(
     'compaction_dirty_ratio',
-    'Largest share of the closed segments of a compacted partition that is not compacted yet',
+    'Share of closed segments not yet compacted, in the partition where it is highest',
     { isMax: true }
   ),
   compactionTombstones: gauge('compaction_tombstones', 'Tombstones held in the compacted part of the logs'),
@@ -251,14 +260,14 @@ const byName = {
   archiveProblems: declare(
     'gauge',
     'archive_problems',
-    'Partitions whose use of the archive fails, by problem',
+    'Partitions whose archive operations fail, by problem',
     archiveProblems.length,
     { label: { name: 'problem', values: archiveProblems } }
   ),
   archiveUnavailable: declare(
     'gauge',
     'archive_unavailable',
-    'Above 0 while the archive is unavailable, by cause, if that is known',
+    'Above 0 while the archive is unavailable, by cause',
     outageCauses.length,
     { label: { name: 'cause', values: outageCauses } }
   ),
@@ -290,10 +299,10 @@ const byName = {
     'Bytes of record batches that followers on this broker received from leaders',
     { perThread: true }
   ),
-  started: gauge('started', '1 once the broker no longer waits for its partitions to open after its start'),
+  started: gauge('started', '1 once the starting broker has finished waiting for its partitions to open'),
   openingPartitions: gauge('opening_partitions', 'Partitions that this broker is opening or creating'),
   leaderPartitions: gauge('leader_partitions', 'Partitions that this broker leads'),
-  catchingUpReplicas: gauge('catching_up_replicas', 'Replicas that keep this broker from being ready'),
+  catchingUpReplicas: gauge('catching_up_replicas', 'Replicas that must catch up before this broker is ready'),
   leaderlessReplicas: gauge('leaderless_replicas', 'Replicas on this broker without a known leader'),
   stalledPartitions: gauge(
     'stalled_partitions',
@@ -303,16 +312,16 @@ const byName = {
   diskWaitSeconds: gauge('disk_wait_seconds', 'Age of the oldest unfinished disk operation', { isMax: true }),
   clockDifferenceSeconds: gauge(
     'clock_difference_seconds',
-    "How far the machine's clock is ahead of the brokers or the last run that contradict it, or 0; negative if behind"
+    "Offset of this clock from other brokers' clocks or the last run, positive if ahead; 0 unless it seems wrong"
   ),
   deletionLagSeconds: gauge(
     'deletion_lag_seconds',
-    'How far the date of retention and expiry is behind, after a downtime or a jump, or while clocks disagree'
+    'How far retention and expiry lag behind the clock, after downtime or a clock jump, or while clocks disagree'
   ),
   diskFull: gauge('disk_full', 'Whether the data folder has less than 1 MiB of free space', { isMax: true }),
   diskNeededBytes: gauge(
     'disk_needed_bytes',
-    'Free space that delayed messages and jobs need, while the disk has less',
+    'Free space that delayed messages, jobs or uploads need; 0 if the disk has enough',
     { isMax: true }
   ),
   diskBlockingOperations: counter('disk_blocking_operations_total', 'Reads and writes for which a thread has waited'),
@@ -326,11 +335,11 @@ const byName = {
   pendingMessages: gauge('pending_messages', 'Delayed and half messages waiting in partitions that this broker leads'),
   halfMessagesInDoubt: gauge(
     'half_messages_in_doubt',
-    'Half messages that an operator must decide, in partitions that this broker leads'
+    'Half messages that an operator must commit or roll back, in partitions that this broker leads'
   ),
   pendingOverdueSeconds: gauge(
     'pending_overdue_seconds',
-    'How long a due message has been seen waiting for its delivery, in partitions that this broker leads',
+    'How long a due message has waited for delivery, in partitions that this broker leads',
     { isMax: true }
   ),
   pendingBytes: gauge('pending_bytes', 'Bytes of pending messages in partitions that this broker leads'),
@@ -340,14 +349,14 @@ const byName = {
   pendingHeld: gauge('pending_held_messages', 'Messages that wait for a release, in partitions that this broker leads'),
   pendingReplaced: counter('pending_replaced_total', 'Pending messages replaced by a later one with the same key'),
   pendingExpired: counter('pending_expired_total', 'Held messages that were not released in time'),
-  signals: counter('signals_total', 'Cancels, releases and replacements by header that were resolved'),
+  signals: counter('signals_total', 'Processed headers that cancel, release or replace a pending message'),
   signalsUnmatched: counter(
     'signals_unmatched_total',
-    'Cancels and releases by header that found no pending message with their key in their partition'
+    'Cancel and release headers whose key matched no pending message in their partition'
   ),
   signalsWaiting: gauge(
     'signals_waiting',
-    'Committed cancels, releases and replacements that are not resolved yet, in partitions that this broker leads'
+    'Committed cancels, releases and replacements that are not processed yet, in partitions that this broker leads'
   ),
   pendingRetried: counter('pending_retried_total', 'Deliveries of pending messages that failed and were retried'),
   pendingLateSeconds: histogram('pending_late_seconds', 'Time from the due time of a message to its delivery', [
@@ -372,15 +381,15 @@ const byName = {
   scheduleRuns: counter('schedule_runs_total', 'Runs of schedules that stored a message or put a job'),
   scheduleDroppedTicks: counter(
     'schedule_dropped_ticks_total',
-    'Runs of schedules that were dropped, because they were missed or the last run had not ended'
+    'Runs of schedules dropped because they were too late or the previous run had not ended'
   ),
   scheduleMissedTicks: gauge(
     'schedule_missed_ticks',
-    'Runs that were recently dropped as too late, or despite a window; it returns to 0 after 15 minutes without any'
+    "Dropped runs that were too late, or that the schedule's window should have kept; 0 after 15 minutes without any"
   ),
   scheduleOverdueSeconds: gauge(
     'schedule_overdue_seconds',
-    'How long the oldest due run has waited, for example for a full disk or queue',
+    'How long the oldest due run has waited, for example because a disk or queue is full',
     { isMax: true }
   ),
   wheelEntries: gauge('timing_wheel_entries', 'Timers in the timing wheel', { perThread: true }),
@@ -397,14 +406,14 @@ const byName = {
   shareLost: counter('share_lost_total', 'Offsets that were deleted before a share group had finished them'),
   shareWindowsFull: gauge(
     'share_windows_full',
-    'Partitions of share groups in which the records of blocked or busy keys fill the window, so that other keys wait'
+    'Partitions in which a share group tracks so many records of blocked or busy keys that other keys must wait'
   ),
   shareFailingSeconds: gauge(
     'share_failing_seconds',
-    'Time since the first failure of the record that share groups have been retrying longest',
+    'Longest time for which a record of a share group has kept failing',
     { isMax: true }
   ),
-  shareMemoryBytes: gauge('share_memory_bytes', 'Memory for the windows and cached batches of share groups'),
+  shareMemoryBytes: gauge('share_memory_bytes', "Memory for share groups' record states and cached batches"),
 
   jobCommands: counters('job_commands_total', 'Commands from job queue clients, by name', 'command', jobCommands),
   jobsPut: counter('jobs_put_total', 'Jobs put by job queue clients'),
@@ -418,7 +427,7 @@ const byName = {
   jobsAwaited: gauge('jobs_awaited', 'Jobs whose results clients are waiting for'),
   jobResultBytes: gauge('job_result_bytes', 'Size of the kept results of jobs'),
   jobResultsDropped: counter('job_results_dropped_total', 'Jobs that completed with a result that could not be stored'),
-  jobResultsEvicted: counter('job_results_evicted_total', 'Results removed early because results exceed their budget'),
+  jobResultsEvicted: counter('job_results_evicted_total', 'Job results removed early to stay within their size limit'),
   jobListeners: gauge('job_listeners', 'Whether job queue clients can connect to this broker'),
   jobConnections: gauge('job_connections', 'Open connections of job queue clients'),
   jobConnectionsOpened: counter(
@@ -430,7 +439,7 @@ const byName = {
   jobWaits: gauge('job_waits', 'Open connections that are waiting for a job'),
 
   partitions: gauge('partitions', 'Partitions on this broker', { perThread: true }),
-  activeThreads: gauge('active_threads', 'Threads whose partitions have had work in the last minute, and at least 1'),
+  activeThreads: gauge('active_threads', 'Threads whose partitions have had work in the last minute; never below 1'),
   partitionMoves: counter('partition_moves_total', 'Partitions moved to another thread'),
   partitionsShed: counter('partitions_shed_total', 'Partitions that an overloaded thread gave away', {
     perThread: true
@@ -439,10 +448,10 @@ const byName = {
   threadRestarts: counter('thread_restarts_total', 'Threads replaced'),
   mailboxRefusals: counter(
     'mailbox_refusals_total',
-    'Messages rejected because the mailbox was full or its actor did not exist',
+    'Internal messages rejected because their actor was missing or its mailbox full',
     { perThread: true }
   ),
-  ringFull: counter('ring_full_total', 'Times a frame waited because the ring to another thread was full', {
+  ringFull: counter('ring_full_total', 'Times a message to another thread met a full ring buffer', {
     perThread: true
   }),
   ringMessages: counter('ring_messages_total', 'Messages sent to another thread', { perThread: true }),
@@ -450,7 +459,7 @@ const byName = {
   limitUsed: declare(
     'gauge',
     'limit_used_ratio',
-    'Used share of a limit that clients share, at the fullest coordinator or partition',
+    'Used fraction of a limit common to all clients, at the fullest coordinator or partition',
     sharedLimitNames.length,
     { label: { name: 'limit', values: sharedLimitNames }, isMax: true }
   ),
@@ -495,7 +504,10 @@ const byName = {
   logins: counters('logins_total', 'Logins, by outcome', 'outcome', loginOutcomes),
   pendingLogins: gauge('pending_logins', 'Connections that have not logged in yet'),
   abandonedLogins: counter('abandoned_logins_total', 'Connections closed because they did not log in soon enough'),
-  unknownTokenKeys: counter('oauth_unknown_keys_total', "Tokens that asked for a reload of their issuer's keys"),
+  unknownTokenKeys: counter(
+    'oauth_unknown_keys_total',
+    "Tokens with an unknown signing key, which prompt a reload of the issuer's keys"
+  ),
   tokenKeyFailures: counter('oauth_key_failures_total', "Failed attempts to load the token issuer's keys"),
   auditLost: counter('audit_lost_total', 'Events missing from the audit log, because of a flood or a failed write'),
 
@@ -507,10 +519,13 @@ const byName = {
   }),
   memoryClaimedBytes: gauge('memory_claimed_bytes', 'Memory that large requests and responses have claimed'),
   memoryWaitingClaims: gauge('memory_waiting_claims', 'Requests and responses that wait for memory'),
-  memoryFillRatio: gauge('memory_fill_ratio', 'How near the broker is to refusing new state, which it does at about 1'),
+  memoryFillRatio: gauge(
+    'memory_fill_ratio',
+    'How full memory is; at about 1, the broker refuses new jobs, delayed messages and producers'
+  ),
   memoryFullness: gauge(
     'memory_fullness',
-    '1 while the broker refuses new state, and 2 if half its reserve is gone too'
+    '1 while the broker refuses new jobs, delayed messages and producers; 2 if half of `memory_reserve` is used too'
   ),
 
   loopLagSeconds: gauge('event_loop_lag_seconds', 'Event loop lag of the thread in the latest sample', {

@@ -168,8 +168,8 @@ export interface SlotsTaken {
 
 /**
  * Tracks the unassigning of a topic's slots (hash buckets of message groups) from their partitions. Raising
- * `generation` begins it. When `finished` reaches `generation`, all slots are unassigned except those that producers
- * have requested in between. Since feature level 13.
+ * `generation` begins it. It ends when `finished` reaches `generation`. Only the slots that producers have requested
+ * meanwhile stay assigned. Since feature level 13.
  */
 export interface SlotReleaseChanged {
   readonly kind: 'slot-release-changed'
