@@ -97,8 +97,9 @@ export const errorMeanings: Readonly<Record<Exclude<ErrorName, 'NONE'>, string |
   THROTTLING_QUOTA_EXCEEDED: 'The client has exceeded a [quota](configuration.md#quotas), or too many requests for ' +
     'jobs, schedules, delayed or half messages are in flight.',
   PRODUCER_FENCED:
-    'A newer producer has started with the same transactional id, or the transaction was aborted for it.',
-  RESOURCE_NOT_FOUND: "The user, credential, silence or connection does not exist, or a backup's cut has ended.",
+    "A newer producer has the same transactional id, or the broker has aborted this producer's transaction.",
+  RESOURCE_NOT_FOUND:
+    "The user, credential, alert silence or connection does not exist, or a backup's snapshot has ended.",
   DUPLICATE_RESOURCE:
     "An idempotency key, a half message's id or a `node_id` is in use, or the request names a user twice.",
   UNACCEPTABLE_CREDENTIAL: 'A new SCRAM credential or its user name is invalid.',
