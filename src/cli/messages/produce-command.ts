@@ -50,6 +50,7 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
     await notePlainParts(session, flags, plain.key !== null && envelope.key === plain.key)
   }
   const startedMs = systemClock.monotonicMs()
+  const failure = new AbortController()
   const writer = await openWriter(cluster, {
     topic,
     partition: config.partition < 0 ? undefined : config.partition,
@@ -58,7 +59,8 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
     compression,
     delay: flags.delay === undefined ? undefined : parseSpan('--delay', flags.delay),
     messageGroup: flags.messageGroup,
-    idempotencyKey: flags.delay === undefined ? undefined : flags.idempotencyKey
+    idempotencyKey: flags.delay === undefined ? undefined : flags.idempotencyKey,
+    onFailure: error => failure.abort(error)
   })
   const sender = new Sender(writer, envelope, parse)
 
@@ -66,7 +68,7 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   try {
     if (hasText) await sendText(isTombstone ? null : Buffer.from(config.message), sender, config.count, stop.signal)
     else if (file !== undefined) await sendFile(file, sender, config.count, stop.signal)
-    else await sendStdin(writer, sender, config.count, stop.signal)
+    else await sendStdin(writer, sender, config.count, AbortSignal.any([stop.signal, failure.signal]))
     await writer.flush()
     if (stop.code !== undefined) throw new CliError('stopped', stop.code)
   } catch (error) {
@@ -188,11 +190,15 @@ async function sendFile (
   }
 }
 
+/** Throws the signal's reason as soon as it is aborted, because the next line may not come for hours. */
 async function sendStdin (writer: Writer, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
   if (process.stdin.isTTY) console.error('one message per line; Ctrl-D ends')
   // A user may be typing, so each chunk is sent before the next one is read.
   await sendLines(addAbortSignal(signal, process.stdin), sender, count, () => {
     if (writer instanceof TopicWriter) writer.push()
+  }).catch((error: unknown) => {
+    signal.throwIfAborted()
+    throw error
   })
 }
 
@@ -259,18 +265,19 @@ async function sendLines (
   const splitter = new LineSplitter(lineBytesMax)
   const linesMax = count < 0 ? Infinity : count
   let bytesRead = 0
+  if (linesMax === 0) return
   for await (const chunk of input) {
     sender.nowMs = systemClock.wallMs()
     if (bytesRead === 0) noteEncoding(chunk, sender.parsesLines)
     for (const line of splitter.lines(chunk)) {
-      if (sender.messages >= linesMax) return
       if (!sender.offerLine(line)) await sender.waitAndOffer(line)
+      if (sender.messages >= linesMax) return
     }
     bytesRead += chunk.length
     afterChunk(bytesRead)
   }
   const last = splitter.last()
-  if (last !== undefined && sender.messages < linesMax && !sender.offerLine(last)) await sender.waitAndOffer(last)
+  if (last !== undefined && !sender.offerLine(last)) await sender.waitAndOffer(last)
 }
 
 /** The pattern's white space includes the byte-order mark. The first test spares most lines their decoding. */

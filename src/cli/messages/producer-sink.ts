@@ -69,6 +69,7 @@ export class ProducerSink {
       const error = caught as RingMQError
       if (error.code === 'OUTCOME_UNKNOWN') this.unknownOutcomes++
       this.#failure ??= error
+      this.#options.onFailure?.(this.#failure)
     }
   }
 

@@ -30,6 +30,8 @@ export interface TopicWriterOptions {
    */
   readonly acks: -1 | 0 | 1
   readonly compression: Compression
+  /** Called when a batch has failed, for a caller that may not offer another message soon. */
+  readonly onFailure?: ((error: unknown) => void) | undefined
 }
 
 interface BatchTally {
@@ -255,5 +257,6 @@ export class TopicWriter {
     if (mayBeStored) this.#unknownOutcomes += count
     const isTooLarge = count === 1 && error.code === 'MESSAGE_TOO_LARGE'
     this.#failure ??= isTooLarge ? new MessageTooLargeError(lastOrdinal, lastBytes) : mayBeStored ? error.cause : error
+    this.#options.onFailure?.(this.#failure)
   }
 }

@@ -1,5 +1,7 @@
 /** `produce` sends the fields and kinds of messages that the SDK's producers send. */
 import { execFile } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
@@ -7,6 +9,7 @@ import { exitCode } from '../../../src/cli/failure.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { kcat } from '../../system/kafka-clients/kcat.ts'
 import { type Output, runHere } from '../in-process.ts'
+import { startRingmq } from '../kit.ts'
 
 t.setTimeout(600_000)
 
@@ -120,5 +123,22 @@ t.test('lines that end with a carriage return alone get a note', async t => {
   for (const command of ['produce returns --file', 'jobs put returns --file']) {
     t.match(await run(command, join(dir, 'bare')), { code: 0, stderr: /read as one line/ })
     t.notMatch((await run(command, join(dir, 'windows'))).stderr, /read as one line/)
+  }
+})
+
+t.test('a quiet pipe does not keep the command from ending', async t => {
+  await run('topic create quiet --config max.message.bytes=1000')
+  const start = (...flags: string[]) => {
+    const { child, stderr } = startRingmq(['produce', 'quiet', ...flags, '--broker', broker.address])
+    return { stdin: child.stdin!, ended: once(child, 'close').then(([code]) => ({ code, stderr: stderr() })) }
+  }
+  const [none, one] = [start('--count', '0'), start('--count', '1')]
+  one.stdin.write('first\n')
+  t.match(await Promise.all([none.ended, one.ended]), [{ code: 0 }, { code: 0 }], 'after --count lines')
+  t.equal((await stored('quiet')).length, 1)
+  for (const flags of [['--compression', 'gzip'], ['--message-group', 'a']]) {
+    const { stdin, ended } = start(...flags)
+    stdin.write(`${randomBytes(2000).toString('hex')}\n`)
+    t.match(await ended, { code: exitCode.rejected, stderr: /no message is stored/ }, `at a failure with ${flags[0]}`)
   }
 })
