@@ -104,8 +104,9 @@ export async function withSession (
   const loaded = loadConfig(flags)
   for (const warning of loaded.warnings) console.error(`ringmq: ${warning}`)
   // Imported lazily, because `ringmq broker` does not need the client.
-  const [{ Cluster }, { chooseTarget }, { credentialsOf, securityOptions }] = await Promise.all([
+  const [{ Cluster }, { timeLimitsOf }, { chooseTarget }, { credentialsOf, securityOptions }] = await Promise.all([
     import('../client/cluster/cluster.ts'),
+    import('../client/deadlines.ts'),
     import('./profiles/target.ts'),
     import('./profiles/profile.ts')
   ])
@@ -124,8 +125,8 @@ export async function withSession (
   }
   const credentials = await credentialsOf(target.profile)
   const brokers = config.brokerAddrs.map(parseBroker)
-  const { timeoutMs } = config
-  const cluster = new Cluster({ brokers, timeoutMs, rack: flags.clientRack, ...securityOptions(credentials) })
+  const limits = timeLimitsOf(config.timeoutMs)
+  const cluster = new Cluster({ brokers, ...limits, rack: flags.clientRack, ...securityOptions(credentials) })
   const log = config.logFile === '' ? undefined : await openClientLog(config.logFile)
   const logger = log?.logger
   const [registry, ended] = [target.profile?.registry, new AbortController()]
