@@ -147,6 +147,10 @@ const connectionAdvice: Readonly<Record<string, string>> = {
 
 function describeConnection ({ address, code, node, advice: cause }: ConnectionError, place: FailurePlace): string {
   const { brokers, timeoutMs, profile } = place
+  if (code === 'MISROUTED') {
+    return `cannot use ${address}: ${cause}. Behind a mapped port, set a broker's advertised_addr and ` +
+      'advertised_port to the address that its clients use'
+  }
   const isSecurity = cause !== undefined && code !== 'TIMEOUT'
   if (isSecurity && profile !== undefined) return `cannot reach ${address} (${code}): ${cause}; ${profileAdvice(place)}`
   const outage = 'that broker or a majority of the brokers may be down'

@@ -18,6 +18,11 @@ t.test('each failure is one line with what, where and what to try', async t => {
       /^cannot reach \[::1\]:9 \(ECONNREFUSED\), .*broker 3.*majority.*advertised_addr and advertised_port/,
       5
     ],
+    [
+      new ConnectionError(at, 'MISROUTED', { advice: 'the address leads to another cluster' }),
+      /^cannot use a:1: the address leads to another cluster\. .*advertised_port to the address that its clients use$/,
+      5
+    ],
     [new BrokerError(3), /^there is no topic demo; .*topic create demo/, 4],
     [new BrokerError(36), /^topic demo exists already/, 7],
     [new BrokerError(1), /--from earliest/, 4],
