@@ -29,6 +29,7 @@ import { formatAddress } from '../../base/address.ts'
 import { reportCoverage, Wait, type WaitFlags } from './wait.ts'
 
 export { defaults } from './defaults-command.ts'
+export { showOrSetLogLevel } from './log-level-command.ts'
 export { rebalance } from './rebalance-command.ts'
 
 export interface ClusterFlags extends ClientFlags, WaitFlags {

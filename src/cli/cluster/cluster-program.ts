@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 import type { ClusterFlags } from './cluster-commands.ts'
+import type { LogLevelFlags } from './log-level-command.ts'
 import { collect } from '../command.ts'
 
 export function addClusterCommands (program: Command): void {
@@ -74,6 +75,13 @@ export function addClusterCommands (program: Command): void {
     commands => commands.defaults
   )
     .option('--set <name=value>', 'a cluster-wide default, or NAME= to remove it; repeat it for more', collect)
+  add(
+    'log-level [level]',
+    'show the log level of the running brokers, or change it until they restart',
+    ['log-level', 'log-level debug --only 1', 'log-level info'],
+    commands => (session, flags: LogLevelFlags, [level]) => commands.showOrSetLogLevel(session, flags, level)
+  )
+    .option('--only <id>', 'only the broker with this numeric id')
   add(
     'upgrade',
     'raise the feature level after all brokers are upgraded; this cannot be undone',

@@ -50,7 +50,7 @@ t.test('the cluster commands', async t => {
   await until(async () => await countUp() === 4, 'the fourth is up')
 
   // A broker that is drained takes no partitions, so this order is not that of the help.
-  const order = 'status defaults upgrade add rebalance move transfer-leader drain remove admit'.split(' ')
+  const order = 'status defaults upgrade add rebalance move transfer-leader drain remove admit log-level'.split(' ')
     .flatMap(name => all.filter(line => line.split(' ')[1] === name))
   t.same([...order].sort(), [...all].sort())
   for (const line of order) {

@@ -5,8 +5,6 @@
  */
 import { join } from 'node:path'
 import t from 'tap'
-import { lightJavaFlags } from '../../../support/programs/jvm.ts'
-import { kafkaClasspath, kafkaTool } from '../../../support/programs/kafka.ts'
 import { EtcdServer, withoutEtcd } from '../../../net/discovery/kit.ts'
 import { freePorts } from '../../../support/ports.ts'
 import { sectionsOf } from '../pages.ts'
@@ -14,10 +12,6 @@ import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
 import { splitAt } from './page-parts.ts'
 import { saveSettings } from './practice-cluster.ts'
 import { tiered, withArchive } from './tiered-topic.ts'
-
-const kafkaConfigs = async (): Promise<Record<string, string>> => ({
-  'kafka-configs.sh': `java ${lightJavaFlags.join(' ')} -cp '${await kafkaClasspath()}' ${kafkaTool.configs}`
-})
 
 /** These pages start many brokers, and each thread of a broker loads all its code. */
 const small = `${noJobsPort}; export RINGMQ_THREADS=1`
@@ -88,12 +82,8 @@ t.test('a restore', needs('jq'), async t => {
   })
 })
 
-t.test('monitoring', needs('java', 'mvn'), async t => {
-  await followGuide(t, 'docs/operations/monitoring.md', {
-    isRepeatable: false,
-    replace: await kafkaConfigs(),
-    repeat: /^curl /
-  })
+t.test('monitoring', async t => {
+  await followGuide(t, 'docs/operations/monitoring.md', { isRepeatable: false, repeat: /^curl / })
 })
 
 t.test('short benchmarks, with RingMQ in the place of Kafka', async t => {
