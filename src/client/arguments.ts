@@ -147,9 +147,14 @@ export function requireKnownOptions (
   if (problem !== undefined) throw problem
 }
 
+const sendForms = 'write send({ topic, value }) for one message, or sendBatch([{ topic, value }, …]) for several'
+
 export function messageProblem (message: RawMessage): RingMQError | undefined {
   const { topic, value, key, headers } = message ?? {}
   if (value !== null && !isBytes(value)) {
+    if (value === undefined && 'messages' in Object(message)) {
+      return new RingMQError('INVALID_ARGUMENT', `there is no field messages; ${sendForms}`)
+    }
     return topicProblem(topic) ??
       invalidArgument('value', value, 'text, a Uint8Array or null; use JSON.stringify to send an object')
   }

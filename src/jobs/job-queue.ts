@@ -72,7 +72,9 @@ const cores = sharedByCopies('cores', new WeakMap<JobQueue, QueueCore>())
 export function coreOf (queue: JobQueue): QueueCore {
   const core = cores.get(queue)
   if (core !== undefined) return core
-  if (typeof queue?.reserveBatch !== 'function') throw invalidArgument('queue', queue, 'a JobQueue')
+  if (typeof queue?.reserveBatch !== 'function') {
+    throw invalidArgument('queue', queue, 'a JobQueue, such as client.jobs()')
+  }
   throw new RingMQError(
     'INVALID_ARGUMENT',
     `queue: it is a mock or proxy, or comes from another version of ringmq than this task (${libraryVersion}); ` +

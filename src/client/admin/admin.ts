@@ -73,6 +73,12 @@ export interface GroupDetails extends Group {
 }
 
 const topicOptions = ['name', 'partitions', 'replicas', 'config'] as const satisfies ReadonlyArray<keyof NewTopic>
+/** Hints for the option names of KafkaJS. */
+const topicAdvice = new Map([
+  ['topic', "write { name: 'orders' }"],
+  ['replicationFactor', 'did you mean replicas?'],
+  ['configEntries', "write config: { 'retention.ms': '7d' }"]
+])
 
 /** Manages topics, consumer groups, users, ACLs, quotas and alerts. Every failure is a `RingMQError`. */
 export class Admin {
@@ -608,7 +614,7 @@ async function monitorOf ({ router }: OpenClient): Promise<MonitorAdmin> {
 /** Validates a new topic, and returns the function that creates it. @internal */
 export function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<CreatedTopic> {
   requireObject('topic', topic, "{ name: 'orders', partitions: 3 }")
-  const problem = optionsProblem(topic, topicOptions) ?? topicProblem(topic.name)
+  const problem = optionsProblem(topic, topicOptions, topicAdvice) ?? topicProblem(topic.name)
   if (problem !== undefined) throw problem
   const { name, partitions = -1, replicas = -1, config = {} } = topic
   for (const [what, count] of Object.entries({ partitions, replicas })) {

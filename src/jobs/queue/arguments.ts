@@ -83,9 +83,10 @@ const advice = new Map<string, string>([
   ['debounce', 'debounceId with a delay keeps the last put'],
   ['deduplication', 'idempotencyKey keeps the first put, and debounceId the last'],
   ...['overlap', 'window', 'missed', 'timeZone'].map(name => [name, timingAdvice] as const),
-  ['limiter', 'setLimits takes rate and per'],
-  ['max', 'setLimits takes rate and per'],
-  ['duration', 'setLimits takes rate and per']
+  ...['limiter', 'max', 'duration'].map(name => [name, 'setLimits takes rate and per'] as const),
+  ...['rate', 'per', 'burst', 'keyRate', 'keyPer', 'keyBurst', 'keyConcurrency'].map(name =>
+    [name, `it limits all workers of a tube, so write queue.setLimits(topic, { ${name}: … })`] as const
+  )
 ])
 
 export const rejection = (problem: string): RingMQError => new RingMQError('INVALID_ARGUMENT', problem)

@@ -126,6 +126,8 @@ function checkedScheduleName (name: unknown): string {
 export function storedLimits (limits: Limits): StoredLimits {
   requireObject('limits', limits, "{ keyConcurrency: 2, rate: 100, per: '1s' }, or {} for none")
   checkOptions(limits, [...limitNames, 'per', 'keyPer'])
+  rejectRateAsText('rate', 'per', limits.rate)
+  rejectRateAsText('keyRate', 'keyPer', limits.keyRate)
   const given = limitNames.filter(name => limits[name] !== undefined)
   const counts = Object.fromEntries(
     given.map(name => [name, checkedCount(name, limits[name], jobBounds[name === 'attemptsMax' ? name : 'limitMax'])])
@@ -139,6 +141,17 @@ export function storedLimits (limits: Limits): StoredLimits {
     return counts
   }
   return { ...counts, perMs: checkedPeriod('per', per), burst, ...limits.burst === undefined && { isStrict: true } }
+}
+
+/** The command line writes a rate and its period as one text, such as `100/1m`. */
+function rejectRateAsText (name: string, periodName: string, rate: unknown): void {
+  const [, count, periods, unit] = /^(\d+)\/(\d*)([a-z]+)$/.exec(typeof rate === 'string' ? rate : '') ?? []
+  if (count === undefined) return
+  throw invalidArgument(
+    name,
+    rate,
+    `a number and a period: { ${name}: ${count}, ${periodName}: '${periods || 1}${unit}' }`
+  )
 }
 
 function checkedPeriod (name: string, per: Duration | undefined): number {
