@@ -16,6 +16,13 @@ async function send ({ customer, text }) {
   return new Response(null, ++calls === 1 ? { status: 429, headers: { 'retry-after': '3600' } } : {})
 }
 
+// The header holds seconds or a date, or is missing. A wrong value must not hold the mail for more than a day.
+function retryAfterMs ({ headers }) {
+  const text = headers.get('retry-after') ?? ''
+  const ms = /^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - Date.now()
+  return ms > 0 ? Math.min(ms, 86_400_000) : 30_000
+}
+
 // In production, set the limits in a setup script, so that a starting worker does not undo an operator's changes.
 await client.jobs().setLimits('mail', { keyRate: 100, keyPer: '1m' })
 const mailer = new Task(client.jobs(), {
@@ -23,10 +30,7 @@ const mailer = new Task(client.jobs(), {
   concurrency: 10,
   handler: async (mail, { postpone }) => {
     const response = await send(mail)
-    if (response.status === 429) {
-      const seconds = Number(response.headers.get('retry-after')) || 30
-      return postpone(1000 * seconds, { holdKey: true })
-    }
+    if (response.status === 429) return postpone(retryAfterMs(response), { holdKey: true })
     if (!response.ok) throw new Error(`the provider responded with ${response.status}`)
   }
 })
