@@ -30,5 +30,5 @@ const counting = counter.run(async (words, tx, { signal }) => {
   }
 })
 
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => client.close({ timeout: '25s' }))
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => client.close({ timeout: '25s' }))
 await Promise.all([splitting, counting])

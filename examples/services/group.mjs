@@ -6,7 +6,7 @@ const client = new RingMQ({ brokers: process.env.RINGMQ_BROKER ?? '127.0.0.1:909
 
 // close() lets the running handlers finish and send, commits their offsets, and leaves the group. Then the process
 // ends.
-for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => client.close())
+for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => client.close())
 console.log('ready')
 
 await client.consumer({ group: 'shipping', topics: ['orders'] }).forEach(async ({ key, value }, { abandoned }) => {

@@ -5,7 +5,7 @@ import { RingMQ } from 'ringmq'
 const client = new RingMQ({ brokers: process.env.RINGMQ_BROKER ?? '127.0.0.1:9092' })
 
 // A stop is no failure: it uses up no retry of the messages that are being worked on.
-for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => client.close())
+for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => client.close())
 console.log('ready')
 
 await client.retryingConsumer({ group: 'mailing', topics: ['orders'] }).forEach(

@@ -9,7 +9,7 @@ const queue = client.jobs()
 
 // close() lets the running handlers finish and put. Jobs that outlast its timeout go back without using up a retry.
 // Choose a timeout above your slowest job, and below the time after which your platform kills the process.
-for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => client.close({ timeout: '55s' }))
+for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => client.close({ timeout: '55s' }))
 console.log('ready')
 
 new Task(queue, {

@@ -5,7 +5,7 @@ import { RingMQ } from 'ringmq'
 const client = new RingMQ({ brokers: process.env.RINGMQ_BROKER ?? '127.0.0.1:9092' })
 
 // close() lets the open transaction finish and commit, so that the next process need not wait for its timeout.
-for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => client.close())
+for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => client.close())
 console.log('ready')
 
 await client.transactionalConsumer({ group: 'billing', topics: ['orders'] }).run(async (orders, tx, { abandoned }) => {

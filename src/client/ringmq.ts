@@ -265,7 +265,7 @@ export class RingMQ {
    * use the client. Then it waits for all calls in flight and closes the connections. Later calls fail with the code
    * `CLOSED`. It is safe to call it more than once, or from within a handler.
    *
-   * @example process.once('SIGTERM', () => client.close({ timeout: '25s' }))
+   * @example process.on('SIGTERM', () => client.close({ timeout: '25s' }))
    */
   async close (options?: CloseOptions): Promise<void> {
     const closing = this.#runs.close(options)
