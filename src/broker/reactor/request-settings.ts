@@ -63,6 +63,7 @@ function announced (shared: SharedLevel, logger: Logger): RequestOptions['logLev
   return {
     get: () => shared.get(),
     set: to => {
+      if (to === shared.get()) return
       const fields = { from: shared.get(), to }
       if (!logger.isLevelEnabled('warn')) shared.set(to)
       logger.warn(fields, 'a client changed the log level')

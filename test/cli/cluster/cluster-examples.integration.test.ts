@@ -64,4 +64,5 @@ t.test('the cluster commands', async t => {
     t.match(await run(line), { code: 0 }, line)
     await until(async () => (await status()).moving.length === 0, 'nothing moves')
   }
+  await run('cluster log-level fatal')
 })

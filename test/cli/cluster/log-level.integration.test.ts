@@ -2,6 +2,7 @@
 import t from 'tap'
 import { exitCode } from '../../../src/cli/failure.ts'
 import { Brokers } from '../../support/brokers.ts'
+import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)
@@ -16,6 +17,9 @@ t.test('the level changes on the chosen brokers only, and an unset variable chan
   t.match(await run('error', '--only', '9'), { code: exitCode.notFound, stderr: /no running broker 9, only 1, 2, 3/ })
   t.match(await run(''), { code: exitCode.usage, stderr: /allowed: trace, debug/ })
   t.strictSame(await levels(), ['fatal', 'error', 'fatal'])
-  await run('fatal')
+  t.match(await run('fatal'), { stdout: /^(broker \d logs at the level fatal until it restarts\n){3}$/, stderr: /^$/ })
   t.strictSame(await levels(), ['fatal', 'fatal', 'fatal'])
+
+  await brokers.stop(2)
+  await until(async () => /broker \d is down, and was skipped/.test((await run()).stderr), 'a down broker is named')
 })
