@@ -33,6 +33,7 @@ const stalledDelayMs = 5000
 /** An interrupted job waits this long if its task still runs, which would otherwise retry it on the closed client. */
 const interruptedDelayMs = 1000
 const clearedMax = 10_000
+const nothing = (): void => {}
 
 export class TaskWorkers {
   readonly listeners: TaskListeners
@@ -265,6 +266,8 @@ export class TaskWorkers {
       return { to: 'buried', ...failure }
     } finally {
       endCaller(handler)
+      // A socket or timer that the handler has started keeps this object. Its closures would keep the whole attempt.
+      handler.awaits = handler.cutShort = nothing
     }
   }
 
