@@ -57,11 +57,6 @@ export interface Session {
   /** The settings that were set explicitly, by a flag, an environment variable or the configuration file. */
   readonly given: LoadedClientConfig['given']
   readonly cluster: Cluster
-  /**
-   * Returns a client for a command that may wait for hours. Like the SDK's, it gives up a dead connection before the
-   * timeout. That fails the requests in flight, so it suits only callers that retry.
-   */
-  readonly lastingCluster: () => Cluster
   /** The credentials with which `cluster` connects. */
   readonly credentials: Credentials
   /** The client's logger, or undefined if no log file is configured. */
@@ -109,9 +104,8 @@ export async function withSession (
   const loaded = loadConfig(flags)
   for (const warning of loaded.warnings) console.error(`ringmq: ${warning}`)
   // Imported lazily, because `ringmq broker` does not need the client.
-  const [{ Cluster }, { timeLimitsOf }, { chooseTarget }, { credentialsOf, securityOptions }] = await Promise.all([
+  const [{ Cluster }, { chooseTarget }, { credentialsOf, securityOptions }] = await Promise.all([
     import('../client/cluster/cluster.ts'),
-    import('../client/deadlines.ts'),
     import('./profiles/target.ts'),
     import('./profiles/profile.ts')
   ])
@@ -130,37 +124,24 @@ export async function withSession (
   }
   const credentials = await credentialsOf(target.profile)
   const brokers = config.brokerAddrs.map(parseBroker)
-  const options = { brokers, timeoutMs: config.timeoutMs, rack: flags.clientRack, ...securityOptions(credentials) }
-  const cluster = new Cluster(options)
-  let lasting: Cluster | undefined
-  const lastingCluster = (): Cluster => (lasting ??= new Cluster({ ...options, ...timeLimitsOf(config.timeoutMs) }))
+  const { timeoutMs } = config
+  const cluster = new Cluster({ brokers, timeoutMs, rack: flags.clientRack, ...securityOptions(credentials) })
   const log = config.logFile === '' ? undefined : await openClientLog(config.logFile)
   const logger = log?.logger
   const [registry, ended] = [target.profile?.registry, new AbortController()]
   try {
     logger?.info({ command: name, brokers: config.brokerAddrs, topic: config.topic }, 'command started')
-    await run({
-      config,
-      given: loaded.given,
-      cluster,
-      lastingCluster,
-      credentials,
-      logger,
-      registry,
-      ended: ended.signal
-    })
+    await run({ config, given: loaded.given, cluster, credentials, logger, registry, ended: ended.signal })
     logger?.info({ command: name }, 'command done')
   } catch (error) {
     logger?.error({ command: name, error }, 'command failed')
     // A CliError would put all its causes on one line.
     if (error instanceof SeveralCauses) throw error
-    const isCluster = (lasting ?? cluster).brokerCount > 1
-    const { text, code } = describeFailure(error, { ...placeOf(config), isCluster })
+    const { text, code } = describeFailure(error, { ...placeOf(config), isCluster: cluster.brokerCount > 1 })
     throw new CliError(text, code)
   } finally {
     ended.abort()
     cluster.close()
-    lasting?.close()
     await log?.close()
   }
 }

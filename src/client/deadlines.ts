@@ -37,11 +37,6 @@ export const silenceMsMax = 10_000
 /** Returns how long a call with this timeout waits on a silent connection before it tries another. */
 export const silenceMsOf = (timeoutMs: number): number => Math.min(Math.ceil(timeoutMs * silenceShare), silenceMsMax)
 
-/** Returns a cluster's time limits, with which a call replaces a dead connection and waits for a slow one. */
-export function timeLimitsOf (timeoutMs: number): { timeoutMs: number, responseTimeoutMs: number, patienceMs: number } {
-  return { timeoutMs, responseTimeoutMs: silenceMsOf(timeoutMs), patienceMs: timeoutMs }
-}
-
 /** Whether the same request may succeed later. */
 export const isRetriable = (error: unknown): boolean => error instanceof RingMQError && error.canRetry
 

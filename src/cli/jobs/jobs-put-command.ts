@@ -22,7 +22,7 @@ import { plural } from '../terminal/table.ts'
 const flowFileBytesMax = 64 * 2 ** 20
 
 export async function putJobs (
-  { cluster: briefCluster, lastingCluster, config }: Session,
+  { cluster, config }: Session,
   flags: JobsFlags,
   tube: string,
   text: string | undefined
@@ -37,7 +37,6 @@ export async function putJobs (
   }
   const shape = parseJobShape(tube, flags)
   const path = file === undefined ? undefined : openFile(file).path
-  const cluster = (text ?? file) === undefined ? lastingCluster() : briefCluster
   // Check the connection first, so that the user does not type lines for an unreachable broker.
   await cluster.brokers()
 

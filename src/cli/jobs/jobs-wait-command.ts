@@ -25,10 +25,9 @@ const exitCodes = {
 } as const
 
 /** Throws a CliError if some jobs did not complete successfully. The first of them decides the exit code. */
-export const waitForJobs: ClientRun<JobsFlags> = async ({ lastingCluster, config }, flags, names) => {
+export const waitForJobs: ClientRun<JobsFlags> = async ({ cluster, config }, flags, names) => {
   const ids = parseJobIds(names)
   const waitMs = flags.waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', flags.waitTimeout)
-  const cluster = lastingCluster()
   const client = new JobClient(cluster)
   const settled = waitMs === 0 ? [] : await settle(client, ids, waitMs)
   const open = ids.filter((_id, index) => settled[index] === undefined)

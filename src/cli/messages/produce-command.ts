@@ -51,7 +51,7 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   }
   const startedMs = systemClock.monotonicMs()
   const failure = new AbortController()
-  const writer = await openWriter(hasText || file !== undefined ? cluster : session.lastingCluster(), {
+  const writer = await openWriter(cluster, {
     topic,
     partition: config.partition < 0 ? undefined : config.partition,
     placeKey: parseKeyHash(flags.keyHash ?? 'murmur2'),

@@ -3,7 +3,7 @@ import { type HostPort, parseAddress } from '../../base/address.ts'
 import { copyArgument } from '../../base/copy-argument.ts'
 import { allowedDuration, type Duration, durationMs, requireKnownOptions, requireObject } from '../arguments.ts'
 import type { ClusterOptions } from './cluster.ts'
-import { timeLimitsOf } from '../deadlines.ts'
+import { silenceMsOf } from '../deadlines.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { portedOptions, portedToClient } from '../ported-options.ts'
 import { securityOf, type SecurityOptions } from '../security/security-options.ts'
@@ -71,7 +71,9 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
   }
   return {
     brokers: addresses.map(addressOf),
-    ...timeLimitsOf(timeoutMs),
+    timeoutMs,
+    responseTimeoutMs: silenceMsOf(timeoutMs),
+    patienceMs: timeoutMs,
     clientId,
     rack,
     tls: securityOf(options).tls,
