@@ -2,8 +2,10 @@
  * Keeps the extents of one history. A cluster that was put back uses offsets again, and the uploads that it has undone
  * stay in the archive. Those of deposed leaders overlap the others too, but hold the same batches.
  *
- * Of two uploads that differ, the later one wins, unless it would replace an extent of the chosen log. An upload that
- * differs from that log is left out with all that follow, unless the log is a survivor's and ends in an earlier term.
+ * If two uploads differ, the later one wins. But it never replaces an extent of the chosen log.
+ *
+ * An upload that differs from the chosen log is left out, and so are all uploads that follow it. The exception is a
+ * survivor's log that ends in an earlier term.
  */
 import { isThinned } from '../../backup/assembly/compacted-pieces.ts'
 import { overlap, rangeOf } from '../../backup/assembly/holdings.ts'
