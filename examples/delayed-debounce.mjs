@@ -8,7 +8,7 @@ const topic = 'notifications'
 // Each comment replaces the waiting notification, and so restarts its delay. A forum would wait '5m'.
 for (const count of [1, 2, 3]) {
   const value = `anna has ${count} new comments`
-  await producer.send({ topic, value, delay: '3s', idempotencyKey: 'comments-anna', replace: true })
+  await producer.send({ topic, value, delay: '3s', delayName: 'comments-anna', replace: true })
 }
 
 const done = new AbortController()

@@ -8,11 +8,11 @@ const topic = 'payment-events'
 
 // A shop would wait '30m'.
 for (const order of ['order-1', 'order-2']) {
-  await producer.send({ topic, key: order, value: 'expired', delay: '3s', idempotencyKey: order })
+  await producer.send({ topic, key: order, value: 'expired', delay: '3s', delayName: order })
 }
 
 // One message reports the payment and cancels the expiry, so consumers never get "expired" after "paid".
-await producer.send({ topic, key: 'order-1', value: 'paid', delay: 0, cancel: 'order-1' })
+await producer.send({ topic, key: 'order-1', value: 'paid', cancelDelayed: { topic, delayName: 'order-1' } })
 
 const done = new AbortController()
 await client.consumer({ group: 'payments', topics: [topic] }).forEach(({ key, value }) => {

@@ -50,6 +50,7 @@ const topics: Readonly<Record<string, Topic>> = {
       'OrderedProducerOptions',
       'DelayedProducer',
       'DelayConditions',
+      'CancelOption',
       'DelayedContent',
       'SerializerOptions',
       'TransactionProducer',

@@ -67,9 +67,12 @@ export type {
   DelayedStats,
   KeyedName,
   MessageName,
+  NamedDelay,
   OutcomeListener,
-  OwnName
+  OwnName,
+  SentDelayed
 } from './delayed/delayed-message.ts'
+export type { CancelOption } from './delayed/immediate-condition.ts'
 export type {
   Bytes,
   CallOptions,
@@ -106,7 +109,7 @@ export { SendBatchError } from './producer/message-to-send.ts'
 export type { MessageToSend, SentMessage } from './producer/message-to-send.ts'
 export type { OutgoingMessage } from './producer/outgoing-message.ts'
 export type { Producer } from './producer/producer.ts'
-export type { GroupMemberName, OffsetToCommit, Transaction } from './transactions/transaction.ts'
+export type { GroupMemberName, OffsetToCommit, Transaction, TransactionalMessage } from './transactions/transaction.ts'
 export type {
   MessageContent,
   OrderedMessage,

@@ -7,7 +7,6 @@ import { ConsumerLoop } from './consumer/consumer-loop.ts'
 import type { ConsumerLoopOptions } from './consumer/consumer-options.ts'
 import { type Handlers, Runs, type RunSignals } from './runs.ts'
 import { DelayedReports } from './delayed/delayed-list.ts'
-import { DelayedMessages } from './delayed/delayed-messages.ts'
 import type { DelayedParts } from './delayed/delayed-producer.ts'
 import { DelayedWriter } from './delayed/delayed-writer.ts'
 import { OutcomePoller } from './delayed/outcome-poller.ts'
@@ -57,13 +56,14 @@ export const openClient = (cluster: ClusterOptions | Cluster, handlers?: Runs): 
 export function clientOn (cluster: Cluster, handlers = new Runs('client')): OpenClient {
   const admission = new Admission()
   const router = new TopicRouter(cluster)
-  const messages = new DelayedMessages(router, admission)
+  const writer = new DelayedWriter(router, admission, delayedProduce)
+  const { messages } = writer
   return {
     router,
     admission,
     handlers,
     delayed: {
-      writer: new DelayedWriter(router, admission, delayedProduce),
+      writer,
       messages,
       schedules: new MessageSchedules(router, admission),
       reports: new DelayedReports(router, admission),

@@ -10,6 +10,7 @@ import type { Bytes, Duration } from './arguments.ts'
 import type { Consumer } from './consumer/consumer.ts'
 import type { ConsumerOptions, TransactionalConsumerOptions } from './consumer/consumer-options.ts'
 import type { DelayConditions } from './delayed/delay-conditions.ts'
+import type { SentDelayed } from './delayed/delayed-message.ts'
 import type { DelayedProducer, DelayedProducerOptions } from './delayed/delayed-producer.ts'
 import type { OrderedProducer, OrderedProducerOptions } from './ordered/ordered-producer.ts'
 import type { MessageToSend, SentMessage } from './producer/message-to-send.ts'
@@ -25,7 +26,7 @@ import type { TransactionalConsumer } from './transactions/transactional-consume
 
 /**
  * A `RingMQ` whose unsafe calls an editor marks as deprecated: type arguments without serializers or deserializers, and
- * a message with `cancel` or another condition but without a `delay`. It is only a type.
+ * a message with `replace`, `hold` or `priority` but without a `delay`. It is only a type.
  *
  * @example const strict: StrictRingMQ = new RingMQ({ brokers: '127.0.0.1:9092' })
  * @opaque
@@ -118,21 +119,21 @@ export interface StrictRingMQ extends RingMQ {
 
 interface StrictProducer<Key, Value> extends Producer<Key, Value> {
   send(message: Undated<OutgoingMessage<Key, Value>> & Effective): Promise<SentMessage>
-  /** @deprecated `cancel` and the other conditions have no effect without a `delay`. Add `delay: 0`. */
+  /** @deprecated `replace`, `hold` and `priority` have no effect without a `delay`. Add `delay: 0`. */
   send(message: OutgoingMessage<Key, Value> & LacksDelay): Promise<SentMessage>
   send(message: OutgoingMessage<Key, Value>): Promise<SentMessage>
 
   sendBatch(messages: ReadonlyArray<OutgoingMessage<Key, Value> & Effective>): Promise<SentMessage[]>
-  /** @deprecated `cancel` and the other conditions have no effect without a `delay`. Add `delay: 0`. */
+  /** @deprecated `replace`, `hold` and `priority` have no effect without a `delay`. Add `delay: 0`. */
   sendBatch(messages: ReadonlyArray<OutgoingMessage<Key, Value> & (Effective | LacksDelay)>): Promise<SentMessage[]>
   sendBatch(messages: ReadonlyArray<OutgoingMessage<Key, Value>>): Promise<SentMessage[]>
 }
 
 interface StrictDelayedProducer<Key, Value> extends DelayedProducer<Key, Value> {
-  send(message: Omit<OutgoingMessage<Key, Value>, 'delay'> & { delay: Duration }): Promise<{ id: string }>
+  send(message: Omit<OutgoingMessage<Key, Value>, 'delay'> & { delay: Duration }): Promise<SentDelayed>
   /** @deprecated The call fails without a `delay`, which may be 0. */
-  send(message: OutgoingMessage<Key, Value> & { delay?: undefined }): Promise<{ id: string }>
-  send(message: OutgoingMessage<Key, Value>): Promise<{ id: string }>
+  send(message: OutgoingMessage<Key, Value> & { delay?: undefined }): Promise<SentDelayed>
+  send(message: OutgoingMessage<Key, Value>): Promise<SentDelayed>
 }
 
 type Has<Option extends string, Field extends string> = Readonly<Record<Option, Readonly<Record<Field, object>>>>
@@ -149,7 +150,7 @@ type Serializing<Key, Value> = Writes<Key, 'key'> & Writes<Value, 'value'>
 /** Further parameters that no call can supply, unless a type needs a serializer. They exclude `client.producer()`. */
 type IfSerialized<Key, Value> = [Key | Value] extends [Bytes | null | undefined] ? [never] : []
 
-type Condition = Exclude<keyof DelayConditions, 'ownId' | 'idempotencyKey'>
+type Condition = Exclude<keyof DelayConditions, 'ownId' | 'idempotencyKey' | 'cancel' | 'release' | 'partitionBy'>
 
 /** A message that has a delay, or no field that needs one. */
 type Effective = { delay: NonNullable<unknown> } | Partial<Record<Condition, undefined>>

@@ -202,7 +202,7 @@ class WriterSource extends Source {
     if (tagged.length === 0) return ['w.uvarint(0)']
     const isSet = (name: string, field: AnyField): string =>
       field.type.kind === 'array'
-        ? `(m.${name} !== undefined && m.${name}.length > 0)`
+        ? `(m.${name}?.length > 0)`
         : `(m.${name} !== undefined && m.${name} !== ${literal(field.fallback)})`
     return [
       `w.uvarint(${tagged.map(([name, field]) => `(${isSet(name, field)} ? 1 : 0)`).join(' + ')})`,

@@ -79,7 +79,9 @@ export const batchesResponse = {
        */
       badRecord: int32().or(-1),
       /** The offset in a delayed message's id is this base offset plus the message's index in the batch. */
-      baseOffset: int64().or(-1)
+      baseOffset: int64().or(-1),
+      /** A `Match` for each record, if any cancels, releases or replaces a message now; see domain/conditions.ts. */
+      matches: array(int64()).nullable().tagged(0)
     })
   })
 }

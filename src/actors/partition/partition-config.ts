@@ -3,6 +3,7 @@ import { levelFor } from '../../protocol/domain/versions.ts'
 import { agreedRetention, graceOf } from '../../config/agreed-retention.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { retrySourceKey, holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
+import { keyPartitionsSetting } from '../../protocol/domain/key-partitions.ts'
 import { heldBy, isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../../config/topic-config.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
@@ -134,6 +135,7 @@ export function partitionConfig (config: BrokerConfig, topic: TopicConfig, featu
     waitingCodec: (Codec as Partial<Record<string, Codec>>)[topic['compression.type'] ?? 'producer'],
     checkRecords: config.logCheckRecords,
     delaysByHeaders: topic['ringmq.delay'] === 'true',
+    forwardsSignals: Number(topic[keyPartitionsSetting]) > 0 && featureLevel >= levelFor.forwardedSignals,
     holdsFailures: Boolean(topic[retrySourceKey]),
     delayMsMax: number(config, topic, 'ringmq.delay.max'),
     pendingMax: number(config, topic, 'ringmq.pending.max'),

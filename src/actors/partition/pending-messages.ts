@@ -1,6 +1,6 @@
 /** The requests and replies for undelivered messages, which are delayed or await their producer's commit. */
 import type { PendingStatus } from '../../protocol/domain/pending-status.ts'
-import type { ActorId } from '../../base/ids.ts'
+import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 
 /** Identifies a pending message by its offset or, if that is -1, by its idempotency key (`ownId`). */
@@ -106,6 +106,41 @@ export interface PendingKeysFound extends Reply {
   readonly hasKeys: boolean
 }
 
+/** A cancel or release that has found no message in the partition `from`. */
+export interface ForwardedSignal {
+  readonly from: number
+  readonly action: number
+  readonly target: string
+  /** The hash of the record's key, which the target must share. */
+  readonly keyHash: number
+  /** When the signal missed, in milliseconds since 1970. It must not act on a message that was sent afterwards. */
+  readonly missedMs: number
+}
+export const forwardedMax = 2000
+
+/** What has become of a forwarded signal. If several partitions report on it, the highest value counts. */
+export const Tried = { missed: 0, unsettled: 1, found: 2 } as const
+
+/** Asks the gateway to try the signals in the topic's other partitions. The reply is {@link SignalsTried}. */
+export interface ForwardSignals extends Request {
+  readonly kind: 'forward-signals'
+  readonly topicId: TopicId
+  readonly signals: readonly ForwardedSignal[]
+}
+
+/** Carries out the signals whose targets wait here. A repetition is harmless. The reply is {@link SignalsTried}. */
+export interface ForwardedSignals extends Request {
+  readonly kind: 'forwarded-signals'
+  readonly signals: readonly ForwardedSignal[]
+}
+
+export interface SignalsTried extends Reply {
+  readonly kind: 'signals-tried'
+  readonly errorCode: number
+  /** A {@link Tried} for each signal. */
+  readonly results: readonly number[]
+}
+
 /** Lists the messages that await their producer's commit or rollback, by offset. The reply is {@link HalfListed}. */
 export interface HalfList extends Request {
   readonly kind: 'half-list'
@@ -150,4 +185,4 @@ export interface HalfPollEnd extends Message {
   readonly correlation: number
 }
 
-export type PendingRequest = PendingCommand | PendingList | CountPending | FindPendingKeys | HalfList
+export type PendingRequest = PendingCommand | PendingList | CountPending | FindPendingKeys | ForwardedSignals | HalfList

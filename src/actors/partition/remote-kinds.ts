@@ -1,18 +1,31 @@
 /** The schemas of the messages with which a broker asks about a partition that another broker leads. */
-import { type Guard, integerOf, isBoolean, optional } from '../../base/encoding/guards.ts'
+import { type Guard, integerOf, isBoolean, listOf, objectOf, optional } from '../../base/encoding/guards.ts'
+import { SignalAction } from '../../protocol/domain/conditions.ts'
 import type { RemoteKinds } from '../../replication/replica/link-messages.ts'
 import { isErrorCode, remoteKind } from '../../replication/replica/remote-kind.ts'
 import {
   type CountPending,
   type FindPendingKeys,
+  forwardedMax,
+  type ForwardedSignal,
+  type ForwardedSignals,
   type ListedOffset,
   type ListOffset,
   offsetQuery,
   type PendingCounted,
-  type PendingKeysFound
+  type PendingKeysFound,
+  type SignalsTried,
+  Tried
 } from './messages.ts'
 
 const isNull: Guard<null> = value => value === null
+const isForwardedSignal = objectOf<ForwardedSignal>({
+  from: integerOf(0),
+  action: integerOf(SignalAction.cancel, SignalAction.release),
+  target: (value): value is string => typeof value === 'string' && value !== '',
+  keyHash: integerOf(1),
+  missedMs: integerOf(1)
+})
 
 export const remotePartitionKinds: RemoteKinds = new Map([
   // Only `earliest` and `latest` are allowed: a search by time needs the requester to read this broker's files.
@@ -39,5 +52,13 @@ export const remotePartitionKinds: RemoteKinds = new Map([
   ['count-pending', remoteKind<CountPending>({}, 'pending-counted')],
   ['pending-counted', remoteKind<PendingCounted>({ errorCode: isErrorCode, pending: integerOf(0) })],
   ['find-pending-keys', remoteKind<FindPendingKeys>({}, 'pending-keys-found')],
-  ['pending-keys-found', remoteKind<PendingKeysFound>({ errorCode: isErrorCode, hasKeys: isBoolean })]
+  ['pending-keys-found', remoteKind<PendingKeysFound>({ errorCode: isErrorCode, hasKeys: isBoolean })],
+  [
+    'forwarded-signals',
+    remoteKind<ForwardedSignals>({ signals: listOf(isForwardedSignal, forwardedMax) }, 'signals-tried')
+  ],
+  [
+    'signals-tried',
+    remoteKind<SignalsTried>({ errorCode: isErrorCode, results: listOf(integerOf(0, Tried.found), forwardedMax) })
+  ]
 ])

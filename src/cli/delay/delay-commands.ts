@@ -5,7 +5,7 @@ import { delayLevels } from '../../protocol/domain/delay-levels.ts'
 import { splitContent } from '../../client/delayed/delayed-content.ts'
 import { conditionsProblem, type DelayConditions } from '../../client/delayed/delay-conditions.ts'
 import { partitionTotals, type PartitionTotals } from '../../client/delayed/delayed-list.ts'
-import type { DelayedMessage, MessageName } from '../../client/delayed/delayed-message.ts'
+import type { DelayedMessage, MessageName, NamedDelay } from '../../client/delayed/delayed-message.ts'
 import { type DelayLevel, DelayedProducer } from '../../client/delayed/delayed-producer.ts'
 import { LazyParts } from '../../client/producer/lazy-parts.ts'
 import { parseMessageId } from '../../client/delayed/message-id.ts'
@@ -23,6 +23,7 @@ import { parseMoment, parseSpan, reject } from '../terminal/times.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 
 export interface DelayFlags extends ClientFlags {
+  readonly delayName?: readonly string[]
   readonly idempotencyKey?: readonly string[]
   readonly header?: readonly string[]
   readonly delay?: string
@@ -45,10 +46,6 @@ interface Opened {
 
 const defaultCount = 100
 
-/** An idempotency key is looked up in one partition only, and a Kafka client chooses that by the message's key. */
-const partitionHint = "if the message's key or another text chose its partition, give that text with --partition-by"
-const isUnknownKey = ({ id, state }: DelayedMessage): boolean => id === null && state === 'unknown'
-
 /** Creates the producer. It contacts the cluster first, so that an unreachable one fails without long retries. */
 async function open ({ cluster }: Session): Promise<Opened> {
   await cluster.brokers()
@@ -58,11 +55,12 @@ async function open ({ cluster }: Session): Promise<Opened> {
 
 export async function sendDelayed (session: Session, flags: DelayFlags): Promise<void> {
   const topic = requireTopic(session.config)
-  const { at, level, idempotencyKey: keys = [], message: value, key, json } = flags
+  const { at, level, idempotencyKey: keys = [], delayName: names = [], message: value, key, json } = flags
   const needsNoTime = (flags.hold ?? flags.cancel ?? flags.release) !== undefined && (at ?? level) === undefined
   const after = flags.delay ?? (needsNoTime ? '0s' : undefined)
   if (value === undefined) throw usageError('no text given; write it after the topic')
   if (keys.length > 1) throw usageError('a message can have only one idempotency key; use --idempotency-key once')
+  if (names.length > 1) throw usageError('a message can have only one name; use --delay-name once')
   if ([after, at, level].filter(given => given !== undefined).length !== 1) {
     throw usageError('specify the delivery time with either --delay DURATION or --at TIME')
   }
@@ -78,14 +76,22 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
 
   const { producer } = await open(session)
   const isNew = (await session.cluster.existingTopics([topic])).length === 0
-  const { id } = atMs !== undefined
+  const { id, matched } = atMs !== undefined
     ? await producer.produceDelayedAt(message, atMs, options)
     : afterMs !== undefined
     ? await producer.produceDelayedAfter(message, afterMs, options)
     : await producer.produceDelayed(message, number as DelayLevel, options)
   // Without this note, a misspelt topic name would go unnoticed until the message is due.
   if (isNew) printNote(`there was no topic ${topic}: the broker created it`)
-  show([await producer.query(id, { content: false })], json)
+  const target = flags.cancel ?? flags.release
+  if (matched === false && target !== undefined) {
+    printNote(
+      `no message with the name ${target} waits in its partition; look for it with: ${
+        commandLine(`delay query --topic ${shellWord(topic)} --delay-name ${shellWord(target)}`, session.config)
+      }`
+    )
+  }
+  show([{ ...await producer.query(id, { content: false }), ...matched !== undefined && { matched } }], json)
 }
 
 function conditionsOf (flags: DelayFlags): DelayConditions {
@@ -94,6 +100,7 @@ function conditionsOf (flags: DelayFlags): DelayConditions {
     reject('--priority', priority, `a whole number from 0 to ${messagePriorityMax}`)
   }
   const conditions = {
+    delayName: flags.delayName?.[0],
     ownId,
     replace,
     hold: hold === undefined ? undefined : parseDelay(hold, '--hold'),
@@ -106,6 +113,7 @@ function conditionsOf (flags: DelayFlags): DelayConditions {
   if (problem === undefined) return conditions
   throw usageError(
     problem.message.replace(/ownId|idempotencyKey/, '--idempotency-key').replace('partitionBy', '--partition-by')
+      .replace('delayName', '--delay-name')
   )
 }
 
@@ -212,7 +220,6 @@ export async function explainDelayed (session: Session, flags: DelayFlags, ids: 
       for (const line of [messageAsText(message, systemClock.wallMs()), ...life.map(line => `  ${line}`)]) {
         printLine(line)
       }
-      if (isUnknownKey(message)) printLine(`  ${partitionHint}`)
     }
   }
 }
@@ -220,9 +227,9 @@ export async function explainDelayed (session: Session, flags: DelayFlags, ids: 
 /** Returns the messages that the arguments identify, by id or by idempotency key. */
 function namesOf (
   session: Session,
-  { idempotencyKey: keys = [], partitionBy }: DelayFlags,
+  { idempotencyKey: keys = [], delayName: names = [], partitionBy }: DelayFlags,
   ids: readonly string[]
-): MessageName[] {
+): Array<MessageName | NamedDelay> {
   const wrong = ids.find(id => parseMessageId(id) === undefined)
   if (wrong !== undefined) {
     throw usageError(
@@ -233,10 +240,14 @@ function namesOf (
       }`
     )
   }
-  if (ids.length + keys.length === 0) {
+  if (ids.length + keys.length + names.length === 0) {
     throw usageError('no message named; use its id, or --topic NAME --idempotency-key KEY')
   }
-  return [...ids, ...keys.map(ownId => ({ topic: requireTopic(session.config), ownId, partitionBy }))]
+  return [
+    ...ids,
+    ...keys.map(ownId => ({ topic: requireTopic(session.config), ownId, partitionBy })),
+    ...names.map(delayName => ({ topic: requireTopic(session.config), delayName }))
+  ]
 }
 
 function show (messages: readonly DelayedMessage[], json: boolean | undefined): void {
@@ -267,7 +278,7 @@ async function showChanged (
     throw new CliError(
       `${plural(left.length, 'message')} cannot be ${change}: ${
         left.map(message => messageAsText(message, systemClock.wallMs())).join('; ')
-      }${left.some(isUnknownKey) ? `; ${partitionHint}` : ''}`,
+      }${left.some(({ foundIn }) => foundIn) ? '; give the name with --delay-name to change it in any partition' : ''}`,
       exitCode.rejected
     )
   }

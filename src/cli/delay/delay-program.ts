@@ -12,8 +12,13 @@ export function addDelayCommands (program: Command): void {
   )
   const named = (command: Command): Command =>
     command
-      .option('--topic <name>', 'topic, for --idempotency-key')
-      .option('--idempotency-key <key>', 'names a message in place of its id; repeat it for more', collect)
+      .option('--topic <name>', 'topic, for --delay-name and --idempotency-key')
+      .option(
+        '--delay-name <name>',
+        'names a message in any partition, in place of its id; repeat it for more',
+        collect
+      )
+      .option('--idempotency-key <key>', 'the same, but changes a message only in the partition of this key', collect)
       .option('--partition-by <text>', 'the text that chose the partition, if it was not the idempotency key')
   const when = (command: Command): Command =>
     command
@@ -23,16 +28,17 @@ export function addDelayCommands (program: Command): void {
   when(
     add('send [topic] [message]', 'send a message that is delivered later; prints its id', [
       "send orders 'check payment' --delay 30m",
-      'send orders hello --at 2026-12-31T18:00:00Z --idempotency-key order-17',
-      "send orders 'ship it' --idempotency-key ship-17 --hold 1d --replace"
+      'send orders hello --at 2026-12-31T18:00:00Z --delay-name order-17',
+      "send orders 'ship it' --delay-name ship-17 --hold 1d --replace"
     ], commands => commands.sendDelayed)
   )
     .option('--key <text>', 'key of the message')
     .option('--partition <index>', 'partition, unless an idempotency key chooses it')
     .option('--header <name=value>', 'a header; repeat it for more', collect)
-    .option('--idempotency-key <key>', 'another message with this key is rejected while this one waits', collect)
+    .option('--delay-name <name>', 'a name by which to find it; a second message with it is rejected', collect)
+    .option('--idempotency-key <key>', 'the same, but it also chooses the partition', collect)
     .addOption(new Option('--level <level>').hideHelp())
-    .option('--replace', 'cancel the pending message with the same --idempotency-key, instead of being rejected')
+    .option('--replace', 'cancel the pending message with the same name, instead of being rejected')
     .option('--hold <duration>', 'hold it until it is released, at most this long; --delay counts from the release')
     .option('--cancel <key>', 'when it is delivered, cancel the message with this idempotency key')
     .option('--release <key>', 'when it is delivered, release the held message with this idempotency key')
@@ -41,24 +47,24 @@ export function addDelayCommands (program: Command): void {
   named(add(
     'query [ids...]',
     'show the state and content of messages, or their outcome',
-    ['query --topic orders --idempotency-key order-17 --json'],
+    ['query --topic orders --delay-name order-17 --json'],
     commands => commands.queryDelayed
   ))
   named(add(
     'cancel [ids...]',
     'cancel waiting or held messages',
-    ['cancel --topic orders --idempotency-key order-17'],
+    ['cancel --topic orders --delay-name order-17'],
     commands => commands.cancelDelayed
   ))
   named(add(
     'release [ids...]',
     'release held messages; their delays count from now',
-    ['release --topic orders --idempotency-key ship-17'],
+    ['release --topic orders --delay-name ship-17'],
     commands => commands.releaseDelayed
   ))
   when(
     named(add('reschedule [ids...]', 'change the delivery time of waiting messages', [
-      'reschedule --topic orders --idempotency-key order-17 --delay 2h'
+      'reschedule --topic orders --delay-name order-17 --delay 2h'
     ], commands => commands.rescheduleDelayed))
   )
   add('list [topic]', 'list the waiting and held messages of a topic by due time', [
@@ -78,7 +84,7 @@ export function addDelayCommands (program: Command): void {
   named(add(
     'why [ids...]',
     'explain the state and history of messages',
-    ['why --topic orders --idempotency-key order-17'],
+    ['why --topic orders --delay-name order-17'],
     commands => commands.explainDelayed
   ))
 }

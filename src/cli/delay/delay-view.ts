@@ -2,16 +2,15 @@
 import { formatBytes } from '../../base/text/units.ts'
 import type { PartitionTotals } from '../../client/delayed/delayed-list.ts'
 import type { DelayedMessage } from '../../client/delayed/delayed-message.ts'
+import { missText } from '../../client/delayed/delayed-timeline.ts'
 import { Table, tableText } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
 
 const unknown = '-'
 
 /** Describes the state or outcome of a message in one line. */
-export function messageAsText (
-  { id, ownId, topic, partition, state, due, deliveredOffset }: DelayedMessage,
-  nowMs: number
-): string {
+export function messageAsText (message: DelayedMessage, nowMs: number): string {
+  const { id, ownId, topic, partition, state, due, deliveredOffset, foundIn, unsearched } = message
   const name = `${id ?? ownId}${id === null || ownId === null ? '' : ` (${ownId})`}`
   switch (state) {
     case 'waiting':
@@ -33,6 +32,7 @@ export function messageAsText (
     case 'ended':
       return `${name} was delivered or cancelled, so long ago that the broker has forgotten which`
     case 'unknown':
+      if ((foundIn ?? unsearched) !== undefined) return `${name} was not found: ${missText(message)}`
       return id === null ? `no message of ${topic} with the own id ${ownId} waits` : `${name} is not known`
     case 'prepared':
       return `${name} is a half message whose transaction is open`

@@ -29,6 +29,8 @@ export interface ProduceResult {
   readonly baseOffset: number
   /** The number of messages that the topic's deduplication dropped; 0 unless the request asked for the count. */
   readonly duplicateCount?: number
+  /** What the batch's `signals` have found, by the index of their record. */
+  readonly matches?: readonly number[] | null
   /** The messages that caused the error, by their index in the batch. */
   readonly recordErrors: ReadonlyArray<{ readonly batchIndex: number }>
 }

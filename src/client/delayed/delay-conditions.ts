@@ -2,7 +2,6 @@
 import { conditionHeaders, messagePriorityMax } from '../../protocol/domain/conditions.ts'
 import { allowedDuration, type Bytes, type Duration, durationMs, type RawMessage } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
-import type { HeaderBlock } from '../producer/header-block.ts'
 import type { AnyPartitioner } from '../producer/producer-options.ts'
 import { partitionText } from '../producer/serializers.ts'
 import { isNewWarning, warnOnce } from '../warnings.ts'
@@ -10,22 +9,30 @@ import { isNewWarning, warnOnce } from '../warnings.ts'
 /** Options that make a delayed message depend on others in its partition. */
 export interface DelayConditions {
   /**
-   * An idempotency key of 1 to 255 bytes. While a message with this key is pending, another one is rejected with the
-   * code `DUPLICATE_RESOURCE`. The key also selects the partition, overriding the message's `key` and `partition`.
+   * A name of 1 to 255 bytes, by which any program can find, change or cancel the message while it waits. The message
+   * goes to the partition of its `key`, like any other. If a message with this name waits there, the send is rejected
+   * with the code `DUPLICATE_RESOURCE`. Without a `key`, the name selects the partition.
+   */
+  readonly delayName?: string | undefined
+  /**
+   * A name like `delayName`, except that it selects the partition, overriding the message's `key` and `partition`.
    */
   readonly idempotencyKey?: string | undefined
   /** @prefer idempotencyKey */
   readonly ownId?: string | undefined
-  /** If true, a pending message with the same `idempotencyKey` is cancelled, instead of this one being rejected. */
+  /** If true, a pending message with the same name is cancelled, instead of this one being rejected. */
   readonly replace?: boolean | undefined
   /**
    * Holds the message until it is released, and only then starts its delay. If it is not released within this time, it
-   * ends in the state `expired`. The message needs an `idempotencyKey`.
+   * ends in the state `expired`. The message needs a name.
    */
   readonly hold?: Duration | undefined
-  /** The idempotency key of a message to cancel when this one is delivered. The key also selects the partition. */
+  /**
+   * The name of a message to cancel when this one is delivered. If this one has a `delay` and no `delayName`, that name
+   * also selects its partition.
+   */
   readonly cancel?: string | undefined
-  /** The idempotency key of a message on `hold` to release when this one is delivered. It selects the partition. */
+  /** Like `cancel`, but releases a message that is on `hold`. */
   readonly release?: string | undefined
   /** When several messages of a partition are due, the lowest number is delivered first. The default is 1024. */
   readonly priority?: number | undefined
@@ -37,13 +44,18 @@ export interface DelayConditions {
   readonly partitionBy?: string | undefined
 }
 
-export interface Delay extends Omit<DelayConditions, 'idempotencyKey'> {
+export interface Delay extends Omit<DelayConditions, 'idempotencyKey' | 'delayName'> {
   /** The header that sets the delivery time or, for a message that awaits a commit, names its transaction. */
   readonly header: 'ringmq-deliver-at' | 'ringmq-delay-ms' | 'ringmq-delay-level' | 'ringmq-transaction'
   readonly value: number | string
+  /** Set if the message goes to the partition that it would get without its conditions. */
+  readonly keepsPartition?: boolean
+  /** The partition in which the message to replace was found. */
+  readonly foundIn?: number | undefined
 }
 
 export const conditionNames = [
+  'delayName',
   'ownId',
   'replace',
   'hold',
@@ -83,21 +95,41 @@ export function checkedDelay (
   partitioner: AnyPartitioner,
   ownId?: string
 ): Delay {
-  const { idempotencyKey: key = ownId, replace, hold, cancel, release, priority, partitionBy } = conditions
-  const delay = { header, value, ownId: key, replace, hold, cancel, release, priority, partitionBy }
-  const problem = conditionsProblem(
-    delay,
-    header === 'ringmq-deliver-at',
-    ownId === undefined ? 'idempotencyKey' : 'ownId'
-  )
+  const { delayName, idempotencyKey = ownId, replace, hold, cancel, release, priority, partitionBy } = conditions
+  const delay = {
+    header,
+    value,
+    delayName,
+    ownId: idempotencyKey,
+    replace,
+    hold,
+    cancel,
+    release,
+    priority,
+    partitionBy
+  }
+  const keyName = ownId === undefined ? 'idempotencyKey' : 'ownId'
+  const problem = conditionsProblem(delay, header === 'ringmq-deliver-at', keyName)
   if (problem !== undefined) throw problem
+  if (delayName !== undefined) {
+    const keepsPartition = partitionBy === undefined && isPlacedAlike(message, partitioner)
+    return { ...delay, ownId: delayName, keepsPartition }
+  }
   if (partitionKeyOf(delay) !== undefined) warnIfOutranked(message, delay, partitioner)
   return delay
 }
 
+const namesPartition = (message: RawMessage, partitioner: AnyPartitioner): boolean =>
+  message.partition !== undefined && (partitioner === 'manual' || !('offset' in message))
+
+/** Whether a second message like this one would get the same partition, so that it can replace the first. */
+const isPlacedAlike = (message: RawMessage, partitioner: AnyPartitioner): boolean =>
+  namesPartition(message, partitioner) || typeof partitioner === 'function' ||
+  (partitioner === 'key' && message.key != null)
+
 /** Conditions must keep choosing the partition, or they would miss the messages that are waiting already. */
 function warnIfOutranked (message: RawMessage, delay: DelayConditions, partitioner: AnyPartitioner): void {
-  const isNamed = message.partition !== undefined && (partitioner === 'manual' || !('offset' in message))
+  const isNamed = namesPartition(message, partitioner)
   const outranked = isNamed ? 'partition' : partitioner === 'key' ? 'key' : 'partitioner'
   if (!isNamed && partitionText in message && message[partitionText] === delay.partitionBy) return
   if (outranked === 'key' && (message.key == null || isText(message.key, partitionKeyOf(delay)!))) return
@@ -106,7 +138,7 @@ function warnIfOutranked (message: RawMessage, delay: DelayConditions, partition
   const option = name === 'ownId' ? 'an idempotency key' : `the option ${name}`
   const text = outranked === 'key'
     ? `a delayed message with ${option} leaves the partition of its key, and so loses its order with the key's other ` +
-      "messages. Set partitionBy to the key's serialized text, on all messages and calls that name each other"
+      "messages. Set partitionBy to the key's serialized text everywhere, or use delayName and cancelDelayed"
     : `the ${outranked} of a delayed message with ${option} has no effect, because that chooses the partition`
   warnOnce(text, `${name} ${outranked}`)
 }
@@ -123,8 +155,12 @@ export function conditionsProblem (
   isAtMoment: boolean,
   keyName = 'ownId'
 ): RingMQError | undefined {
-  const { ownId, replace, hold, cancel, release, priority, partitionBy } = conditions
-  const problem = optionalKeyProblem(keyName, ownId) ?? optionalKeyProblem('cancel', cancel) ??
+  const { delayName, ownId = delayName, replace, hold, cancel, release, priority, partitionBy } = conditions
+  if (delayName !== undefined && conditions.ownId !== undefined) {
+    return conflict(`a message can have a delayName or an ${keyName}, but not both`)
+  }
+  const problem = optionalKeyProblem(delayName === undefined ? keyName : 'delayName', ownId) ??
+    optionalKeyProblem('cancel', cancel) ??
     optionalKeyProblem('release', release) ?? optionalKeyProblem('partitionBy', partitionBy)
   if (problem !== undefined) return problem
   if (replace !== undefined && typeof replace !== 'boolean') {
@@ -135,24 +171,24 @@ export function conditionsProblem (
     return invalidArgument('priority', priority, `a whole number from 0 to ${messagePriorityMax}`)
   }
   if (ownId === undefined && replace === true) {
-    return conflict(`replace needs an ${keyName}, which names what to replace`)
+    return conflict(`replace needs an ${keyName} or a delayName, which names what to replace`)
   }
   if (ownId === undefined && hold !== undefined) {
-    return conflict(`hold needs an ${keyName}, by which the message is released`)
+    return conflict(`hold needs an ${keyName} or a delayName, by which the message is released`)
   }
   if (hold !== undefined && isAtMoment) return conflict('a held message needs a delay, which counts from its release')
   if (cancel !== undefined && release !== undefined) return conflict('a message can cancel or release, but not both')
   // Without partitionBy the two keys may hash to different partitions, and the cancel or release would miss.
-  return ownId !== undefined && (cancel ?? release ?? ownId) !== ownId && partitionBy === undefined
+  return ownId !== undefined && (cancel ?? release ?? ownId) !== ownId && (partitionBy ?? delayName) === undefined
     ? conflict(`a message with an ${keyName} that cancels or releases another needs partitionBy, the same for both`)
     : undefined
 }
 
 /** Returns the string to hash for the partition, or undefined if the message's `key` or `partition` decides. */
-export const partitionKeyOf = ({ partitionBy, ownId, cancel, release }: DelayConditions): string | undefined =>
-  partitionBy ?? ownId ?? cancel ?? release
+export const partitionKeyOf = (delay: Omit<Delay, 'header' | 'value'>): string | undefined =>
+  delay.keepsPartition === true ? undefined : delay.partitionBy ?? delay.ownId ?? delay.cancel ?? delay.release
 
-export function addConditions (headers: HeaderBlock, conditions: DelayConditions): void {
+export function addConditions (headers: { add(name: string, value: string): void }, conditions: DelayConditions): void {
   const { ownId, replace, hold, cancel, release, priority } = conditions
   if (ownId !== undefined) headers.add(replace === true ? conditionHeaders.replace : 'ringmq-delay-id', ownId)
   if (hold !== undefined) headers.add(conditionHeaders.hold, String(durationMs(hold)))

@@ -1,11 +1,20 @@
 /** The public types that identify and describe delayed messages. */
 import { PendingStatus } from '../../protocol/domain/pending-status.ts'
 
+/** Identifies a delayed message by the `delayName` that it was sent with, in whichever partition it waits. */
+export interface NamedDelay {
+  readonly topic: string
+  readonly delayName: string
+}
+
 /** Identifies a delayed message by the idempotency key that it was sent with. */
 export interface KeyedName {
   readonly topic: string
   readonly idempotencyKey: string
-  /** The `partitionBy` option that the message was sent with. If another library sent it, pass its record key. */
+  /**
+   * The `partitionBy` option that the message was sent with. If another library sent it, pass its record key. Without
+   * it, `query` searches all partitions, but other calls change only a message in the idempotency key's own partition.
+   */
   readonly partitionBy?: string | undefined
 }
 /** @prefer KeyedName */
@@ -14,6 +23,14 @@ export interface OwnName extends Omit<KeyedName, 'idempotencyKey'> {
 }
 /** Identifies a delayed message, either by its id or by its topic and idempotency key. */
 export type MessageName = string | KeyedName | OwnName
+
+/** The result of sending a delayed message. */
+export interface SentDelayed {
+  /** The id with which `client.delayedProducer()` can query or cancel the message. */
+  id: string
+  /** Whether its `replace`, `cancel` or `release` has found a message; see `SentMessage`. */
+  matched?: boolean
+}
 
 /** The key, value and headers of a delayed message. Only `query` returns them, while the message is pending. */
 export interface DelayedContent {
@@ -35,7 +52,7 @@ export interface DelayedContent {
 export interface DelayedMessage extends DelayedContent {
   /** The message id, or null if no message has the requested idempotency key. */
   readonly id: string | null
-  /** The idempotency key that the message was sent with, or null if it has none. */
+  /** The `delayName` or idempotency key that the message was sent with, or null if it has none. */
   readonly ownId: string | null
   /** The message's topic. Both `topic` and `partition` are null if the topic was deleted. */
   readonly topic: string | null
@@ -66,6 +83,13 @@ export interface DelayedMessage extends DelayedContent {
   readonly releases?: string
   /** Set if a request to cancel, release or replace this message is waiting for an open transaction to end. */
   readonly awaitsTransaction?: true
+  /**
+   * The partitions that have a message with this name. It is set if there are several, or if a call by `idempotencyKey`
+   * has changed nothing because the message is not in that key's partition. Pass the name as `delayName` to change it.
+   */
+  readonly foundIn?: readonly number[]
+  /** The partitions that a search by name could not ask. The message may wait in one of them. */
+  readonly unsearched?: readonly number[]
 }
 
 /** How a delayed message has ended. */

@@ -4,6 +4,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { AppendProblem, appendProblemText } from '../../protocol/domain/append-problem.ts'
+import { Match } from '../../protocol/domain/conditions.ts'
 import { ErrorCode, isRetriable } from '../../protocol/domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { delayedCancel } from '../../protocol/apis/delayed-cancel.ts'
@@ -17,9 +18,10 @@ import { requestPartition } from '../cluster/partition-request.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { hasTimeToRetry, retrying } from '../deadlines.ts'
 import { contentOf, type EntryContent } from './delayed-content.ts'
-import { type DelayedMessage, type OwnName, stateNames } from './delayed-message.ts'
+import { type DelayedMessage, type NamedDelay, type OwnName, stateNames } from './delayed-message.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-id.ts'
+import { NameSearch, type Searched } from './name-search.ts'
 import { partitionOfKey } from './key-routes.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
@@ -34,6 +36,7 @@ const apis = {
   rollback: halfRollback
 } as const
 type Action = keyof typeof apis
+const isQuery = (action: Action): boolean => apis[action] === delayedQuery
 
 interface Target {
   readonly offset: number
@@ -48,6 +51,9 @@ export type PendingEntry =
 const targetsMax = 1000
 
 export class DelayedMessages {
+  /** Waits for unreachable partitions, whereas `#briefSearch` only reports them. */
+  readonly search: NameSearch
+  readonly #briefSearch: NameSearch
   readonly #router: TopicRouter
   readonly #admission: Admission
   readonly #accumulators: Readonly<Record<Action, Accumulators<Target[], readonly PendingEntry[]>>> = {
@@ -63,19 +69,71 @@ export class DelayedMessages {
   constructor (router: TopicRouter, admission: Admission) {
     this.#router = router
     this.#admission = admission
+    this.search = new NameSearch(router, false)
+    this.#briefSearch = new NameSearch(router, true)
   }
 
   /** Queries or changes one message. @param dueMs  the new due time, for `reschedule` */
-  async request (action: Action, name: MessagePlace | OwnName, dueMs = -1): Promise<DelayedMessage> {
+  async request (action: Action, name: MessagePlace | OwnName | NamedDelay, dueMs = -1): Promise<DelayedMessage> {
     this.#admission.enter(0)
     try {
       const topic = this.#knownTopic(name) ?? await this.#findTopic(action, name)
+      if ('delayName' in name) return await this.anywhere(topic!, action, name.delayName, dueMs)
       if (topic === undefined) return unknown(name, undefined)
-      const message = await this.#search(topic, action, name, dueMs)
-      if (message.state !== 'unknown' || !('ownId' in name) || !await this.#hasMovedKeys(topic)) return message
-      return await this.#search((await this.#findTopic(action, name))!, action, name, dueMs)
+      if (!('ownId' in name)) return await this.requestIn(topic, name.partition, action, name, dueMs)
+      const searches = name.partitionBy === undefined
+      const message = searches && isQuery(action)
+        ? await this.#inHashed(topic, action, name, dueMs)
+        : await this.byKey(topic, action, name, dueMs)
+      if (message.state !== 'unknown' || !searches || message.topic === null) return message
+      const searched = await this.#briefSearch.find(topic, name.ownId)
+      return await this.#inFound(searched, isQuery(action) ? action : undefined, name, dueMs, message)
     } finally {
       this.#admission.leave(0)
+    }
+  }
+
+  /** Queries or changes the messages with this name in all partitions. The caller must have been admitted. */
+  async anywhere (topic: KnownTopic, action: Action, ownId: string, dueMs = -1): Promise<DelayedMessage> {
+    const name = { topic: topic.name, ownId }
+    const searched = isQuery(action) ? this.#briefSearch.find(topic, ownId) : this.search.findOrFail(topic, ownId)
+    return await this.#inFound(await searched, action, name, dueMs, unknown(name, topic))
+  }
+
+  /** Queries or changes a message in the partition that its key selects. The caller must have been admitted. */
+  async byKey (topic: KnownTopic, action: Action, name: OwnName, dueMs = -1): Promise<DelayedMessage> {
+    const message = await this.#inHashed(topic, action, name, dueMs)
+    if (message.state !== 'unknown' || !await this.#hasMovedKeys(topic)) return message
+    return await this.#inHashed((await this.#findTopic(action, name))!, action, name, dueMs)
+  }
+
+  /**
+   * Returns what became of the condition of a stored record, or undefined if the brokers cannot tell.
+   * @param match  the leader's report, see {@link Match}
+   */
+  async isMatch (topic: KnownTopic, partition: number, match: number, releases: boolean): Promise<boolean | undefined> {
+    if (match < 0) return match === Match.unknown ? undefined : match === Match.found
+    const place = { topicPrefix: topic.id.slice(0, 8), partition, offset: match }
+    // The record is stored, so its send must not fail.
+    const { state } = await this.requestIn(topic, partition, 'query', place).catch(() => unknown(place, topic))
+    if (state === 'unknown' || state === 'ended') return undefined
+    return releases ? state === 'waiting' || state === 'delivered' : state !== 'delivered' && state !== 'expired'
+  }
+
+  /** @param action  undefined to report only where the message is */
+  async #inFound (
+    { topic, found, unsearched }: Searched,
+    action: Action | undefined,
+    name: OwnName,
+    dueMs: number,
+    missed: DelayedMessage
+  ): Promise<DelayedMessage> {
+    const partitions = action === undefined ? [] : isQuery(action) ? found.slice(0, 1) : found
+    const messages = await Promise.all(partitions.map(index => this.requestIn(topic, index, action!, name, dueMs)))
+    return {
+      ...messages.find(({ state }) => state !== 'unknown') ?? missed,
+      ...found.length > (action === undefined ? 0 : 1) && { foundIn: found },
+      ...unsearched.length > 0 && found.length === 0 && { unsearched }
     }
   }
 
@@ -91,24 +149,27 @@ export class DelayedMessages {
   }
 
   /** Kafka's clients and older SDKs ignore a pinned number of partitions, so a key may be in one of two. */
-  async #search (
-    topic: KnownTopic,
-    action: Action,
-    name: MessagePlace | OwnName,
-    dueMs: number
-  ): Promise<DelayedMessage> {
-    const message = await this.#requestIn(topic, action, name, dueMs)
-    if (message.state !== 'unknown' || !('ownId' in name) || topic.keyPartitions === undefined) return message
-    return await this.#requestIn({ ...topic, keyPartitions: topic.partitions.length }, action, name, dueMs)
+  async #inHashed (topic: KnownTopic, action: Action, name: OwnName, dueMs: number): Promise<DelayedMessage> {
+    const text = name.partitionBy ?? name.ownId
+    const message = await this.requestIn(topic, partitionOfKey(topic, text), action, name, dueMs)
+    if (message.state !== 'unknown' || topic.keyPartitions === undefined) return message
+    return await this.requestIn(
+      topic,
+      partitionOfKey({ ...topic, keyPartitions: undefined }, text),
+      action,
+      name,
+      dueMs
+    )
   }
 
-  async #requestIn (
+  /** Queries or changes a message in one partition. The caller must have been admitted. */
+  async requestIn (
     topic: KnownTopic,
+    partition: number,
     action: Action,
     name: MessagePlace | OwnName,
-    dueMs: number
+    dueMs = -1
   ): Promise<DelayedMessage> {
-    const partition = 'ownId' in name ? partitionOfKey(topic, name.partitionBy ?? name.ownId) : name.partition
     if (partition >= topic.partitions.length) return unknown(name, topic)
     const target = 'ownId' in name
       ? { offset: -1, ownId: name.ownId, dueMs }
@@ -144,17 +205,17 @@ export class DelayedMessages {
     }, error => error instanceof BrokerError && error.canRetry)
   }
 
-  #knownTopic (name: MessagePlace | OwnName): KnownTopic | undefined {
-    return 'ownId' in name ? this.#router.get(name.topic) : this.#router.getByPrefix(name.topicPrefix)
+  #knownTopic (name: MessagePlace | OwnName | NamedDelay): KnownTopic | undefined {
+    return 'topic' in name ? this.#router.get(name.topic) : this.#router.getByPrefix(name.topicPrefix)
   }
 
   /**
    * Looks up the message's topic. It returns undefined if no topic matches the prefix of a message id.
    * @throws BrokerError  if the topic is given by name and does not exist
    */
-  async #findTopic (action: Action, name: MessagePlace | OwnName): Promise<KnownTopic | undefined> {
-    return 'ownId' in name
-      ? await this.#router.findFor(apis[action] === delayedQuery ? 'Read' : 'Write', name.topic, false)
+  async #findTopic (action: Action, name: MessagePlace | OwnName | NamedDelay): Promise<KnownTopic | undefined> {
+    return 'topic' in name
+      ? await this.#router.findFor(isQuery(action) ? 'Read' : 'Write', name.topic, false)
       : await this.#router.findByPrefix(name.topicPrefix)
   }
 

@@ -33,8 +33,10 @@ import type {
   DelayedStats,
   KeyedName,
   MessageName,
+  NamedDelay,
   OutcomeListener,
-  OwnName
+  OwnName,
+  SentDelayed
 } from './delayed-message.ts'
 import type { DelayedReports } from './delayed-list.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
@@ -156,7 +158,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example const { id } = await delayed.send({ topic: 'orders', value: 'check payment', delay: '30m' })
    */
-  async send (message: OutgoingMessage<Key, Value>): Promise<{ id: string }> {
+  async send (message: OutgoingMessage<Key, Value>): Promise<SentDelayed> {
     warnOfSendOptions(arguments[1])
     const checked = checkedMessage(serialized(message, this.#serializers), 'key')
     const delay = checked[delivery]
@@ -169,7 +171,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     message: ProduceMessage<Key, Value, HeaderValue>,
     level: DelayLevel,
     options?: DelayOptions
-  ): Promise<{ id: string }> {
+  ): Promise<SentDelayed> {
     const number = typeof level === 'number' ? level : delayLevels.indexOf(level) + 1
     if (delayLevels[number - 1] === undefined) {
       const allowed = `1 to 18, or one of ${delayLevels.join(', ')}; producer.send takes any other delay`
@@ -183,7 +185,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     message: ProduceMessage<Key, Value, HeaderValue>,
     at: PointInTime,
     options?: DelayOptions
-  ): Promise<{ id: string }> {
+  ): Promise<SentDelayed> {
     const atMs = momentMs(at)
     if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
     return this.#put(message, 'ringmq-deliver-at', atMs, options)
@@ -194,7 +196,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     message: ProduceMessage<Key, Value, HeaderValue>,
     delay: Duration,
     options?: DelayOptions
-  ): Promise<{ id: string }> {
+  ): Promise<SentDelayed> {
     const delayMs = durationMs(delay)
     if (delayMs === undefined) return Promise.reject(invalidArgument('delay', delay, allowedDuration))
     return this.#put(message, 'ringmq-delay-ms', delayMs, options)
@@ -205,7 +207,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     message: ProduceMessage<Key, Value, HeaderValue>,
     deliveryTime: PointInTime,
     options?: DelayOptions
-  ): Promise<{ id: string }> {
+  ): Promise<SentDelayed> {
     return this.produceDelayedAt(message, deliveryTime, options)
   }
 
@@ -213,11 +215,11 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * Returns the current state of a message. While the message is pending, a client that may read the topic also gets
    * its key, value and headers.
    *
-   * @param message  the message's id, or its topic and `idempotencyKey`
+   * @param message  the message's id, or its topic and its `delayName` or `idempotencyKey`
    *
-   * @example const { state, due, value } = await delayed.query({ topic: 'orders', idempotencyKey: 'order-17' })
+   * @example const { state, due, value } = await delayed.query({ topic: 'orders', delayName: 'expiry-17' })
    */
-  query (message: MessageName, options?: QueryOptions): Promise<DelayedMessage> {
+  query (message: MessageName | NamedDelay, options?: QueryOptions): Promise<DelayedMessage> {
     const { content = true } = options ?? {}
     if (typeof content !== 'boolean') return Promise.reject(invalidArgument('content', content, 'true or false'))
     return this.#request(content ? 'read' : 'query', message, undefined, options, queryOptionNames)
@@ -229,7 +231,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example const { state } = await delayed.cancel(id)
    */
-  cancel (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
+  cancel (message: MessageName | NamedDelay, options?: CallOptions): Promise<DelayedMessage> {
     return this.#request('cancel', message, undefined, options)
   }
 
@@ -239,7 +241,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example await delayed.reschedule(id, Date.now() + 60_000)
    */
-  reschedule (message: MessageName, at: PointInTime, options?: CallOptions): Promise<DelayedMessage> {
+  reschedule (message: MessageName | NamedDelay, at: PointInTime, options?: CallOptions): Promise<DelayedMessage> {
     const atMs = momentMs(at)
     if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
     return this.#request('reschedule', message, atMs, options)
@@ -251,7 +253,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example const { state, due } = await delayed.release({ topic: 'orders', idempotencyKey: 'order-17' })
    */
-  release (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
+  release (message: MessageName | NamedDelay, options?: CallOptions): Promise<DelayedMessage> {
     return this.#request('release', message, undefined, options)
   }
 
@@ -416,7 +418,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     header: Delay['header'],
     value: number,
     options: DelayOptions | undefined
-  ): Promise<{ id: string }> {
+  ): Promise<SentDelayed> {
     let message: RawMessage
     let delay: Delay = { header, value }
     try {
@@ -433,12 +435,12 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     return unlessAborted(options?.signal, () => this.#sendOnceLoaded(message, delay))
   }
 
-  #sendOnceLoaded (given: RawMessage, delay: Delay): Promise<{ id: string }> {
+  #sendOnceLoaded (given: RawMessage, delay: Delay): Promise<SentDelayed> {
     const message = this.#parts.loaded === undefined ? copyMessage(given) : given
     return this.#parts.use(parts => this.#send(parts, message, delay))
   }
 
-  #send ({ writer, outcomes }: DelayedParts, message: RawMessage, delay: Delay): Promise<{ id: string }> {
+  #send ({ writer, outcomes }: DelayedParts, message: RawMessage, delay: Delay): Promise<SentDelayed> {
     return this.#onOutcome === undefined
       ? writer.put(message, delay)
       : outcomes.follow(writer, message, delay, this.#onOutcome)
@@ -446,7 +448,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   #request (
     action: 'query' | 'read' | 'cancel' | 'reschedule' | 'release',
-    name: MessageName,
+    name: MessageName | NamedDelay,
     dueMs: number | undefined,
     options: CallOptions | undefined,
     optionNames: readonly string[] = callOptionNames
@@ -486,12 +488,24 @@ function nameProblem (name: unknown): RingMQError | undefined {
 
 const isKeyed = (name: KeyedName | OwnName): name is KeyedName => (name as OwnName)?.ownId === undefined
 
-const ownNameOf = (name: KeyedName | OwnName): OwnName =>
-  name && isKeyed(name) ? { ...name, ownId: name.idempotencyKey } : copyArgument(name)
+const isNamed = (name: KeyedName | OwnName | NamedDelay): name is NamedDelay =>
+  (name as NamedDelay)?.delayName !== undefined
 
-const keyedNameProblem = (name: KeyedName | OwnName): RingMQError | undefined =>
-  topicProblem(name?.topic) ?? keyProblem(isKeyed(name) ? 'idempotencyKey' : 'ownId', ownNameOf(name).ownId) ??
+function ownNameOf (name: KeyedName | OwnName | NamedDelay): OwnName | NamedDelay {
+  if (isNamed(name)) return { topic: name.topic, delayName: name.delayName }
+  return name && {
+    topic: name.topic,
+    ownId: isKeyed(name) ? name.idempotencyKey : name.ownId,
+    partitionBy: name.partitionBy
+  }
+}
+
+function keyedNameProblem (name: KeyedName | OwnName | NamedDelay): RingMQError | undefined {
+  const problem = topicProblem(name?.topic)
+  if (problem !== undefined || isNamed(name)) return problem ?? keyProblem('delayName', (name as NamedDelay).delayName)
+  return (isKeyed(name) ? keyProblem('idempotencyKey', name.idempotencyKey) : keyProblem('ownId', name.ownId)) ??
     optionalKeyProblem('partitionBy', name.partitionBy)
+}
 
 const noSchedule = ({ topic, name }: ScheduleName): RingMQError =>
   new RingMQError('NOT_FOUND', `topic ${topic} has no schedule ${JSON.stringify(name)}`)

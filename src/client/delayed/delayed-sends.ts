@@ -1,36 +1,130 @@
-/** Sends the messages of `producer.send` that have a `delay`, and tracks those in flight for `flush`. */
+/**
+ * Sends the messages of `producer.send` that have a `delay`, and completes the conditions of those that have none.
+ *
+ * Such a condition travels with its message, and the leader stores both in one step. If it finds nothing there, or the
+ * leader leaves it out, it is repeated as a request of its own once the message is stored. Calls about one name keep
+ * their order, although they take different paths.
+ */
+import { keyPartition } from '../../base/encoding/murmur2.ts'
 import { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
+import { Match, SignalAction } from '../../protocol/domain/conditions.ts'
 import type { Admission } from '../admission.ts'
 import { durationMs } from '../arguments.ts'
+import type { Delay } from './delay-conditions.ts'
+import type { DelayedMessage, SentDelayed } from './delayed-message.ts'
 import { DelayedWriter } from './delayed-writer.ts'
+import type { ImmediateCondition } from './immediate-condition.ts'
+import { keyPartitionsOf } from './key-routes.ts'
 import { parseMessageId } from './message-id.ts'
+import { RingMQError } from '../errors/error.ts'
 import type { MarkBatch } from '../producer/batch-builder.ts'
+import { copyMessage } from '../producer/copy-message.ts'
 import { delivery, type RawSend, type SentMessage } from '../producer/message-to-send.ts'
 import type { AnyPartitioner } from '../producer/producer-options.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
+import { warnOnce } from '../warnings.ts'
 
 export class DelayedSends {
+  readonly #router: TopicRouter
+  readonly #admission: Admission
   readonly #writer: DelayedWriter
   readonly #inFlight = new Set<Promise<unknown>>()
+  /** For each name, the latest send in flight that has it, and the latest condition in flight that is about it. */
+  readonly #named = new Map<string, Promise<unknown>>()
+  readonly #conditions = new Map<string, Promise<void>>()
 
   constructor (router: TopicRouter, admission: Admission, partitioner: AnyPartitioner, mark?: MarkBatch) {
+    this.#router = router
+    this.#admission = admission
     this.#writer = new DelayedWriter(router, admission, delayedProduce, partitioner, mark)
   }
 
   /** @param isPart  whether the send belongs to a larger call that is already in flight; see {@link Admission.enter} */
   async send (message: RawSend, isPart: boolean): Promise<SentMessage> {
     const delay = message[delivery] ?? { header: 'ringmq-delay-ms', value: durationMs(message.delay!)! } as const
-    const stored = this.#writer.putUntraced(message, delay, isPart)
+    const name = delay.ownId
+    const before = name === undefined || this.#conditions.size === 0 ? undefined : this.#conditions.get(name)
+    const stored = before === undefined
+      ? this.#writer.putUntraced(message, delay, isPart)
+      : this.#sendAfter(before, copyMessage(message), delay, isPart)
     this.#inFlight.add(stored)
+    if (name !== undefined) this.#named.set(name, stored)
     try {
-      const { id } = await stored
-      return { topic: message.topic, partition: parseMessageId(id)!.partition, offset: -1, id }
+      const { id, matched } = await stored
+      const sent = { topic: message.topic, partition: parseMessageId(id)!.partition, offset: -1, id }
+      return matched === undefined ? sent : { ...sent, matched }
     } finally {
       this.#inFlight.delete(stored)
+      if (name !== undefined && this.#named.get(name) === stored) this.#named.delete(name)
+    }
+  }
+
+  /** Resolves when a message is stored and its condition has taken effect. */
+  async complete (condition: ImmediateCondition, stored: Promise<SentMessage>): Promise<SentMessage> {
+    const { target } = condition
+    const [earlierSend, earlierCondition] = [this.#named.get(target), this.#conditions.get(target)]
+    const { promise: done, resolve } = Promise.withResolvers<void>()
+    this.#conditions.set(target, done)
+    this.#inFlight.add(done)
+    this.#admission.hold()
+    try {
+      const [sent] = await Promise.all([stored, Promise.allSettled([earlierSend, earlierCondition])])
+      const matched = await this.#carryOut(condition, sent, earlierSend !== undefined).catch(error => {
+        const text = `the message is stored, but the delayed message ${target} may still wait: ${error.message}`
+        if (condition.isAnywhere) throw new RingMQError('OUTCOME_UNKNOWN', text, { cause: error })
+        warnOnce(text, 'a condition has failed')
+      })
+      return matched === undefined ? sent : { ...sent, matched }
+    } finally {
+      if (this.#conditions.get(target) === done) this.#conditions.delete(target)
+      this.#inFlight.delete(done)
+      resolve()
+      this.#admission.letGo()
     }
   }
 
   async flush (): Promise<void> {
     await Promise.allSettled(this.#inFlight)
+  }
+
+  async #sendAfter (before: Promise<void>, message: RawSend, delay: Delay, isPart: boolean): Promise<SentDelayed> {
+    this.#admission.enter(0, isPart)
+    try {
+      await before
+      return await this.#writer.putUntraced(message, delay, true)
+    } finally {
+      this.#admission.leave(0)
+    }
+  }
+
+  /** @param mayHaveOvertaken  whether the target may have reached the leader after the condition */
+  async #carryOut (
+    { topic: topicName, target: ownId, action, isAnywhere, partitionBy, key, match }: ImmediateCondition,
+    sent: SentMessage,
+    mayHaveOvertaken: boolean
+  ): Promise<boolean | undefined> {
+    const { messages } = this.#writer
+    const topic = this.#router.get(topicName) ?? await this.#router.findFor('Write', topicName, false)
+    const verb = action === SignalAction.release ? 'release' : 'cancel'
+    const name = { topic: topicName, ownId, partitionBy }
+    const isDone = ({ state }: DelayedMessage): boolean => state === (verb === 'cancel' ? 'cancelled' : 'waiting')
+    const tryIn = async (partition: number): Promise<boolean> =>
+      isDone(await messages.requestIn(topic, partition, verb, name))
+    const ofKey = (count: number): number | undefined => key == null ? undefined : keyPartition(Buffer.from(key), count)
+
+    const reported = match === undefined
+      ? false
+      : await messages.isMatch(topic, sent.partition, match, verb === 'release')
+    const likely = topicName === sent.topic ? sent.partition : ofKey(topic.partitions.length)
+    const isSettled = match !== undefined && match !== Match.unknown && !mayHaveOvertaken
+    let isFound = (!isSettled && likely !== undefined && await tryIn(likely)) || reported === true
+    const isPinned = topic.keyPartitions !== undefined
+    // After partitions were added, a message that was sent twice may wait in two of them.
+    if (isAnywhere && (!isFound || isPinned)) isFound = isDone(await messages.anywhere(topic, verb, ownId)) || isFound
+    if (!isAnywhere) {
+      isFound ||= isDone(await messages.byKey(topic, verb, name)) ||
+        (isPinned && key != null && await tryIn(ofKey(keyPartitionsOf(topic))!))
+    }
+    return isFound || (reported === undefined ? undefined : false)
   }
 }

@@ -17,7 +17,7 @@ const createdHeader = 'ringmq-created-at'
 export async function timelineOf (cluster: Cluster, message: DelayedMessage, nowMs: number): Promise<string[]> {
   const { id, topic: name, state, due, deliveredOffset } = message
   if (id === null && message.awaitsTransaction === true) return [awaitsTransactionText(name!)]
-  if (id === null) return ['an idempotency key finds a message only while it waits; query by message id instead']
+  if (id === null) return [missText(message)]
   const { topicPrefix, partition, offset } = parseMessageId(id)!
   if (name === null) {
     return [
@@ -29,6 +29,7 @@ export async function timelineOf (cluster: Cluster, message: DelayedMessage, now
   const info = topic.partitions[partition]
   if (info === undefined) return [`topic ${name} has partitions 0 to ${topic.partitions.length - 1}, not ${partition}`]
   const lines = [`topic ${name}, partition ${partition}, led by broker ${leadingBroker(info)}`]
+  if (message.foundIn !== undefined) lines.push(`its name is in use in the partitions ${message.foundIn.join(', ')}`)
   const { start, end } = (await cluster.offsets(topic, [partition])).get(partition)!
   if (state === 'waiting' || state === 'held') {
     const lateMs = nowMs - due!.getTime()
@@ -55,6 +56,16 @@ export async function timelineOf (cluster: Cluster, message: DelayedMessage, now
     } else lines.push(`no message has had this id yet: the partition ends at offset ${end}`)
   }
   return lines
+}
+
+/** Says why a name has found no message. */
+export function missText ({ foundIn, unsearched }: DelayedMessage): string {
+  if (foundIn !== undefined) {
+    return `it waits in partition ${foundIn.join(', ')}, which its idempotency key does not select`
+  }
+  return unsearched === undefined
+    ? 'an idempotency key finds a message only while it waits; query by message id instead'
+    : `it may wait in one of the partitions that have not replied: ${unsearched.slice(0, 20).join(', ')}`
 }
 
 const awaitsTransactionText = (topic: string): string =>

@@ -21,7 +21,9 @@ import { tooLargeFor } from '../errors/message-too-large.ts'
 import { HeaderBlock } from '../producer/header-block.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { addConditions, type Delay, isText, partitionKeyOf } from './delay-conditions.ts'
-import { KeyRoute, partitionOfKey } from './key-routes.ts'
+import type { SentDelayed } from './delayed-message.ts'
+import { DelayedMessages } from './delayed-messages.ts'
+import { KeyRoute, mayWaitElsewhere, partitionOfKey } from './key-routes.ts'
 import { messageIdPrefix } from './message-id.ts'
 import { delivery, namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
 import { mayBeStored, unconfirmed } from '../producer/open-batch.ts'
@@ -56,9 +58,11 @@ interface Sent {
   /** Set if the broker rejected the whole batch because of the message at index `badRecord`. */
   readonly rejection: BrokerError | undefined
   readonly badRecord: number
+  /** What the conditions of each stored record have found. */
+  readonly matches: readonly number[] | null
 }
 
-interface Stored extends Pick<Sent, 'idPrefix' | 'baseOffset'> {
+interface Stored extends Pick<Sent, 'idPrefix' | 'baseOffset' | 'matches'> {
   /** Set if the broker rejected some messages. It holds each message's error, or else its index in the stored batch. */
   readonly results?: ReadonlyArray<BrokerError | number>
 }
@@ -74,6 +78,7 @@ const idempotencyKeysMax = 500
 const roundsMax = 2 * idempotencyKeysMax
 
 export class DelayedWriter {
+  readonly messages: DelayedMessages
   readonly #router: TopicRouter
   readonly #admission: Admission
   readonly #requests: SharedRequests<PartitionResponse<typeof delayedProduce>>
@@ -96,6 +101,7 @@ export class DelayedWriter {
     partitioner: AnyPartitioner = 'key',
     mark?: MarkBatch
   ) {
+    this.messages = new DelayedMessages(router, admission)
     this.#mark = mark
     this.#partitioner = partitioner
     this.#choice = new PartitionChoice(partitioner)
@@ -112,7 +118,7 @@ export class DelayedWriter {
    * Resolves when the message is stored. Very many calls may be waiting, so each keeps as little state as possible.
    * @throws RingMQError
    */
-  put (message: RawMessage, delay: Delay, isPart = false): Promise<{ id: string }> {
+  put (message: RawMessage, delay: Delay, isPart = false): Promise<SentDelayed> {
     if (!tracesSends()) return this.putUntraced(message, delay, isPart)
     return traceSend(
       this.#router.cluster,
@@ -123,7 +129,7 @@ export class DelayedWriter {
   }
 
   /** Like {@link put}, for a caller that has its own tracing span. @param isPart  see {@link Admission.enter} */
-  async putUntraced (message: RawMessage, delay: Delay, isPart: boolean): Promise<{ id: string }> {
+  async putUntraced (message: RawMessage, delay: Delay, isPart: boolean): Promise<SentDelayed> {
     const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
     this.#admission.enter(bytes, isPart)
     const ordinal = this.#count++
@@ -140,6 +146,11 @@ export class DelayedWriter {
         topic = await this.#router.findFor('Write', message.topic, true)
       }
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
+      if (mayWaitElsewhere(topic, delay)) {
+        message = copyMessage(message)
+        const searched = await this.messages.search.findOrFail(topic, delay.ownId!)
+        ;[topic, delay] = [searched.topic, { ...delay, foundIn: searched.found[0] }]
+      }
       route = this.#routes.get(topic.name) ?? this.#openRoute(topic)
       placed = route.enter(topic)
         ? this.#add(topic, message, delay)
@@ -156,7 +167,16 @@ export class DelayedWriter {
       }
       const result = stored.results?.[placed.index] ?? placed.index
       if (typeof result !== 'number') throw result
-      return { id: stored.idPrefix + (stored.baseOffset + result) }
+      const id = stored.idPrefix + (stored.baseOffset + result)
+      const match = stored.matches?.[result]
+      if (match === undefined) return { id }
+      const matched = await this.messages.isMatch(
+        topic,
+        placed.queued.batch.partition,
+        match,
+        delay.release !== undefined
+      )
+      return matched === undefined ? { id } : { id, matched }
     } catch (error) {
       // If the message may have been stored despite the error, `send` reports OUTCOME_UNKNOWN. The other methods throw
       // the underlying error, because their callers expect its code.
@@ -190,7 +210,7 @@ export class DelayedWriter {
   /** Returns the partition that the message's conditions select, whatever the producer's partitioner is. */
   #keyPartition (topic: KnownTopic, delay: Delay): number | undefined {
     const key = partitionKeyOf(delay)
-    if (key === undefined) return undefined
+    if (key === undefined) return delay.foundIn
     this.#routes.get(topic.name)!.hasKeys = true
     return partitionOfKey(topic, key)
   }
@@ -311,12 +331,13 @@ export class DelayedWriter {
 
   async #store (connection: Connection, ready: ReadyBatch): Promise<Sent> {
     const { topic, topicId, index: partition } = ready
-    const { errorCode, errorMessage, badRecord, baseOffset } = (await this.#requests.request(connection, ready))!
+    const { errorCode, errorMessage, badRecord, baseOffset, matches } =
+      (await this.#requests.request(connection, ready))!
     const rejection = errorCode === 0
       ? undefined
       : topicError(topic, errorCode, errorMessage, 'Write', this.#router.cluster.username)
     if (rejection !== undefined && badRecord < 0) throw rejection
-    return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, rejection, badRecord }
+    return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, rejection, badRecord, matches }
   }
 }
 

@@ -7,6 +7,7 @@ import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { TopicInfo } from '../cluster/cluster.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { retryDelayMs } from '../deadlines.ts'
+import type { Delay } from './delay-conditions.ts'
 import { sleep } from '../timers.ts'
 
 export const keyPartitionsOf = (topic: TopicInfo): number => topic.keyPartitions ?? topic.partitions.length
@@ -14,6 +15,10 @@ export const keyPartitionsOf = (topic: TopicInfo): number => topic.keyPartitions
 /** Returns the partition that an idempotency key, or the `partitionBy` in its place, selects. */
 export const partitionOfKey = (topic: TopicInfo, key: string): number =>
   keyPartition(Buffer.from(key), keyPartitionsOf(topic))
+
+/** Whether the message to replace may wait where its key belonged before partitions were added. */
+export const mayWaitElsewhere = (topic: TopicInfo, { replace, keepsPartition }: Delay): boolean =>
+  replace === true && keepsPartition === true && topic.keyPartitions !== undefined
 
 interface Waiter {
   readonly ordinal: number

@@ -24,7 +24,7 @@ import { RingMQError } from '../errors/error.ts'
 import { startTimer } from '../timers.ts'
 import { runOutsideSpans } from '../tracing/spans.ts'
 import { warnOnce } from '../warnings.ts'
-import { type DelayedOutcome, type OutcomeListener, stateNames } from './delayed-message.ts'
+import { type DelayedOutcome, type OutcomeListener, type SentDelayed, stateNames } from './delayed-message.ts'
 import type { PendingEntry } from './delayed-messages.ts'
 import type { Delay } from './delay-conditions.ts'
 import type { DelayedWriter } from './delayed-writer.ts'
@@ -107,7 +107,7 @@ export class OutcomePoller {
     message: RawMessage,
     delay: Delay,
     listener: OutcomeListener
-  ): Promise<{ id: string }> {
+  ): Promise<SentDelayed> {
     const { topic } = message
     const ownId = delay.ownId ?? null
     if (this.#bytes + bytesOf(ownId) > this.#bytesMax) {

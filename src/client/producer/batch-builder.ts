@@ -13,6 +13,7 @@ import { batchHeaderBytes, batchMagic, batchPrefixBytes } from '../../protocol/r
 import { readRecords, type RecordHeader } from '../../protocol/record/records.ts'
 import { varintLength, writeVarint } from '../../protocol/record/varint.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
+import type { ImmediateCondition } from '../delayed/immediate-condition.ts'
 import { RingMQError } from '../errors/error.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { BatchSettings } from './producer-options.ts'
@@ -51,6 +52,8 @@ export type MarkBatch = (topic: string, batch: Uint8Array) => void
 
 export class BatchBuilder {
   readonly targetBytes: number
+  /** The cancels and releases that are sent beside the records. */
+  signals: ImmediateCondition[] | undefined
   #bytes: Buffer
   #at = batchHeaderBytes
   #count = 0
@@ -111,6 +114,12 @@ export class BatchBuilder {
     return true
   }
 
+  /** Attaches a cancel or release to the last record. */
+  attach (signal: ImmediateCondition): void {
+    signal.index = this.#count - 1
+    ;(this.signals ??= []).push(signal)
+  }
+
   /** Splits the records into two new batches, of which the first gets `count` records. */
   split (count: number): [BatchBuilder, BatchBuilder] {
     return this.#divide(index => index < count)
@@ -128,8 +137,11 @@ export class BatchBuilder {
       new BatchBuilder(this.targetBytes, base)
     ]
     const block = new HeaderBlock()
+    const signals = new Map(this.signals?.map(signal => [signal.index, signal]))
     for (const [index, { key, value, timestampMs, headers }] of this.records().entries()) {
-      parts[isFirst(index) ? 0 : 1].append(key, value, timestampMs, block.fillFrom(headers))
+      const part = parts[isFirst(index) ? 0 : 1]
+      part.append(key, value, timestampMs, block.fillFrom(headers))
+      if (signals.has(index)) part.attach(signals.get(index)!)
     }
     return parts
   }
@@ -174,7 +186,7 @@ export class BatchBuilder {
   reset (): void {
     this.#at = batchHeaderBytes
     this.#count = 0
-    this.#baseTimestamp = undefined
+    this.#baseTimestamp = this.signals = undefined
     if (this.#bytes.length > this.targetBytes) this.#bytes = Buffer.allocUnsafeSlow(this.targetBytes)
   }
 

@@ -14,7 +14,8 @@ import {
   type ProduceMessage,
   type RawMessage
 } from '../arguments.ts'
-import { conditionFields, type Delay } from '../delayed/delay-conditions.ts'
+import { conditionFields, type Delay, type DelayConditions } from '../delayed/delay-conditions.ts'
+import type { CancelOption, ImmediateCondition } from '../delayed/immediate-condition.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { AnyPartitioner } from './producer-options.ts'
 import { isNewWarning, warnOnce } from '../warnings.ts'
@@ -33,8 +34,14 @@ export interface MessageToSend<Key = Bytes, Value = Bytes, Header extends Header
 /** The key under which a {@link RawSend} holds its validated delay and delay options, which override `delay`. */
 export const delivery = Symbol('delivery')
 
+/** The key under which a {@link RawSend} without a delay holds what it cancels or releases. */
+export const condition = Symbol('condition')
+
 /** A serialized message for `send`, whose header values may be lists. */
-export type RawSend = MessageToSend<Bytes, Bytes, HeaderValue> & { readonly [delivery]?: Delay }
+export type RawSend = MessageToSend<Bytes, Bytes, HeaderValue> & {
+  readonly [delivery]?: Delay
+  readonly [condition]?: ImmediateCondition
+}
 
 /** Where a message was stored. */
 export interface SentMessage {
@@ -50,6 +57,12 @@ export interface SentMessage {
    * `delay` that was sent outside a transaction.
    */
   readonly id?: string
+  /**
+   * Whether the message's `cancelDelayed`, `cancel`, `release` or `replace` has found a delayed message. If it is true
+   * after a cancellation, no consumer will get that message. It is absent if the brokers cannot tell, for example after
+   * a retry, or because the condition acts only after a delay.
+   */
+  readonly matched?: boolean
 }
 
 /**
@@ -76,6 +89,7 @@ recogniseCopies(SendBatchError, 'SendBatchError')
 /** The fields of a {@link ProduceMessage}, and of a {@link MessageToSend}. */
 export const produceFields: readonly string[] = ['topic', 'value', 'key', 'headers', 'partition', 'timestamp']
 export const sendFields: readonly string[] = [...produceFields, 'delay']
+export const transactionFields: readonly string[] = [...sendFields, 'cancelDelayed']
 
 /**
  * Returns an error if the message is invalid, and undefined otherwise. An unknown field causes a warning.
@@ -92,7 +106,12 @@ export function messageToSendProblem (
   if (delay !== undefined && fields.includes('delay') && durationMs(delay) === undefined) {
     return invalidArgument('delay', delay, allowedDuration)
   }
-  if (isPassedOn(message, partitioner)) return undefined
+  if (isPassedOn(message, partitioner)) {
+    const { delayName, cancelDelayed, cancel, replace, hold } = message as DelayConditions & CancelOption
+    if ((delayName ?? cancelDelayed ?? cancel ?? replace ?? hold) === undefined) return undefined
+    for (const name in message) if (!fields.includes(name)) warnOfField(message, name, fields)
+    return undefined
+  }
   for (const name in message) {
     // Checking the common names first keeps this loop cheap enough to run for every message.
     if (name !== 'topic' && name !== 'value' && name !== 'key' && !fields.includes(name)) {
@@ -113,10 +132,22 @@ export function messageToSendProblem (
 }
 
 function warnOfField (message: object, name: string, fields: readonly string[]): void {
-  // A message with an `offset` was consumed and is being forwarded. Its extra fields are expected, so do not warn.
-  if (!isNewWarning(name) || 'offset' in message || message[name as keyof object] === undefined) return
-  const hint = conditionFields.includes(name) ? '; it needs producer.send with a delay' : suggestion(name, fields)
+  const value: unknown = message[name as keyof object]
+  if (!isNewWarning(name) || value === undefined) return
+  const isCondition = conditionFields.includes(name) || name === 'cancelDelayed'
+  // A message with an `offset` was consumed and is being forwarded. Its extra fields and methods are expected.
+  if ('offset' in message && (!isCondition || typeof value === 'function')) return
+  const hint = isCondition ? `; ${conditionHint(name, fields)}` : suggestion(name, fields)
   warnOnce(`the field ${name} of a message has no effect in this call${hint}`, name)
+}
+
+function conditionHint (name: string, fields: readonly string[]): string {
+  if (fields === transactionFields) {
+    return 'a transaction names a delayed message with delayName, and cancels one with cancelDelayed'
+  }
+  if (name === 'cancelDelayed') return 'it needs producer.send'
+  const actsAlone = name === 'cancel' || name === 'release'
+  return `it needs producer.send with ${actsAlone ? 'one name of 1 to 255 bytes' : 'a delay'}`
 }
 
 /**

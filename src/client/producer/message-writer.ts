@@ -1,12 +1,15 @@
 /** Appends messages to the batches of their partitions, in the order of the calls. */
 import { systemClock } from '../../base/clock.ts'
+import { attachedSignalsMax } from '../../protocol/domain/conditions.ts'
 import { isError } from '../../base/host/realms.ts'
 import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
+import type { ImmediateCondition } from '../delayed/immediate-condition.ts'
 import { tooLargeFor } from '../errors/message-too-large.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { Accumulator, QueuedBatch } from './accumulator.ts'
 import {
+  condition,
   type RawSend,
   namedPartition,
   namedTimestamp,
@@ -36,6 +39,8 @@ export interface MessageWriterOptions {
   /** Whether sends are part of a larger call, and so are allowed during `close`; see {@link Admission.enter}. */
   readonly isPart: boolean
   readonly sendDelayed: (message: RawSend, isPart: boolean) => Promise<SentMessage>
+  /** Carries out what is left of a message's condition, once the message is stored. */
+  readonly complete: (condition: ImmediateCondition, stored: Promise<SentMessage>) => Promise<SentMessage>
 }
 
 export class MessageWriter {
@@ -71,7 +76,9 @@ export class MessageWriter {
 
   /** Like {@link send}, for a caller that has its own tracing span. */
   sendUntraced (message: RawSend, isPart: boolean): Promise<SentMessage> {
-    return message.delay === undefined ? this.#send(message, isPart) : this.#options.sendDelayed(message, isPart)
+    if (message.delay !== undefined) return this.#options.sendDelayed(message, isPart)
+    const stored = this.#send(message, isPart)
+    return message[condition] === undefined ? stored : this.#options.complete(message[condition], stored)
   }
 
   /** Sends one message. It uses promise callbacks, because an async function would cost more for each message. */
@@ -130,15 +137,15 @@ export class MessageWriter {
 
   async #sendBatch (messages: readonly RawSend[], isPart: boolean): Promise<SentMessage[]> {
     let bytes = 0
-    let hasDelays = false
+    let isMixed = false
     for (const message of messages) {
       // Leave delayed messages out of the sum, because their own writer counts them against the memory limit.
       if (message.delay === undefined) bytes += sizeOf(message) + placedBytes
-      else hasDelays = true
+      isMixed ||= message.delay !== undefined || message[condition] !== undefined
     }
     this.#admission.enter(bytes, isPart)
     try {
-      if (hasDelays) return allSent(await this.#sendMixed(messages))
+      if (isMixed) return allSent(await this.#sendMixed(messages))
       const { results, hasFailed } = await locate(await this.#place(messages))
       return hasFailed ? allSent(results) : results as SentMessage[]
     } finally {
@@ -150,11 +157,14 @@ export class MessageWriter {
     const placing = this.#place(messages.filter(({ delay }) => delay === undefined))
     const kept = Array.isArray(placing) ? messages : messages.map(copyMessage)
     const placed = Array.isArray(placing) ? placing : await placing
-    const sending = kept.map(message =>
-      message.delay === undefined ? undefined : this.#options.sendDelayed(message, true).catch(asError)
-    )
-    const plain = (await locate(placed)).results.values()
-    return (await Promise.all(sending)).map(delayed => delayed ?? plain.next().value!)
+    const located = locate(placed)
+    let count = 0
+    return await Promise.all(kept.map(async message => {
+      if (message.delay !== undefined) return await this.#options.sendDelayed(message, true).catch(asError)
+      const index = count++
+      const stored = located.then(({ results }) => allSent([results[index]!])[0]!)
+      return await (message[condition] ? this.#options.complete(message[condition], stored) : stored).catch(asError)
+    }))
   }
 
   /** Resolves when all messages sent so far have been appended to batches. */
@@ -255,10 +265,11 @@ export class MessageWriter {
     const block = headers === undefined ? undefined : this.#headers.fill(message)
     const accumulator = this.#options.accumulatorOf(topic, chosen)
     let queued = accumulator.filling
-    if (!queued.batch.append(key, value, timestampMs, block)) {
+    if (queued.batch.signals?.length === attachedSignalsMax || !queued.batch.append(key, value, timestampMs, block)) {
       queued = accumulator.next()
       queued.batch.append(key, value, timestampMs, block)
     }
+    if (message[condition]?.topic === topic.name) queued.batch.attach(message[condition])
     return { queued, sent: { topic: topic.name, partition: chosen, offset: queued.batch.count - 1 } }
   }
 }

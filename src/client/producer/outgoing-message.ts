@@ -9,16 +9,28 @@ import {
   requireMoment
 } from '../arguments.ts'
 import { checkedDelay, conditionFields, type DelayConditions, optionalKeyProblem } from '../delayed/delay-conditions.ts'
-import { delivery, messageToSendProblem, type RawSend, sendFields } from './message-to-send.ts'
+import { type CancelOption, checkedCancellation, conditionOf } from '../delayed/immediate-condition.ts'
+import { RingMQError } from '../errors/error.ts'
+import { copyMessage } from './copy-message.ts'
+import {
+  condition,
+  delivery,
+  messageToSendProblem,
+  type RawSend,
+  sendFields,
+  transactionFields
+} from './message-to-send.ts'
 import type { AnyPartitioner } from './producer-options.ts'
+import type { TransactionalMessage } from '../transactions/transaction.ts'
 import { warnOnce } from '../warnings.ts'
 
 /**
- * A message for `producer.send`. To forward a consumed message, pass it with another topic. The fields `replace`,
- * `hold`, `cancel`, `release`, `priority` and `partitionBy` act only together with a `delay`, which may be 0.
+ * A message for `producer.send`. To forward a consumed message, pass it with another topic. The fields `delayName`,
+ * `replace`, `hold` and `priority` need a `delay`, which may be 0. Without one, `partitionBy` only says where `cancel`
+ * and `release` look, besides the message's own partition.
  */
 export interface OutgoingMessage<Key = Bytes, Value = Bytes>
-  extends ProduceMessage<Key, Value, HeaderValue>, Omit<DelayConditions, 'ownId'>
+  extends ProduceMessage<Key, Value, HeaderValue>, Omit<DelayConditions, 'ownId'>, CancelOption
 {
   /** Delays delivery by a duration, counted from the message's arrival at the broker, or until a date. */
   readonly delay?: Duration | Date | undefined
@@ -34,15 +46,40 @@ const immediateFields = [...sendFields, 'idempotencyKey']
 const delayedFields = [...sendFields, ...conditionFields]
 
 /**
- * Validates a message and converts it for the writers. It is copied only if it has a delay or an idempotency key.
+ * Validates a message and converts it for the writers. It is copied only if it has a delay, a condition or an
+ * idempotency key.
  * @throws RingMQError  INVALID_ARGUMENT
  */
 export function checkedMessage (given: OutgoingMessage, partitioner: AnyPartitioner): RawSend {
   if (given?.delay !== undefined) return withDelivery(given, partitioner)
+  if ((given?.cancelDelayed ?? given?.cancel ?? given?.release ?? given?.delayName) === undefined) {
+    return withoutDelay(given, partitioner, immediateFields)
+  }
+  if (given.delayName !== undefined) throw missingDelay()
+  const [own, fields = []] = conditionOf(given) ?? []
+  const message = withoutDelay(given, partitioner, [...immediateFields, ...fields])
+  return own === undefined ? message : Object.assign(copyMessage(message), { [condition]: own })
+}
+
+/** Like {@link checkedMessage}, for a transaction. The conditions of earlier versions act only beside a `delayName`. */
+export function checkedInTransaction (given: TransactionalMessage, partitioner: AnyPartitioner): RawSend {
+  if (given?.delayName !== undefined) {
+    if (given.delay === undefined) throw missingDelay()
+    return withDelivery(given, partitioner)
+  }
+  const problem = messageToSendProblem(given, partitioner, transactionFields)
+  if (problem !== undefined) throw problem
+  if (given.cancelDelayed === undefined) return given
+  return Object.assign(copyMessage(given), { [condition]: checkedCancellation(given) })
+}
+
+const missingDelay = (): Error =>
+  new RingMQError('INVALID_ARGUMENT', 'a message with a delayName needs a delay; to cancel one, use cancelDelayed')
+
+function withoutDelay (given: OutgoingMessage, partitioner: AnyPartitioner, fields: readonly string[]): RawSend {
   const message = given as RawSend
   const id = given?.idempotencyKey
-  const problem = messageToSendProblem(message, partitioner, immediateFields) ??
-    optionalKeyProblem('idempotencyKey', id)
+  const problem = messageToSendProblem(message, partitioner, fields) ?? optionalKeyProblem('idempotencyKey', id)
   if (problem !== undefined) throw problem
   if (id === undefined) return message
   if (partitioner === 'round-robin' || partitioner === 'random') {
@@ -54,6 +91,7 @@ export function checkedMessage (given: OutgoingMessage, partitioner: AnyPartitio
 
 function withDelivery (given: OutgoingMessage, partitioner: AnyPartitioner): RawSend {
   const { delay } = given
+  if (given.cancelDelayed !== undefined) checkedCancellation(given)
   const isAtDate = typeof delay === 'object' && isDate(delay)
   const message = { ...fieldsOf(given), delay: isAtDate ? 0 : delay }
   const problem = messageToSendProblem(message, partitioner, delayedFields)

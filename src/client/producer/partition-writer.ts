@@ -23,6 +23,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import { programTimeout } from '../../base/host/program-time.ts'
+import { Match } from '../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
@@ -316,14 +317,15 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     try {
       const records = this.#encode(batch)
       const topicId = routedId?.(topic) ?? zeroUuid
+      const { signals } = batch.batch
       if (this.#failures === 0) {
         const sharedBytesMax = this.#sharedBytesMax
-        return requests.add(connection, { topic, topicId, index, records, sharedBytesMax, resolve, reject })
+        return requests.add(connection, { topic, topicId, index, records, signals, sharedBytesMax, resolve, reject })
       }
       // Timeouts are reported only once no batch is in flight. Limit each retry to the oldest batch's deadline, so that
       // it cannot delay the report of that batch's timeout.
       const { deadlineMs = Infinity } = this.#batches[0]!
-      const retry = requests.request(connection, { topic, topicId, index, records, sharedBytesMax: 0 })
+      const retry = requests.request(connection, { topic, topicId, index, records, signals, sharedBytesMax: 0 })
       beforeDeadline(retry, deadlineMs, new ConnectionError(connection.address, 'TIMEOUT')).then(resolve, reject)
     } catch (error) {
       realTimers.queueMicrotask(() => reject(error))
@@ -343,6 +345,14 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
 
   #onResult (batch: OpenBatch, result = noResponse(this.#session.acks)): void {
     const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } = result
+    if (batch.batch.signals !== undefined) {
+      // An earlier attempt, or one without a response, may have stored the signals too.
+      const isUnknown = batch.mayBeStored || this.#session.acks === 0
+      for (const signal of batch.batch.signals) {
+        const match = result.matches?.[signal.index]
+        signal.match = isUnknown && match !== Match.found ? Match.unknown : match
+      }
+    }
     // The batch is a retry of one that was stored so long ago that the partition no longer knows its offset.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return this.#onStored(batch, -1)
     const { topic, onDuplicates } = this.#options

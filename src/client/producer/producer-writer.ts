@@ -40,7 +40,8 @@ export class ProducerWriter {
         this.#accumulators.add(topic.name, partition, this.#open(topic, partition))
     this.#delayed = new DelayedSends(router, admission, settings.partitioner, settings.mark)
     const sendDelayed = this.#delayed.send.bind(this.#delayed)
-    this.messages = new MessageWriter(router, admission, { settings, accumulatorOf, isPart, sendDelayed })
+    const complete = this.#delayed.complete.bind(this.#delayed)
+    this.messages = new MessageWriter(router, admission, { settings, accumulatorOf, isPart, sendDelayed, complete })
     if (settings.lingerMs > 0) {
       closing.addEventListener('abort', () => {
         this.flush()

@@ -55,7 +55,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
    *   MiB are waiting for responses
    *
    * @example const { partition, offset } = await producer.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
-   * @example await producer.send({ topic: 'orders', value: 'check payment', delay: '30m', idempotencyKey: 'order-17' })
+   * @example await producer.send({ topic: 'orders', value: 'check payment', delay: '30m', delayName: 'check-17' })
    */
   send (message: OutgoingMessage<Key, Value>): Promise<SentMessage> {
     if (arguments.length > 1) warnOfSendOptions(arguments[1])

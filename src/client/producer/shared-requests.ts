@@ -19,6 +19,7 @@
  * The size limit is that of a full batch, so a shared request asks no more of the link than a busy partition does.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
+import type { AttachedSignal } from '../../protocol/domain/conditions.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { Connection } from '../cluster/connection.ts'
 import type { RequestSizes } from '../cluster/request-sizes.ts'
@@ -35,6 +36,9 @@ export interface ReadyBatch {
   readonly sharedBytesMax: number
   /** The field of this name in DelayedProduce. */
   readonly keyPartitions?: number
+  /** The fields of these names in Produce. */
+  readonly signals?: readonly AttachedSignal[] | undefined
+  readonly delays?: boolean
 }
 
 /** A batch and its result callbacks. Exactly one is called, never from within `add`, and it must not throw. */

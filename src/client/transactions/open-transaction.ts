@@ -4,18 +4,13 @@ import { timeoutSignal } from '../../base/host/real-timers.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { Admission } from '../admission.ts'
-import { durationMs, type HeaderValue } from '../arguments.ts'
+import type { HeaderValue } from '../arguments.ts'
 import { BatchBuilder, codecFor } from '../producer/batch-builder.ts'
 import { check, checkTopic } from '../errors/broker-error.ts'
-import { brokerTimeoutMs, retrying } from '../deadlines.ts'
+import { brokerTimeoutMs } from '../deadlines.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { SerialAccumulator, Accumulators } from '../producer/accumulator.ts'
-import {
-  type MessageToSend,
-  type RawSend,
-  messageToSendProblem,
-  type SentMessage
-} from '../producer/message-to-send.ts'
+import { type MessageToSend, type RawSend, type SentMessage } from '../producer/message-to-send.ts'
 import { MessageWriter } from '../producer/message-writer.ts'
 import type { GroupMemberName, OffsetToCommit, Transaction } from './transaction.ts'
 import type { BatchSettings } from '../producer/producer-options.ts'
@@ -29,12 +24,11 @@ import type { NextOffset } from '../consumer/consumed-message.ts'
 import { produceBatches, type ProduceResult } from '../cluster/wire.ts'
 import { SharedRequests } from '../producer/shared-requests.ts'
 import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
-import { copyMessage } from '../producer/copy-message.ts'
+import { checkedInTransaction } from '../producer/outgoing-message.ts'
+import { DelayedInTransaction } from './delayed-in-transaction.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 
 const allReplicas = -1
-/** Matches the headers that have no effect without a delay. Those that cancel or release a message work without one. */
-const needsDelay = /^ringmq-(deliver|delay(?!-cancel$|-release$))/
 
 export class OpenTransaction implements Transaction {
   readonly signal: AbortSignal
@@ -48,8 +42,8 @@ export class OpenTransaction implements Transaction {
   readonly #settings: BatchSettings
   readonly #writer: MessageWriter
   readonly #open = new Set<Promise<unknown>>()
-  /** For each topic, whether it supports delay headers. */
-  readonly #takesDelays = new Map<string, Promise<boolean>>()
+  /** Created for the first message that is delayed or cancels one. */
+  #delayed: DelayedInTransaction | undefined
   #isBegun = false
   /** One acknowledged message. {@link isCommitted} tries to read it to learn whether the transaction committed. */
   #stored: SentMessage | undefined
@@ -74,11 +68,19 @@ export class OpenTransaction implements Transaction {
       return this.#accumulators.get(topic.name, partition) ??
         this.#accumulators.add(topic.name, partition, this.#openAccumulator(topic, partition))
     }
+    const delayed = (): DelayedInTransaction =>
+      this.#delayed ??= new DelayedInTransaction(
+        router,
+        admission,
+        identity.featureLevel,
+        message => this.#writer.sendUntraced(message, true)
+      )
     this.#writer = new MessageWriter(router, admission, {
       settings,
       accumulatorOf,
       isPart: true,
-      sendDelayed: async message => await this.#sendDelayed(message)
+      sendDelayed: message => delayed().send(message),
+      complete: (condition, stored) => delayed().complete(condition, stored)
     })
     this.#session = session
     this.#identity = identity
@@ -147,37 +149,8 @@ export class OpenTransaction implements Transaction {
   send (given: MessageToSend<unknown, unknown, HeaderValue>, serializers?: AnySerializers): Promise<SentMessage> {
     return this.#track(async () => {
       const message = serialized<RawSend>(given, serializers)
-      const problem = messageToSendProblem(message, this.#settings.partitioner)
-      if (problem !== undefined) throw problem
-      return await this.#writer.send(message)
+      return await this.#writer.send(checkedInTransaction(message, this.#settings.partitioner))
     })
-  }
-
-  /**
-   * Sends a message with its delay as a header, which is the only way to delay it in a transaction. It fails for a
-   * topic without `ringmq.delay`, which would ignore the header. A delay of 0 is left out unless another header needs
-   * it, because the message would come only after the commit, and so behind all others.
-   */
-  async #sendDelayed (given: RawSend): Promise<SentMessage> {
-    const { delay, ...message } = copyMessage(given)
-    const delayMs = durationMs(delay!)
-    const checked = this.#checkDelays(message.topic)
-    if (delayMs === 0 && !Object.keys(message.headers ?? {}).some(name => needsDelay.test(name))) {
-      return { ...(await Promise.all([this.#writer.sendUntraced(message, true), checked]))[0], offset: -1 }
-    }
-    await checked
-    const headers = { ...message.headers, 'ringmq-delay-ms': String(delayMs) }
-    return { ...await this.#writer.sendUntraced({ ...message, headers }, true), offset: -1 }
-  }
-
-  async #checkDelays (topic: string): Promise<void> {
-    if (!this.#takesDelays.has(topic)) this.#takesDelays.set(topic, takesDelays(this.#router, topic))
-    if (await this.#takesDelays.get(topic) !== true) {
-      throw new RingMQError(
-        'INVALID_CONFIG',
-        `a transaction can delay messages only in a topic with ringmq.delay=true, which ${topic} is not`
-      )
-    }
   }
 
   sendOffsets (group: string | GroupMemberName, offsets: readonly OffsetToCommit[]): Promise<void> {
@@ -245,13 +218,16 @@ export class OpenTransaction implements Transaction {
     try {
       const baseOffset = await this.#router.requestLeader(topic, partition, true, async connection => {
         const sharedBytesMax = attempts++ === 0 ? batch.targetBytes : 0
-        const ready = { topic, topicId: zeroUuid, index: partition, records, sharedBytesMax }
-        const { errorCode, errorMessage, baseOffset } = (await this.#requests.request(connection, ready))!
+        const { signals } = batch
+        const delays = this.#delayed?.asksForHeaders(topic) === true
+        const ready = { topic, topicId: zeroUuid, index: partition, records, signals, delays, sharedBytesMax }
+        const { errorCode, errorMessage, baseOffset, matches } = (await this.#requests.request(connection, ready))!
         if (errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) check(errorCode, null, this.#session.needs)
         checkTopic(topic, errorCode, errorMessage, 'Write', this.#router.cluster.username)
+        for (const signal of signals ?? []) signal.match = matches?.[signal.index]
         return baseOffset
       })
-      this.#stored ??= { topic, partition, offset: baseOffset }
+      if (this.#delayed?.mayHide(topic) !== true) this.#stored ??= { topic, partition, offset: baseOffset }
       sequence.advance(batch.count, baseSequence)
       return baseOffset
     } catch (error) {
@@ -260,13 +236,6 @@ export class OpenTransaction implements Transaction {
       throw error
     }
   }
-}
-
-async function takesDelays (router: TopicRouter, topic: string): Promise<boolean> {
-  const { cluster } = router
-  if (router.get(topic) === undefined) await router.findFor('Write', topic, true)
-  const settings = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topicSettings(topic)))
-  return settings.some(({ name, value }) => name === 'ringmq.delay' && value === 'true')
 }
 
 function namedIds (offsets: readonly OffsetToCommit[]): TopicIds {

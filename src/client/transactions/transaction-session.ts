@@ -37,6 +37,8 @@ import { byTopic, committedPartition } from '../cluster/by-topic.ts'
 
 export interface TransactionIdentity extends ProducerIdentity {
   readonly version: 1 | 2
+  /** The cluster's feature level when the producer started, or 0 for Apache Kafka. */
+  readonly featureLevel: number
   /** The sequence numbers of each partition, keyed by `TOPIC/PARTITION`. */
   readonly sequences: Map<string, ProducerSequence>
 }
@@ -190,6 +192,7 @@ export class TransactionSession {
         producerId: response.producerId,
         epoch: response.producerEpoch,
         version: isSecond ? 2 : 1,
+        featureLevel: finalizedFeatures.find(({ name }) => name === levelFeature)?.maxVersionLevel ?? 0,
         sequences: new Map()
       }
     })
@@ -450,6 +453,7 @@ export class TransactionSession {
     this.#confirmedAtMs = systemClock.wallMs()
     if (version === 1) return
     this.#needsNewEpoch = false
-    this.#identity = { producerId: response.producerId, epoch: response.producerEpoch, version, sequences: new Map() }
+    const { producerId: nextId, producerEpoch: epoch } = response
+    this.#identity = { ...identity, producerId: nextId, epoch, sequences: new Map() }
   }
 }

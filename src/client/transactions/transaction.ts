@@ -1,5 +1,7 @@
 /** The public types that a transaction's callback uses. */
 import type { Bytes, HeaderValue } from '../arguments.ts'
+import type { DelayConditions } from '../delayed/delay-conditions.ts'
+import type { CancelOption } from '../delayed/immediate-condition.ts'
 import type { MessageToSend, SentMessage } from '../producer/message-to-send.ts'
 
 /** An offset to commit for a consumer group. */
@@ -27,6 +29,14 @@ export interface GroupMemberName {
   readonly instanceId?: string | undefined
 }
 
+/** A message for a transaction. Its delay and its cancellation take effect at the commit. */
+export interface TransactionalMessage<Key = Bytes, Value = Bytes>
+  extends MessageToSend<Key, Value, HeaderValue>, Pick<DelayConditions, 'delayName'>, CancelOption
+{
+  /** If true, a message with a `delayName` takes the place of a waiting one with that name. */
+  readonly replace?: boolean | undefined
+}
+
 /** An open transaction. If any operation in it fails, the whole transaction fails, even if the callback continues. */
 export interface Transaction<Key = Bytes, Value = Bytes> {
   /** Aborted when the transaction can no longer commit, for example after a timeout. Use it to cancel long work. */
@@ -36,7 +46,7 @@ export interface Transaction<Key = Bytes, Value = Bytes> {
    *
    * @example tx.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
    */
-  send(message: MessageToSend<Key, Value, HeaderValue>): Promise<SentMessage>
+  send(message: TransactionalMessage<Key, Value>): Promise<SentMessage>
   /**
    * Commits a consumer group's offsets as part of the transaction, so that the input counts as consumed if and only if
    * the output is committed.

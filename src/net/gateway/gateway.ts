@@ -16,6 +16,7 @@ import type {
   MetadataReplaced,
   SecuritySynced
 } from '../../actors/controller/messages.ts'
+import type { ForwardSignals } from '../../actors/partition/messages.ts'
 import type { ActorId, TopicId } from '../../base/ids.ts'
 import { transactionsTopic } from '../../protocol/domain/internal-topics.ts'
 import type { AskLeader } from '../../replication/replica/link-messages.ts'
@@ -42,6 +43,7 @@ import { type ClientsReply, type ClientsRequest, respondAboutClients } from './c
 import type { ConnectedClient } from './connected-client.ts'
 import { CoordinatorTopic } from './coordinator-topic.ts'
 import { Coordinators } from './coordinators.ts'
+import { ForwardedRounds } from './forwarded-rounds.ts'
 import { forwardToLeader } from './leader-requests.ts'
 import { MergedJoins } from './merged-joins.ts'
 import { MetadataCache } from './metadata-cache.ts'
@@ -185,6 +187,7 @@ export class Gateway implements Actor {
   readonly #writes: GatewayOptions['writes']
   readonly #inFlight: RequestsInFlight
   readonly #joins = new MergedJoins(this)
+  readonly #forwarded = new ForwardedRounds(this)
   readonly #servers: ProtocolServer[] = []
   readonly #loadQuotas: GatewayOptions['loadQuotas']
   /** The cache that this actor keeps current: `security`, or one that serves only `quotas`. */
@@ -297,6 +300,9 @@ export class Gateway implements Actor {
       case 'ask-leader':
         if (this.#joins.take(message as AskLeader)) this.#out.turnEnd()
         else forwardToLeader(this, message as AskLeader)
+        break
+      case 'forward-signals':
+        this.#forwarded.add(message as ForwardSignals)
         break
       case 'report-security':
         this.#reportSecurity(message as ReportSecurity)

@@ -29,7 +29,11 @@ export function forwardToLeader (router: Router, request: AskLeader): void {
 }
 
 /** Sends a request to the leader of the partition that it names, and passes the reply to `respond`. */
-export function forward (router: Router, { place, body, waitMs }: AskLeader, respond: (reply: Reply) => void): void {
+export function forward (
+  router: Router,
+  { place, body, waitMs }: Pick<AskLeader, 'place' | 'body' | 'waitMs'>,
+  respond: (reply: Reply) => void
+): void {
   const leader = findLeader(router.metadata, place)
   if (leader === undefined) respond(moved)
   else if (leader === 'no-topic') {

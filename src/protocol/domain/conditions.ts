@@ -25,6 +25,24 @@ export const conditionHeaders = {
 export const SignalAction = { none: 0, cancel: 1, release: 2, replace: 3 } as const
 export type SignalAction = typeof SignalAction[keyof typeof SignalAction]
 
+/**
+ * A cancel or release that a Produce request states beside a record, instead of in its headers. The record is stored as
+ * it is, so a broker that ignores the request changes nothing else.
+ */
+export interface AttachedSignal {
+  /** The record's index in its batch. */
+  readonly index: number
+  readonly action: number
+  readonly target: string
+}
+export const attachedSignalsMax = 500
+
+/**
+ * What a leader reports about a record's cancel, release or replacement. If the named message is just changing, the
+ * leader reports that message's offset instead, by which the client can ask what has become of it.
+ */
+export const Match = { unknown: -1, missed: -2, found: -3 } as const
+
 /** The priority of a delayed message without a `ringmq-delay-priority` header. Jobs have the same default. */
 export const defaultMessagePriority = 1024
 export const messagePriorityMax = 2 ** 31 - 1

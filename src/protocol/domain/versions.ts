@@ -21,7 +21,7 @@ export const ownApiKey = 10000
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
-export const featureRange = { min: 1, max: 17 } as const
+export const featureRange = { min: 1, max: 18 } as const
 
 /** The feature level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
@@ -191,7 +191,11 @@ export const levelFor = {
   /** Brokers tell each other their incarnations and reject duplicates, which write `meta/copy-of`. */
   duplicateBrokers: 17,
   /** Jobs and share states store counts of postponements, and share states the dates of waits. */
-  postponements: 17
+  postponements: 17,
+  /** After partitions were added, a cancel or release that finds no message goes on to the other partitions. */
+  forwardedSignals: 18,
+  /** A Produce request can ask that its delay headers act. Earlier versions would deliver such messages at once. */
+  requestedDelays: 18
 }
 
 export type Feature = keyof typeof levelFor

@@ -352,7 +352,7 @@ const byName = {
   signals: counter('signals_total', 'Processed headers that cancel, release or replace a pending message'),
   signalsUnmatched: counter(
     'signals_unmatched_total',
-    'Cancel and release headers whose key matched no pending message in their partition'
+    'Cancels and releases that matched no pending message in their partition, nor where they were forwarded'
   ),
   signalsWaiting: gauge(
     'signals_waiting',

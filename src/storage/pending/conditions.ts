@@ -4,6 +4,7 @@
  * | message | state | columns |
  * |---|---|---|
  * | cancels or releases at once | `signal` | `action`, `target`; the body is empty |
+ * | may have to be forwarded | `signal` | also `token`, the hash of its key; `due` is set when it has missed |
  * | cancels or releases when it is delivered | its own | `action`, `target` |
  * | replaces | `signal` | the idempotency key that it will take |
  * | is held | `held` | `due` is the expiry; `afterReleaseMs` |
@@ -13,6 +14,7 @@
  * A delayed message that cancels or releases must have a value, because the id of its signal's slot is the offset at
  * which the message is delivered.
  */
+import { murmur2 } from '../../base/encoding/murmur2.ts'
 import { AppendProblem } from '../../protocol/domain/append-problem.ts'
 import {
   conditionHeaders,
@@ -20,6 +22,7 @@ import {
   messagePriorityMax,
   SignalAction
 } from '../../protocol/domain/conditions.ts'
+import { next, varint } from '../../protocol/record/record-parts.ts'
 import { bodyHeadBytes, finishBody } from './body.ts'
 import type { Columns, EntryWriter } from './entries.ts'
 import type { Header } from './header.ts'
@@ -84,6 +87,10 @@ export class Conditions {
     return dueMs !== none || this.#holdMs !== none
   }
 
+  isDue ({ dueMs, delayMs }: ScheduleHeaders, nowMs: number): boolean {
+    return this.#holdMs === none && (delayMs === none ? dueMs <= nowMs : delayMs === 0)
+  }
+
   /** Checks that all headers of the message fit together. */
   check (headers: ScheduleHeaders, hasValue: boolean, delayMsMax: number): AppendProblem {
     const { dueMs, delayMs, idempotencyKey } = headers
@@ -131,7 +138,13 @@ export class Conditions {
 }
 
 /** Stores a cancel or release request. It gets an empty body so that it can be moved in the log like any message. */
-export function putSignal (entries: EntryWriter, index: number, { action, target }: Signal, nowMs: number): void {
+export function putSignal (
+  entries: EntryWriter,
+  index: number,
+  { action, target }: Signal,
+  nowMs: number,
+  keyHash = 0
+): void {
   entries.reserve(bodyHeadBytes)
   finishBody(entries.bytes, entries.end, entries.end + bodyHeadBytes, nowMs, 0, 0)
   entries.end += bodyHeadBytes
@@ -140,11 +153,21 @@ export function putSignal (entries: EntryWriter, index: number, { action, target
     state: SlotState.signal,
     priority: 0,
     attempts: 0,
-    token: 0,
+    token: keyHash,
     idempotencyKey: '',
     optional: { action, target }
   }, bodyHeadBytes)
 }
+
+/** Hashes the key of a record or body, whose length is at `keyAt`. The result is 0 only for a null key. */
+export function keyHashAt (bytes: Uint8Array, keyAt: number): number {
+  const length = varint(bytes, keyAt)
+  return length < 0 ? 0 : (murmur2(bytes.subarray(next, next + length)) >>> 1) + 1
+}
+
+/** Whether the slot is a cancel or release that has missed here, and has yet to be tried in the other partitions. */
+export const isForwarded = (slots: PendingSlots, slot: number): boolean =>
+  slots.state(slot) === SlotState.signal && slots.due(slot) !== 0 && slots.rare(slot).idempotencyKey === ''
 
 /** A pending message can ask to cancel or release another one. Returns that request, if this message has one. */
 export function carriedSignalOf ({ optional }: PendingSlots, slot: number): Signal | undefined {

@@ -17,7 +17,7 @@ import { frameKept, next, RecordParts, varint } from '../../protocol/record/reco
 import { RecordError } from '../../protocol/record/records.ts'
 import { varintLength, writeVarint } from '../../protocol/record/varint.ts'
 import { bodyHeadBytes, createdName, finishBody } from './body.ts'
-import { type Conditions, putSignal, type Signal } from './conditions.ts'
+import { type Conditions, keyHashAt, putSignal, type Signal } from './conditions.ts'
 import type { Columns, EntryWriter } from './entries.ts'
 import { Header } from './header.ts'
 import { SlotState } from './slots.ts'
@@ -27,6 +27,8 @@ import { type Due, dueAfter } from './deadlines.ts'
 export interface DelayLimits {
   /** The longest allowed delay. */
   readonly delayMsMax: number
+  /** Whether a cancel or release that misses is tried in other partitions, for which it needs its record's key. */
+  readonly forwardsSignals?: boolean
 }
 
 /** A request to cancel, release or replace a pending message, with the index of its record in the batch. */
@@ -56,6 +58,8 @@ export class DelayedBatch {
   firstDueMs = Infinity
   /** The batch's immediate cancels and releases, and its replacements. Replacements also count in `delayed`. */
   signals: BatchSignal[] = []
+  /** The cancels and releases that messages with a delay carry, if those are due already. */
+  carried: BatchSignal[] = []
   /** Whether any record has a cancel, release, replace, hold or priority header. */
   hasConditions = false
   /** The idempotency keys of the batch's delayed records. No other pending message may have one of them. */
@@ -81,11 +85,11 @@ export class DelayedBatch {
     batch: Uint8Array,
     payload: Uint8Array,
     nowMs: number,
-    { delayMsMax }: DelayLimits,
+    limits: DelayLimits,
     terms: Terms = this.schedule
   ): AppendProblem {
     try {
-      return this.#split(batch, payload, nowMs, delayMsMax, terms)
+      return this.#split(batch, payload, nowMs, limits, terms)
     } finally {
       this.#header.release()
     }
@@ -96,11 +100,13 @@ export class DelayedBatch {
     this.idempotencyKeys = []
     this.idempotencyKeyRecords = []
     this.signals = []
+    this.carried = []
     this.rest = this.#edited = undefined
     this.#entries.clear()
   }
 
-  #split (batch: Uint8Array, payload: Uint8Array, nowMs: number, delayMsMax: number, terms: Terms): AppendProblem {
+  #split (batch: Uint8Array, payload: Uint8Array, nowMs: number, limits: DelayLimits, terms: Terms): AppendProblem {
+    const { delayMsMax, forwardsSignals } = limits
     const count = recordCountOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
     this.delayed = 0
@@ -135,9 +141,12 @@ export class DelayedBatch {
             kept.push(start, this.#rewrite(payload, start, headers, body + bodyHeadBytes + fields))
             youngestMs = Math.max(youngestMs, recordMs)
           }
-          putSignal(this.#entries, index, conditions.signal!, nowMs)
+          putSignal(this.#entries, index, conditions.signal!, nowMs, forwardsSignals ? keyHashAt(payload, keyAt) : 0)
           this.signals.push({ ...conditions.signal!, index })
           continue
+        }
+        if (conditions.signal !== undefined && conditions.isDue(this.schedule, nowMs)) {
+          this.carried.push({ ...conditions.signal, index })
         }
       } else if (terms.dueMs < 0) {
         if (terms.idempotencyKey !== '') return AppendProblem.malformed

@@ -84,6 +84,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       checkRecords: true,
       compaction: compactionConfig(brokerConfig(), {}),
       delaysByHeaders: false,
+      forwardsSignals: false,
       delayMsMax: 0,
       pendingMax: 0,
       halfTimeoutMs: 0,

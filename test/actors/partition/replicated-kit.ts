@@ -164,6 +164,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
             halfChecksMax: 2,
             transactionTimeoutMsMax: 900_000,
             delaysByHeaders: options.delays === true,
+            forwardsSignals: false,
             dedup: options.dedup,
             waitingCodec: partitionConfig(brokerConfig(), more).waitingCodec,
             delayMsMax: Infinity,

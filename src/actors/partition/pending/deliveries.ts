@@ -18,21 +18,21 @@ import { assert } from '../../../base/assert.ts'
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import type { Message } from '../../../base/effect.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
-import { createdMsOf, recordBytesMax, writeRecord } from '../../../storage/pending/body.ts'
-import { carriedSignalOf, dueRankOf, putSignal } from '../../../storage/pending/conditions.ts'
+import { bodyHeadBytes, createdMsOf, recordBytesMax, writeRecord } from '../../../storage/pending/body.ts'
+import { carriedSignalOf, dueRankOf, keyHashAt, putSignal } from '../../../storage/pending/conditions.ts'
 import { EntryWriter, joinedFlag } from '../../../storage/pending/entries.ts'
 import { isDelayed } from '../../../storage/pending/listing.ts'
 import { SlotState } from '../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import { frameRecords } from '../../../protocol/record/frame-records.ts'
 import { batchHeaderBytes, setLogAppendTime } from '../../../protocol/record/record-batch.ts'
-import type { PendingReplica, PendingState } from './io.ts'
+import type { PendingReplica, PendingState, SignalMetrics } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { BusySlots } from './busy-slots.ts'
 import type { PendingReads } from './reads.ts'
 import type { DiskSpace } from './disk-space.ts'
 import { readBodies, reportUnread, retryLater, type SlotBodies } from './slot-bodies.ts'
-import type { SignalMetrics, Signals } from './signals.ts'
+import type { Signals } from './signals.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
 
@@ -78,6 +78,7 @@ export interface PendingMetrics extends SignalMetrics {
 export interface DeliverySettings {
   /** Whether delivered batches get the timestamp type LogAppendTime. Their timestamp is the broker's either way. */
   readonly usesAppendTime?: boolean
+  readonly forwardsSignals?: boolean
 }
 
 export interface DeliveriesOptions {
@@ -306,7 +307,7 @@ export class Deliveries {
       entries.deliver(table.id(slot))
       const signal = carriedSignalOf(table, slot)
       if (signal !== undefined) {
-        putSignal(entries, count, signal, wallMs)
+        putSignal(entries, count, signal, wallMs, this.#limits().forwardsSignals ? keyHashAt(body, bodyHeadBytes) : 0)
         // This message cancels or releases another one. Register that now, under the offset that this message will get,
         // because the other message may come later in the same batch and must then be held back.
         this.#signals.add(this.#replica.log.logEndOffset + 1 + count, signal)

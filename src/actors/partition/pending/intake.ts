@@ -10,11 +10,13 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { appendErrorCode, AppendProblem, type AppendRejection } from '../../../protocol/domain/append-problem.ts'
+import { Match } from '../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { packBodies } from '../../../storage/pending/body-packer.ts'
 import { levelFor } from '../../../protocol/domain/versions.ts'
-import { DelayedBatch, mayDelay } from '../../../storage/pending/delayed-batch.ts'
+import { putSignal } from '../../../storage/pending/conditions.ts'
+import { type BatchSignal, DelayedBatch, type DelayLimits, mayDelay } from '../../../storage/pending/delayed-batch.ts'
 import { EntryWriter, joinedFlag, transactionFlag } from '../../../storage/pending/entries.ts'
 import { HalfTerms } from '../../../storage/pending/half-terms.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
@@ -50,8 +52,7 @@ const writtenBytesMax = 24 * 1024 * 1024
  */
 const extraSignalsMax = 65_536
 
-export interface IntakeLimits {
-  readonly delayMsMax: number
+export interface IntakeLimits extends DelayLimits {
   /** The maximum number of pending messages. */
   readonly pendingMax: number
   readonly holdsFailures?: boolean
@@ -69,6 +70,8 @@ export interface Taken extends AppendRejection {
   readonly endOffset: Offset
   /** Whether a delayed message of the batch is due already. */
   readonly hasDue?: boolean
+  /** A {@link Match} for each record, if any cancels, releases or replaces a message now. */
+  readonly matches?: readonly number[] | undefined
 }
 
 /** A batch of delayed messages that is in the log, but not yet in the table of pending messages. */
@@ -195,7 +198,57 @@ export class Intake {
     }
     const mayCompress = this.featureLevel >= levelFor.schedules && !prepares
     const codec = mayCompress ? limits.waitingCodec ?? codecOf(records, 0) as Codec : Codec.none
-    return this.#append(records, codec, nowMs, out)
+    return this.#append(records, codec, store, nowMs, out)
+  }
+
+  hasRoomFor (signalCount: number, { pendingMax }: IntakeLimits, store: PendingStore): boolean {
+    this.#settle(store)
+    const held = store.slots.count + this.#slots
+    const growth = { table: this, held, added: signalCount, drains: true }
+    return held + signalCount <= pendingMax + extraSignalsMax &&
+      (this.#memory.shortage() === undefined || this.#memory.refusal('waiting messages', growth) === undefined)
+  }
+
+  /** Appends a `put` with the signals, joined to `batch`. Call it directly after {@link hasRoomFor}. */
+  attach (
+    batch: Uint8Array,
+    signals: readonly BatchSignal[],
+    store: PendingStore,
+    nowMs: number,
+    out: Outbox
+  ): number[] {
+    this.#batch.clear()
+    for (const signal of signals) putSignal(this.#entries, signal.index, signal, nowMs)
+    const flags = joinedFlag | (isTransactional(batch, 0) ? transactionFlag : 0)
+    const put = this.#entries.frame(flags, { type: ControlType.put, offsets: 1, timestampMs: nowMs })
+    const baseOffset = this.#replica.append(put, out)
+    const end = baseOffset + lastOffsetDeltaOf(batch, 0) + 1
+    this.#inFlight.push({ end, slots: signals.length, idempotencyKeys: [] })
+    this.#slots += signals.length
+    return this.#queue(signals, [], baseOffset, store)
+  }
+
+  /**
+   * Queues the signals of an appended batch, and returns what each record's signal will find.
+   * @param carried  the signals of messages that are due already. They are stored only at the delivery
+   */
+  #queue (
+    signals: readonly BatchSignal[],
+    carried: readonly BatchSignal[],
+    baseOffset: number,
+    store: PendingStore | undefined
+  ): number[] {
+    const count = Math.max(signals.at(-1)?.index ?? 0, carried.at(-1)?.index ?? 0) + 1
+    const matches = new Array<number>(count).fill(Match.unknown)
+    for (const signal of signals) {
+      const { index, target } = signal
+      matches[index] = this.#signals.predict(target, this.#idempotencyKeys.has(target), store, true)
+      this.#signals.add(baseOffset + index, signal)
+    }
+    for (const { index, target } of carried) {
+      matches[index] = this.#signals.predict(target, this.#idempotencyKeys.has(target), store, false)
+    }
+    return matches
   }
 
   /**
@@ -263,8 +316,14 @@ export class Intake {
     assert(areTaken, 'each idempotency key in flight is taken, by one message')
   }
 
-  #append (records: Uint8Array, codec: Codec, timestampMs: number, out: Outbox): Taken {
-    const { idempotencyKeys, signals, rest, firstDueMs, schedule } = this.#batch
+  #append (
+    records: Uint8Array,
+    codec: Codec,
+    store: PendingStore | undefined,
+    timestampMs: number,
+    out: Outbox
+  ): Taken {
+    const { idempotencyKeys, signals, carried, rest, firstDueMs, schedule } = this.#batch
     const slots = this.#entries.count
     const { log } = this.#replica
     const putOffset = log.logEndOffset
@@ -289,10 +348,18 @@ export class Intake {
     const baseOffset = rest === undefined ? putOffset : putOffset + 1 as Offset
     this.#inFlight.push({ end: endOffset, slots, idempotencyKeys })
     this.#slots += slots
-    for (const signal of signals) this.#signals.add(baseOffset + signal.index, signal)
     for (const id of idempotencyKeys) this.#idempotencyKeys.add(id)
+    const matches = signals.length + carried.length > 0 ? this.#queue(signals, carried, baseOffset, store) : undefined
     const hasDue = firstDueMs <= dueAfter(0, timestampMs, schedule.jump).due
-    return { errorCode: ErrorCode.NONE, problem: AppendProblem.none, badRecords: [], baseOffset, endOffset, hasDue }
+    return {
+      errorCode: ErrorCode.NONE,
+      problem: AppendProblem.none,
+      badRecords: [],
+      baseOffset,
+      endOffset,
+      hasDue,
+      matches
+    }
   }
 
   #frame (flags: number, frame: HiddenFrame, codec: Codec): Uint8Array {

@@ -2,6 +2,7 @@
  * The parts of a partition's replica and log that pending messages use. The model checker in
  * `test/actors/partition/pending/model` substitutes both.
  */
+import type { SignalAction } from '../../../protocol/domain/conditions.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 
@@ -38,6 +39,11 @@ export interface PendingLog extends
 export interface PendingState {
   /** Notifies the partition's state that a batch visible to consumers was appended at `offset`. */
   remember(batch: Uint8Array, offset: number): void
+}
+
+export interface SignalMetrics {
+  /** Counts a processed cancellation, release or replacement. `hasTarget` says whether it found its message. */
+  signalled(action: SignalAction, hasTarget: boolean): void
 }
 
 export interface PendingReplica extends

@@ -8,14 +8,23 @@
  */
 import type { Message } from '../../../base/effect.ts'
 import type { ActorId } from '../../../base/ids.ts'
+import type { AttachedSignal } from '../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
-import { featureRange } from '../../../protocol/domain/versions.ts'
+import { featureRange, levelFor } from '../../../protocol/domain/versions.ts'
 import { signalOf } from '../../../storage/pending/conditions.ts'
+import type { BatchSignal } from '../../../storage/pending/delayed-batch.ts'
 import { nextDue } from '../../../storage/pending/listing.ts'
 import { SlotState } from '../../../storage/pending/slots.ts'
 import type { Outbox, Undeliverable } from '../../../runtime/actor.ts'
-import { rejection, type HalfPoll, type HalfPollEnd, type PendingRequest, type PendingTotals } from '../messages.ts'
+import {
+  rejection,
+  type HalfPoll,
+  type HalfPollEnd,
+  type PendingRequest,
+  type PendingTotals,
+  type SignalsTried
+} from '../messages.ts'
 import type { WheelDue } from '../../timing-wheel/messages.ts'
 import { Alarms } from './alarms.ts'
 import { Contents, type ContentsRead } from './contents.ts'
@@ -27,6 +36,7 @@ import {
   type PendingDeliver
 } from './deliveries.ts'
 import { type DeliveryAwaited, DueAppends, type DueAppendsLate } from './due-appends.ts'
+import { type ForwardAgain, Forwards, type ForwardsOptions } from './forwards.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
 import type { LateCopies } from './late-copies.ts'
@@ -50,6 +60,8 @@ export type PendingEvent =
   PendingAgain |
   DueAppendsLate |
   HalfBodiesRead |
+  ForwardAgain |
+  SignalsTried |
   ContentsRead |
   PendingSpaceRead |
   WheelDue
@@ -71,7 +83,7 @@ export interface PendingSize {
 }
 export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, held: 0, signals: 0, bytes: 0, keptBytes: 0 }
 
-export type PendingMessagesOptions = PendingOptions & Omit<DeliveriesOptions, 'limits'> & {
+export type PendingMessagesOptions = PendingOptions & ForwardsOptions & Omit<DeliveriesOptions, 'limits'> & {
   /** The thread's timing wheel. */
   readonly wheel: ActorId
   readonly limits: () => HalfLimits & IntakeLimits & DeliverySettings
@@ -93,6 +105,7 @@ export class PendingMessages extends Pending {
   readonly #halves: HalfMessages
   readonly #alarms: Alarms
   readonly #signals: Signals
+  readonly #forwards: Forwards
   readonly #dueAppends = new DueAppends()
   /** Whether the remaining requests must wait for the next event loop turn, because too many arrived at once. */
   #isPaused = false
@@ -105,7 +118,9 @@ export class PendingMessages extends Pending {
   constructor (options: PendingMessagesOptions) {
     super(options)
     this.#settings = options
+    this.#forwards = new Forwards(options, this.busy)
     this.#signals = new Signals({
+      forwards: this.#forwards,
       replica: options.replica,
       metrics: options.metrics,
       busy: this.busy,
@@ -118,7 +133,7 @@ export class PendingMessages extends Pending {
     const isCrowded = (): boolean => options.tableMemory?.isCrowded === true
     this.#alarms = new Alarms(options.wheel, () => this.store!.slots, isCrowded, this.#dueOf)
     this.#contents = new Contents(options.replica, options.reads, () => this.store!)
-    this.#queries = new Queries(options.replica, this.busy, this.#signals, this.#contents, options.limits, slot => {
+    this.#queries = new Queries(options, this.busy, this.#signals, this.#contents, slot => {
       // A prepared message is being committed, so the timer for asking its producer about it is no longer needed.
       this.#alarms.outdated()
       this.#deliveries.commit(slot)
@@ -169,6 +184,18 @@ export class PendingMessages extends Pending {
     return taken
   }
 
+  override canAttach (count: number): 'now' | 'soon' | 'no' {
+    const { limits, featureLevel } = this.#settings
+    // Where no message has ever waited, there is nothing to cancel.
+    if (this.replayFrom === undefined || (featureLevel?.() ?? Infinity) < levelFor.schedules) return 'no'
+    if (!this.isReady) return 'soon'
+    return this.#intake.hasRoomFor(count, limits(), this.store!) ? 'now' : 'no'
+  }
+
+  override attach (batch: Uint8Array, signals: readonly AttachedSignal[], now: number, out: Outbox): number[] {
+    return this.#intake.attach(batch, signals as readonly BatchSignal[], this.store!, this.wallMs(now), out)
+  }
+
   override awaitDelivery (first: number, last: number, done: DeliveryAwaited, out: Outbox, now: number): void {
     if (this.replayFrom === undefined) return done(ErrorCode.NONE, out)
     this.#dueAppends.add(first, last, done, out, now)
@@ -185,6 +212,7 @@ export class PendingMessages extends Pending {
       case 'pending-list':
       case 'count-pending':
       case 'find-pending-keys':
+      case 'forwarded-signals':
       case 'half-list':
       case 'half-poll':
         this.#handle(message, out)
@@ -193,7 +221,13 @@ export class PendingMessages extends Pending {
         this.#halves.endPoll(message, out)
         return true
       case 'undeliverable':
-        return this.#onUndeliverable(message, out)
+        return this.#forwards.onReply(message, out) || this.#onUndeliverable(message, out)
+      case 'signals-tried':
+        this.#forwards.onReply(message, out)
+        break
+      case 'forward-again':
+        this.#forwards.resume()
+        break
       case 'wheel-due':
         if (this.isReady) this.#due(message, out, now)
         break
@@ -303,6 +337,7 @@ export class PendingMessages extends Pending {
   ended (slot: number, id: number, outcome: PendingStatus): void {
     if (!this.isReady) return
     this.#signals.ended(id)
+    this.#forwards.ended(id)
     if (outcome === PendingStatus.delivered) this.#counts.delivered++
     else if (outcome !== PendingStatus.unknown) {
       if (outcome !== PendingStatus.rolledBack) this.#counts.cancelled++
@@ -330,6 +365,9 @@ export class PendingMessages extends Pending {
     this.#followLead(out, now)
     this.#deliver(out, now)
     if (this.#dueAppends.count > 0) this.#replyToDelivered(out, now)
+    if (this.#forwards.isDue && this.isLeading && !this.isLeaving) {
+      this.#forwards.advance(this.store!, this.wallMs(now), out)
+    }
     if (this.#mayRespond) out.turnEnd()
     if (this.isReady) this.#alarms.flush(out, this.#deliveries.dueCount)
   }
@@ -353,6 +391,7 @@ export class PendingMessages extends Pending {
     this.#intake.stop()
     this.#deliveries.stop()
     this.#signals.stop()
+    this.#forwards.stop()
     this.#queries.stop(out)
     this.#halves.stop(out)
     this.#dueAppends.endAll(ErrorCode.NOT_LEADER_OR_FOLLOWER, out)

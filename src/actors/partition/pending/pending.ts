@@ -12,6 +12,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { Dates, UnconfirmedJump, WallMs } from '../../../base/timing/dates.ts'
 import type { Message } from '../../../base/effect.ts'
+import type { AttachedSignal } from '../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { PendingStatus } from '../../../protocol/domain/pending-status.ts'
@@ -144,6 +145,16 @@ export abstract class Pending implements SlotsWatcher {
   /** Calls `done` once the messages with these ids are delivered or not due. Jobs are never delivered. */
   awaitDelivery (_first: number, _last: number, done: DeliveryAwaited, out: Outbox, _now: number): void {
     done(ErrorCode.NONE, out)
+  }
+
+  /** Says when this many cancels and releases could be stored with a batch. `soon` means after the log's replay. */
+  canAttach (_count: number): 'now' | 'soon' | 'no' {
+    return 'no'
+  }
+
+  /** Appends signals that take effect with `batch`, which must be appended next. Returns a `Match` for each record. */
+  attach (_batch: Uint8Array, _signals: readonly AttachedSignal[], _now: number, _out: Outbox): number[] | undefined {
+    return undefined
   }
 
   // ---- what messages and jobs share

@@ -40,6 +40,7 @@ import type { PendingReplica } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { BusySlots } from './busy-slots.ts'
 import type { Contents } from './contents.ts'
+import { type Command, type CommandDone, tryForwarded } from './forwarded-signals.ts'
 import type { IntakeLimits } from './intake.ts'
 import { describeGone, describeSlot, statusOf } from './describe-slot.ts'
 import type { Signals } from './signals.ts'
@@ -62,9 +63,17 @@ const statesOf: Readonly<Record<PendingCommand['action'], readonly number[]>> = 
   'roll-back': [SlotState.prepared, SlotState.inDoubt]
 }
 
-/** A request that does not have a result for each of its messages yet. */
+interface QueriesOptions {
+  readonly replica: PendingReplica
+  readonly limits: () => Pick<IntakeLimits, 'delayMsMax'>
+}
+
+/** A command that does not have a result for each of its messages yet. */
 interface Open {
-  readonly request: PendingCommand
+  readonly request: Command
+  /** The request to reject if the leader is deposed first. */
+  readonly origin: PendingRequest
+  readonly done: CommandDone
   readonly messages: PendingMessage[]
   left: number
 }
@@ -86,11 +95,10 @@ export class Queries {
 
   /** @param deliver delivers a message at once, even if it is not due. Lock the message in `busy` first. */
   constructor (
-    replica: PendingReplica,
+    { replica, limits }: QueriesOptions,
     busy: BusySlots,
     signals: Signals,
     contents: Contents,
-    limits: () => Pick<IntakeLimits, 'delayMsMax'>,
     deliver: (slot: number) => void
   ) {
     this.#limits = limits
@@ -133,12 +141,13 @@ export class Queries {
     for (let left = slotsPerTurnMax; left > 0 && this.#waiting.hasReady(store.end);) {
       const request = this.#waiting.take()
       const scanned = request.kind === 'count-pending' ? 1 : store.slots.end
-      left -= request.kind === 'pending-command' ? request.messages.length : scanned
+      left -= 'messages' in request ? request.messages.length : 'signals' in request ? request.signals.length : scanned
       if (request.kind === 'pending-list') this.#list(request, store, totals(), out)
       else if (request.kind === 'half-list') this.#listHalves(request, store, out)
       else if (request.kind === 'count-pending') this.#count(request, store, out)
       else if (request.kind === 'find-pending-keys') this.#findKeys(request, store, out)
-      else this.#begin(request, store, out)
+      else if (request.kind === 'pending-command') this.#command(request, store, out)
+      else tryForwarded(request, store, nowMs, (...run) => this.#begin(request, store, ...run), out)
     }
     // A leadership transfer blocks appends. Keep the changes queued, because the transfer may fail.
     if (!this.#replica.canAppend) return
@@ -148,7 +157,7 @@ export class Queries {
 
   /** Rejects all requests after the loss of leadership. The outcome of those already started is unknown. */
   stop (out: Outbox): void {
-    const requests = [...this.#waiting.clear(), ...Array.from(this.#open, ({ request }) => request)]
+    const requests = [...this.#waiting.clear(), ...Array.from(this.#open, ({ origin }) => origin)]
     this.#open.clear()
     this.#contents.stop()
     this.#ends.clear()
@@ -167,8 +176,15 @@ export class Queries {
     this.#replica.append(entries.frame(0, { type, offsets: 1, timestampMs }), out)
   }
 
-  #begin (request: PendingCommand, store: PendingStore, out: Outbox): void {
-    const open: Open = { request, messages: [], left: request.messages.length }
+  #command (request: PendingCommand, store: PendingStore, out: Outbox): void {
+    const { replyTo, correlation } = request
+    this.#begin(request, store, request, (messages, out) => {
+      out.tell<PendingReply>(replyTo, { kind: 'pending-reply', correlation, errorCode: ErrorCode.NONE, messages })
+    }, out)
+  }
+
+  #begin (origin: PendingRequest, store: PendingStore, request: Command, done: CommandDone, out: Outbox): void {
+    const open: Open = { request, origin, done, messages: [], left: request.messages.length }
     this.#open.add(open)
     for (const index of request.messages.keys()) this.#one(open, index, store.end, store, out)
     if (request.messages.length === 0) this.#settle(open, out)
@@ -258,13 +274,7 @@ export class Queries {
 
   #settle (open: Open, out: Outbox): void {
     this.#open.delete(open)
-    const { replyTo, correlation } = open.request
-    out.tell<PendingReply>(replyTo, {
-      kind: 'pending-reply',
-      correlation,
-      errorCode: ErrorCode.NONE,
-      messages: open.messages
-    })
+    open.done(open.messages, out)
   }
 
   #list (

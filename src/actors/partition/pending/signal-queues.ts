@@ -14,6 +14,8 @@ export class SignalQueue {
   readonly actions = new Map<number, SignalAction>()
   /** How many of `actions` are cancels or replacements, both of which remove the target message. */
   endings = 0
+  /** Whether the last of those is a replacement, so that the key has a message afterwards. */
+  endsWithMessage = false
   /** Whether `actions` must wait for another operation on the stored data. They are retried when it ends. */
   isWaiting = false
   /** Whether these requests held up the target message when it was due. If so, it must be queued again afterwards. */
@@ -59,8 +61,10 @@ export class SignalQueues {
     let queue = this.#byTarget.get(target)
     if (queue === undefined) this.#byTarget.set(target, queue = new SignalQueue(target))
     queue.actions.set(id, action)
-    if (action !== SignalAction.release) queue.endings++
     this.#byId.set(id, queue)
+    if (action === SignalAction.release) return
+    queue.endings++
+    queue.endsWithMessage = action === SignalAction.replace
   }
 
   /** Removes the cancellation, release or replacement with this id, if any. Its queue stays until {@link drop}. */

@@ -20,6 +20,7 @@ export interface StepDependencies {
   readonly busy: BusySlots
   /** Returns the time at which a delay that begins now ends. */
   readonly dueAfter: (delayMs: number) => Due
+  readonly mayForward: boolean
 }
 
 export class SignalStep {
@@ -33,6 +34,16 @@ export class SignalStep {
   constructor (dependencies: StepDependencies, owner: number) {
     this.#dependencies = dependencies
     if (owner !== -1) this.#own(owner, dependencies.slots.state(owner))
+  }
+
+  /** Marks a request that has no message to act on for the topic's other partitions. Returns whether it did so. */
+  forward (slot: number, action: SignalAction): boolean {
+    const { slots, entries, busy, dueAfter, mayForward } = this.#dependencies
+    if (this.#owner !== -1 || action === SignalAction.replace || slots.rare(slot).token === 0) return false
+    if (!mayForward) return false
+    busy.add(slot)
+    entries.change(slots.id(slot), Changed.due, { due: dueAfter(0).due })
+    return true
   }
 
   /** Carries out one stored request, which must not be locked. Returns whether there was a message to act on. */

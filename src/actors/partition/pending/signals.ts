@@ -12,30 +12,27 @@
  * later signals. Consumers therefore get the same result as from a sequential reading of the committed log.
  */
 import { assert } from '../../../base/assert.ts'
-import type { SignalAction } from '../../../protocol/domain/conditions.ts'
-import { type Signal, signalOf } from '../../../storage/pending/conditions.ts'
+import { Match } from '../../../protocol/domain/conditions.ts'
+import { isForwarded, type Signal, signalOf } from '../../../storage/pending/conditions.ts'
 import { EntryWriter } from '../../../storage/pending/entries.ts'
 import { isDelayed } from '../../../storage/pending/listing.ts'
 import { SlotState } from '../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { BusySlots } from './busy-slots.ts'
-import type { PendingReplica } from './io.ts'
+import type { Forwards } from './forwards.ts'
+import type { PendingReplica, SignalMetrics } from './io.ts'
 import { type SignalQueue, SignalQueues } from './signal-queues.ts'
 import { SignalStep, type StepDependencies } from './signal-step.ts'
 
 /** Limits how many requests and keys one event loop turn handles, so that it takes only a few ms. Tests lower it. */
 export const signalLimits = { turnMax: 4096 }
 
-export interface SignalMetrics {
-  /** Counts a processed cancellation, release or replacement. `hasTarget` says whether it found its message. */
-  signalled(action: SignalAction, hasTarget: boolean): void
-}
-
 export interface SignalsOptions {
   readonly replica: PendingReplica
   readonly metrics: SignalMetrics
   readonly busy: BusySlots
+  readonly forwards: Forwards
   /** Returns the store of pending messages. It is created lazily, but always exists once a signal has been stored. */
   readonly store: () => PendingStore
   /** Queues a due message again, after its delivery had to wait for a cancel, release or replacement. */
@@ -77,6 +74,25 @@ export class Signals {
   /** Tracks a request to cancel, release or replace a pending message, which is being stored under `id`. */
   add (id: number, signal: Signal): void {
     ;(this.#queues ??= new SignalQueues()).add(id, signal)
+  }
+
+  /**
+   * Returns the {@link Match} of the next signal for this key. Signals act in log order and hold up their target, so
+   * the result is known long before they are carried out, unless the target is just being delivered or changed.
+   *
+   * @param isInFlight  whether a message with the key is in the log, but not yet in the store
+   * @param actsNow     false if the signal will be stored a little later, so that its target may be delivered first
+   */
+  predict (key: string, isInFlight: boolean, store: PendingStore | undefined, actsNow: boolean): number {
+    const queue = this.#queues?.of(key)
+    const found = actsNow ? Match.found : Match.unknown
+    if (queue !== undefined && queue.endings > 0) {
+      if (queue.endsWithMessage) return found
+      return store !== undefined && this.awaitsTransaction(key) ? Match.unknown : Match.missed
+    }
+    const owner = store?.slots.findByKey(key) ?? -1
+    if (owner === -1) return isInFlight ? found : Match.missed
+    return actsNow && !this.#options.busy.has(owner) ? Match.found : store!.slots.id(owner)
   }
 
   /** Whether a cancel, release or replacement below the offset `end` is outstanding for this idempotency key. */
@@ -135,6 +151,10 @@ export class Signals {
     if (queue !== undefined) queues.changed.add(queue)
     // A stored request to replace a message turns into the new delayed message. Once it has, the request is done.
     if (isDelayed(slots.state(slot))) queues.remove(slots.id(slot))
+    if (!isForwarded(slots, slot)) return
+    // It no longer holds up its key here.
+    queues.remove(slots.id(slot))
+    this.#options.forwards.add(slots.id(slot))
   }
 
   ended (id: number): void {
@@ -154,7 +174,8 @@ export class Signals {
   resolve (dueAfter: StepDependencies['dueAfter'], timestampMs: number, out: Outbox): void {
     const queues = this.#queues!
     const entries = this.#entries ??= new EntryWriter()
-    const dependencies = { slots: this.#options.store().slots, busy: this.#options.busy, entries, dueAfter }
+    const { store, busy, forwards } = this.#options
+    const dependencies = { slots: store().slots, busy, entries, dueAfter, mayForward: !forwards.isFull }
     let left = signalLimits.turnMax
     for (const queue of queues.changed) {
       if (left <= 0) break
@@ -188,7 +209,11 @@ export class Signals {
     this.#queues?.checkInvariants()
     for (let slot = 0; slot < slots.end && slots.countIn(SlotState.signal) > 0; slot++) {
       if (slots.state(slot) !== SlotState.signal) continue
-      assert(this.#queues?.holding(slots.id(slot)) !== undefined, 'each stored signal is queued')
+      const id = slots.id(slot)
+      const isQueued = isForwarded(slots, slot)
+        ? this.#options.forwards.has(id)
+        : this.#queues?.holding(id) !== undefined
+      assert(isQueued, 'each stored signal is queued')
     }
   }
 
@@ -208,7 +233,7 @@ export class Signals {
     for (const [id, action] of queue.actions) {
       const slot = slots.find(id)
       if (count === limit || slot === -1 || !this.#isFree(slot, queue)) break
-      metrics.signalled(action, step.apply(slot, action))
+      if (!step.forward(slot, action)) metrics.signalled(action, step.apply(slot, action))
       count++
     }
     step.finish()

@@ -9,8 +9,10 @@
  * ```
  */
 import { assert } from '../../../base/assert.ts'
+import { BoundedMap } from '../../../base/collections/bounded.ts'
 import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
 import { AppendProblem, type AppendRejection, appendRejection } from '../../../protocol/domain/append-problem.ts'
+import type { AttachedSignal } from '../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId, Offset } from '../../../base/ids.ts'
 import { isUint8Array } from '../../../base/host/realms.ts'
@@ -77,6 +79,9 @@ const earlyWriteBytes = 256 * 1024
 /** How long the batches that were sent behind a refused one may still arrive. */
 const overtakingMs = 120_000
 
+/** The most batches whose `matches` are kept until their commit. Further ones are acknowledged without. */
+const matchedBatchesMax = 1024
+
 const tooLargeToUnpack = {
   ...appendRejection(AppendProblem.none),
   errorCode: ErrorCode.NOT_ENOUGH_REPLICAS,
@@ -114,6 +119,8 @@ export class Appends {
     append: (append, out, now) => this.#check(append, out, now),
     reject: (append, errorCode, out) => this.#reject(append, errorCode, out)
   })
+  /** The `matches` for the replies that have yet to be sent, by the base offset of their batch. */
+  #matches: BoundedMap<number, readonly number[]> | undefined
   #out: Outbox | undefined
   /** When a batch was last refused for lack of memory. */
   #refusedAt = -Infinity
@@ -189,8 +196,15 @@ export class Appends {
     if (delayed?.text !== undefined) this.#refusedAt = now
     if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) return this.#reject(append, delayed, out)
 
-    const baseOffset = delayed?.baseOffset ?? this.#replica.log.logEndOffset
-    const repeated = delayed === undefined && !inTransaction ? this.#deduplicate(records, baseOffset, now) : undefined
+    const attachable = delayed === undefined && append.signals ? this.#attachable(append, append.signals) : undefined
+    if (typeof attachable === 'number') return this.#reject(append, attachable, out)
+
+    // Attached signals take one offset before the batch. They are left out if all its messages are duplicates.
+    const { logEndOffset } = this.#replica.log
+    const nextOffset = attachable === undefined ? logEndOffset : logEndOffset + 1 as Offset
+    const repeated = delayed === undefined && !inTransaction ? this.#deduplicate(records, nextOffset, now) : undefined
+    const signals = repeated?.original === undefined ? attachable : undefined
+    const baseOffset = delayed?.baseOffset ?? (signals === undefined ? logEndOffset : nextOffset)
     const duplicateCount = repeated?.count ?? 0
     const batch = repeated === undefined ? records : repeated.batch
     if (batch === undefined) return this.#respondStored(append, repeated!.original!, duplicateCount, out)
@@ -199,11 +213,17 @@ export class Appends {
     // case if deduplication rewrote the batch, or if it was buffered to wait for its transaction coordinator.
     const canLend = batch === records && !inTransaction
     this.#reused.stored(producerIdOf(records, 0), content)
+    const matches = signals === undefined ? delayed?.matches : this.#options.pending.attach(batch, signals, now, out)
+    // Only RingMQ's own client may get `matches`.
+    if (matches !== undefined && (delays === true || signals !== undefined)) {
+      ;(this.#matches ??= new BoundedMap(matchedBatchesMax)).set(baseOffset, matches)
+    }
     const end = this.#store(batch, baseOffset, delayed, canLend, out)
     this.#options.maintenance.watchLog(out, now)
     this.#counts.add(recordCount - duplicateCount, batch.length)
 
-    const acks = inTransaction ? -1 : append.acks
+    // A reported cancellation must outlast this leader.
+    const acks = inTransaction || (signals !== undefined && append.acks === 1) ? -1 : append.acks
     const replyOffset = repeated?.original?.baseOffset ?? baseOffset
     if (acks === 0) return this.#respond(out, append.replyTo, append.correlation, ErrorCode.NONE, replyOffset)
     if (delayed?.hasDue === true) {
@@ -211,6 +231,15 @@ export class Appends {
     }
     const waiting = acks === 1 ? this.#waitingForDisk : this.#waiting
     waiting.push(end, replyOffset, append.replyTo, append.correlation, duplicateCount, appendTimeMs)
+  }
+
+  /** Returns the signals if they can be stored with the batch, or an error code if the batch must be rejected. */
+  #attachable ({ records, acks }: Append, signals: readonly AttachedSignal[]): typeof signals | ErrorCode | undefined {
+    if (signals.length === 0) return undefined
+    if (signals.at(-1)!.index > lastOffsetDeltaOf(records, 0)) return ErrorCode.INVALID_REQUEST
+    const readiness = this.#options.pending.canAttach(signals.length)
+    if (readiness === 'soon' && acks !== 0) return ErrorCode.LEADER_NOT_AVAILABLE
+    return readiness === 'now' && !this.#options.limits().compaction.isEnabled ? signals : undefined
   }
 
   /** Returns whether the batch's producer may write it next. If not, this method takes care of the reply. */
@@ -426,6 +455,7 @@ export class Appends {
       this.#respond(out, replyTo, correlation, ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
     this.#waiting.take(Infinity, fail)
     this.#waitingForDisk.take(Infinity, fail)
+    this.#matches = undefined
     this.#joins.deposed(out)
     this.#toUnpack.rejectAll(ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     this.#returning.deposed()
@@ -467,12 +497,15 @@ export class Appends {
     logAppendTimeMs = -1,
     rejected?: AppendRejection
   ): void {
+    const matches = this.#matches?.get(baseOffset)
+    if (matches !== undefined) this.#matches!.delete(baseOffset)
     out.tell<Appended>(replyTo, {
       kind: 'appended',
       correlation,
       errorCode,
       baseOffset,
       duplicateCount,
+      matches,
       logAppendTimeMs,
       logStartOffset: this.#options.offsets.reportedStart,
       problem: rejected?.problem,

@@ -3,8 +3,8 @@ import { systemClock } from '../../../base/clock.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { splitContent } from '../../../client/delayed/delayed-content.ts'
 import { listDelayed, type PartitionTotals, partitionTotals } from '../../../client/delayed/delayed-list.ts'
-import type { DelayedMessage, MessageName } from '../../../client/delayed/delayed-message.ts'
-import { timelineOf } from '../../../client/delayed/delayed-timeline.ts'
+import type { DelayedMessage, MessageName, NamedDelay } from '../../../client/delayed/delayed-message.ts'
+import { missText, timelineOf } from '../../../client/delayed/delayed-timeline.ts'
 import { parseMessageId } from '../../../client/delayed/message-id.ts'
 import { ignoreDenial } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
@@ -21,6 +21,9 @@ import { allTotals, userTopic } from '../survey/pending.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { Survey } from '../survey/survey.ts'
 
+/** The most bytes that a page reads to show keys and values. */
+const listedBytesMax = 8 * 2 ** 20
+
 export const delayedRoutes = [
   route(schemas.countDelayed, async (context, { query }) => {
     const survey = new Survey(context)
@@ -30,7 +33,8 @@ export const delayedRoutes = [
     return { ...pageOf(used, ({ topic }) => topic, query), incomplete: survey.gaps }
   }),
 
-  route(schemas.listDelayed, async (context, { params, query: { since = 0, until = -1, limit, cursor } }) => {
+  route(schemas.listDelayed, async (context, { params, query }) => {
+    const { since = 0, until = -1, limit, cursor } = query
     const { router } = context.dependencies
     const topic = await router.find((await userTopic(context, params.topic)).name, false)
     const after = cursor === undefined
@@ -43,7 +47,10 @@ export const delayedRoutes = [
       takePage(listDelayed(router, topic, range, last), keyOf, limit),
       partitionTotals(router, topic)
     ])
-    return { items: items.map(show), cursor: next, incomplete: [], totals: totalsOf(topic.name, totals) }
+    const shown = query.content
+      ? await withContents(context, items, new Contents(context, topic.name, query))
+      : items.map(show)
+    return { items: shown, cursor: next, incomplete: [], totals: totalsOf(topic.name, totals) }
   }),
 
   route(schemas.getDelayed, async (context, { params, query }) => {
@@ -52,6 +59,7 @@ export const delayedRoutes = [
       await context.client.delayedProducer().query(await nameIn(context, params, query))
     )
     const history = await timelineOf(context.cluster, message, systemClock.wallMs())
+    if (message.unsearched !== undefined) throw notFound(`${shown(params.id)} was not found: ${missText(message)}`)
     if (message.state === 'unknown') {
       throw notFound(`there is no delayed message ${shown(params.id)}: ${history.at(-1)}`)
     }
@@ -102,12 +110,13 @@ async function nameIn (
   context: RouteContext,
   { topic, id }: { readonly topic: string, readonly id: string },
   { partitionBy }: { readonly partitionBy?: string | undefined } = {}
-): Promise<MessageName> {
+): Promise<MessageName | NamedDelay> {
   const found = await userTopic(context, topic)
+  if (id.startsWith('name:')) return { topic, delayName: id.slice('name:'.length) }
   if (id.startsWith('own:')) return { topic, ownId: id.slice('own:'.length), partitionBy }
   const place = parseMessageId(id)
   if (place === undefined) {
-    throw invalid('path.id: expected an id such as 4f1c22ab-0-17, or own: and an idempotency key')
+    throw invalid('path.id: expected an id such as 4f1c22ab-0-17, name: and a name, or own: and an idempotency key')
   }
   if (!found.id.startsWith(place.topicPrefix)) {
     throw notFound(`message ${id} belongs to another topic, or to a deleted one`)
@@ -115,14 +124,35 @@ async function nameIn (
   return id
 }
 
-const show = ({ due, ...message }: DelayedMessage): schemas.DelayedMessage => ({
+const show = ({ due, foundIn, ...message }: DelayedMessage): schemas.DelayedMessage => ({
   ...message,
+  ...foundIn && { foundIn: [...foundIn] },
   dueMs: due?.getTime() ?? null
 })
 
+async function withContents (
+  context: RouteContext,
+  messages: readonly DelayedMessage[],
+  contents: Contents
+): Promise<schemas.ListedMessage[]> {
+  await messageMemory.reserve(context, unpackedBytesMax)
+  let left = listedBytesMax
+  return await Promise.all(messages.map(async message => {
+    if (message.bytes > left) return show(message)
+    left -= message.bytes
+    const [, content] = splitContent(await context.client.delayedProducer().query(message.id!))
+    if (content === undefined) return show(message)
+    const { key, value } = await contents.show(content)
+    return { ...show(message), key, value }
+  }))
+}
+
 function changed (message: DelayedMessage, wanted: DelayedMessage['state']): schemas.DelayedMessage {
   if (message.state === wanted) return show(message)
-  if (message.state === 'unknown') throw notFound('there is no such message, or it ended long ago')
+  if (message.state === 'unknown') {
+    if (message.foundIn !== undefined) throw notFound(`${missText(message)}; use name: in place of own: to change it`)
+    throw notFound(message.unsearched ? missText(message) : 'there is no such message, or it ended long ago')
+  }
   throw conflict(
     'DECIDED_OTHERWISE',
     `the message cannot be changed in this way, because its state is ${message.state}`

@@ -101,11 +101,13 @@ type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers' | 'schemaIdI
 /** Validates a message and returns a function that sends it, so that a batch can be validated before any send. */
 function prepare ({ client }: RouteContext, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {
   const { partition, timestamp, delay: givenDelay, at, messageGroup, ...conditions } = sending
-  const { ownId, hold, cancel, release } = conditions
+  const { delayName, ownId, hold, cancel, release } = conditions
   const needsNoTime = (hold ?? cancel ?? release) !== undefined && at === undefined
   const delay = givenDelay ?? (needsNoTime ? 0 : undefined)
   const isDelayed = delay !== undefined || at !== undefined
-  const chooser = partitionChoosers.find(name => conditions[name] !== undefined)
+  const chooser = partitionChoosers.find(name =>
+    conditions[name] !== undefined && (!delayName || name === 'partitionBy')
+  )
   const choices = Object.entries({ partition, [chooser ?? 'ownId']: chooser, messageGroup })
     .filter(([, value]) => value !== undefined)
   if (choices.length > 1) throw invalid(`${choices[0]![0]} and ${choices[1]![0]} both choose the partition; use one`)
@@ -125,10 +127,10 @@ function prepare ({ client }: RouteContext, content: RawMessage, sending: Sendin
     }
     if (!isDelayed) return sentOf(await client.producer().send(message))
     const delayed = client.delayedProducer()
-    const { id } = at === undefined
+    const { id, matched } = at === undefined
       ? await delayed.produceDelayedAfter(message, delay!, conditions)
       : await delayed.produceDelayedAt(message, at, conditions)
-    return { partition: Number(id.split('-')[1]), offset: null, id }
+    return { partition: Number(id.split('-')[1]), offset: null, id, matched }
   }
 }
 

@@ -35,8 +35,9 @@ const sending = {
   timestamp: v.optional(moment),
   delay: v.optional(messageDelay),
   at: v.optional(moment),
-  ownId: v.optional(doc(boundedBytes(255), 'An idempotency key, for a message with `delay` or `at`.')),
-  replace: v.optional(doc(v.boolean(), 'Cancels the pending message with the same `ownId`, instead of failing.')),
+  delayName: v.optional(doc(boundedBytes(255), 'A name by which to find a message with `delay` or `at`.')),
+  ownId: v.optional(doc(boundedBytes(255), 'An idempotency key: such a name that also chooses the partition.')),
+  replace: v.optional(doc(v.boolean(), 'Cancels the pending message with the same name, instead of failing.')),
   hold: v.optional(
     doc(messageDelay, 'Holds the message until its release, at most this long. `delay` counts from then.')
   ),
@@ -79,7 +80,8 @@ export type NewMessage = v.InferOutput<typeof newMessage>
 export const sent = v.object({
   partition: v.number(),
   offset: doc(known, 'Null for a delayed message, which has no offset yet, and for a dropped duplicate.'),
-  id: doc(v.nullable(v.string()), 'The id of a delayed message.')
+  id: doc(v.nullable(v.string()), 'The id of a delayed message.'),
+  matched: v.optional(doc(v.boolean(), 'Whether `cancel`, `release` or `replace` has found a message, if known.'))
 })
 export type Sent = Shape<typeof sent>
 

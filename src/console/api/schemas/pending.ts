@@ -23,7 +23,10 @@ const messageId = v.pipe(
   v.string(),
   v.regex(/^[0-9a-f]{8}-[0-9]{1,9}-[0-9]{1,15}$/, 'expected the id of a message, such as 4f1c22ab-0-17')
 )
-const ofDelayed = { ...ofTopic, id: doc(text(1), 'The id of the message, or `own:` and its idempotency key.') }
+const ofDelayed = {
+  ...ofTopic,
+  id: doc(text(1), 'The id of the message, `name:` and its name, or `own:` and its idempotency key.')
+}
 const byIdempotencyKey = {
   partitionBy: v.optional(
     doc(boundedBytes(255), 'The text that chose the partition, if it was not the idempotency key.')
@@ -49,10 +52,14 @@ const pending = {
   releases: v.optional(doc(v.string(), 'The idempotency key of the message that its delivery releases.')),
   awaitsTransaction: v.optional(
     doc(v.boolean(), 'A cancel, release or replacement names it, and waits for an open transaction.')
-  )
+  ),
+  foundIn: v.optional(doc(v.array(v.number()), 'The partitions that have a message with its name, if several do.'))
 }
 export const delayedMessage = v.object(pending)
 export type DelayedMessage = Shape<typeof delayedMessage>
+
+const listedMessage = v.object({ ...pending, key: v.optional(content.key), value: v.optional(content.value) })
+export type ListedMessage = Shape<typeof listedMessage>
 
 export const delayedTotals = v.object({
   topic: v.string(),
@@ -81,15 +88,23 @@ export const listDelayed = endpoint({
   summary: 'List waiting and held messages by their due time',
   right: 'Read on the topic',
   params: ofTopic,
-  query: { since: v.optional(moment), until: v.optional(moment), ...paging(100) },
-  response: page(delayedMessage, { totals: delayedTotals })
+  query: {
+    since: v.optional(moment),
+    until: v.optional(moment),
+    content: flag('Includes keys and values, as far as they fit into 8 MiB.'),
+    ...showing,
+    ...paging(100)
+  },
+  response: page(listedMessage, { totals: delayedTotals })
 })
 
 export const getDelayed = endpoint({
   method: 'GET',
   path: '/topics/:topic/delayed/:id',
   summary: 'Show the state, content and history of a delayed or half message',
-  description: 'In every route of a delayed message, `{id}` may also be `own:KEY`, with its idempotency key.',
+  description:
+    'In every route of a delayed message, `{id}` may also be `name:NAME`, which finds the message in any partition. ' +
+    'With `own:KEY`, only this route searches beyond the partition of that idempotency key.',
   right: 'Read on the topic',
   params: ofDelayed,
   query: { ...byIdempotencyKey, ...showing },

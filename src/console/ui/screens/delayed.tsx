@@ -1,6 +1,6 @@
 /** Delayed messages: the topics that have some, their due times, and the history of one message. */
 import type { VNode } from 'preact'
-import type { DelayedMessage, DelayedTotals } from '../../api/schemas/pending.ts'
+import type { DelayedMessage, DelayedTotals, ListedMessage } from '../../api/schemas/pending.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'
 import { Badge, Card, Empty, Facts, Time, type Tone } from '../components/basics.tsx'
 import { BytesView, Excerpt, excerptBytes, Headers, shownMax } from '../components/bytes.tsx'
@@ -71,7 +71,8 @@ export function DelayedTopics (): VNode {
 
 export function DelayedMessages ({ topic }: { topic: string }): VNode {
   const { query, hrefWith } = useAddress()
-  const list = usePolled(api('GET /topics/:topic/delayed', { topic, query: { cursor: query.cursor } }))
+  const asked = { cursor: query.cursor, content: true, truncate: excerptBytes }
+  const list = usePolled(api('GET /topics/:topic/delayed', { topic, query: asked }))
   const totals = list.data?.totals
   return <Card
     title='Delayed messages'
@@ -81,7 +82,7 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
       }.`}>
     <AddressForm>
       <Row>
-        <Input name='id' label='Message id' placeholder='An id, or own: and an idempotency key' required />
+        <Input name='id' label='Message id or name' placeholder='Such as 4f1c22ab-0-17 or expiry-17' required />
         <div class='actions'>
           <button type='submit' class='button'>Show history</button>
         </div>
@@ -90,7 +91,7 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
     <Loaded from={list}>
       {({ items, cursor }) =>
         <>
-          <Table<DelayedMessage>
+          <Table<ListedMessage>
             label='Delayed messages'
             rows={items}
             keyOf={message => message.id!}
@@ -103,7 +104,9 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
                     <code>{id}</code>
                   </a>
               },
-              { title: 'Idempotency key', isMinor: true, value: message => message.ownId ?? '' },
+              { title: 'Name', isMinor: true, value: message => message.ownId ?? '' },
+              { title: 'Key', isMinor: true, cell: ({ key }) => key !== undefined && <Excerpt bytes={key} /> },
+              { title: 'Value', isMinor: true, cell: ({ value }) => value !== undefined && <Excerpt bytes={value} /> },
               {
                 title: 'Due',
                 width: items.some(({ state }) => state === 'held') ? 224 : 140,
@@ -115,12 +118,6 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
                     </>}
                     <Time ms={dueMs} />
                   </>
-              },
-              {
-                title: 'Due at',
-                width: 170,
-                isMinor: true,
-                cell: ({ state, dueMs }) => state === 'held' ? 'After its release' : dateTime(dueMs)
               },
               items.some(({ priority }) => priority !== undefined) &&
               numberColumn('Priority', message => message.priority ?? defaultPriority, { width: 80, isMinor: true }),
@@ -138,7 +135,8 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
 }
 
 function DelayedDrawer ({ topic, id }: { topic: string, id: string }): VNode {
-  const details = usePolled(api('GET /topics/:topic/delayed/:id', { topic, id, query: { truncate: shownMax } }))
+  const path = { topic, id: /^([0-9a-f]{8}-\d+-\d+$|own:|name:)/.test(id) ? id : `name:${id}` }
+  const details = usePolled(api('GET /topics/:topic/delayed/:id', { ...path, query: { truncate: shownMax } }))
   const footer = details.data && isPending(details.data) && <Actions topic={topic} message={details.data} />
   return <Drawer title={`Delayed message ${id}`} parameter='id' footer={footer}>
     <Loaded from={details}>
@@ -152,7 +150,7 @@ function DelayedDrawer ({ topic, id }: { topic: string, id: string }): VNode {
               'Delay after release': afterReleaseMs !== undefined && duration(afterReleaseMs),
               Priority: message.priority !== undefined && count(message.priority),
               Size: bytes(message.bytes),
-              'Idempotency key': ownId,
+              Name: ownId,
               Cancels: message.cancels,
               Releases: message.releases,
               'Delivered at': deliveredOffset !== null &&
@@ -201,7 +199,7 @@ function Actions ({ topic, message }: { topic: string, message: DelayedMessage }
         Id: id,
         Topic: topic,
         [dueLabel(message.state)]: dateTime(message.dueMs),
-        'Idempotency key': message.ownId
+        Name: message.ownId
       }} />
     <PendingExcerpt topic={topic} id={id} />
   </>

@@ -104,7 +104,12 @@ export const handleOrderedProduce: Handler<'orderedProduce'> = (exchange, { time
       topics: routed.map(({ name, topicId, partitions }, i) => ({
         name,
         topicId,
-        partitions: partitions.map((index, j) => ({ index, records: topics[i]!.groups[j]!.records }))
+        partitions: partitions.map((index, j) => ({
+          index,
+          records: topics[i]!.groups[j]!.records,
+          signals: null,
+          delays: false
+        }))
       }))
     }, context)
   }

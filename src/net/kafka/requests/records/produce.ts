@@ -2,6 +2,7 @@
 import { noActor, type TopicImage } from '../../../../actors/controller/messages.ts'
 import type { Append, Appended } from '../../../../actors/partition/messages.ts'
 import { AppendProblem, appendErrorCode, appendProblemText } from '../../../../protocol/domain/append-problem.ts'
+import { type AttachedSignal, attachedSignalsMax, SignalAction } from '../../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { isHashedOtherwise } from '../../../../protocol/domain/key-partitions.ts'
 import { metrics } from '../../../../runtime/metrics/metrics.ts'
@@ -69,7 +70,7 @@ export const handleHalfPrepare = pendingProduceHandler(prepared)
 function pendingProduceHandler (use: HeaderUse) {
   return (exchange: Exchange, { timeoutMs, topics }: RequestOf<typeof delayedProduce>, context: RequestContext) => {
     const request = { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false }
-    return start(new ProduceRequest(exchange, request, context, use))
+    return start(new ProduceRequest(exchange, request as Request & typeof request, context, use))
   }
 }
 
@@ -116,6 +117,10 @@ function describeProblem (problem: AppendProblem, badRecords: readonly number[],
   result.badRecord = badRecords[0] ?? -1
   result.recordErrors = badRecords.map(batchIndex => ({ batchIndex, message }))
 }
+
+const isSignal = ({ index, action, target }: AttachedSignal, at: number, all: readonly AttachedSignal[]): boolean =>
+  index > (all[at - 1]?.index ?? -1) && (action === SignalAction.cancel || action === SignalAction.release) &&
+  target !== '' && Buffer.byteLength(target) <= 255
 
 class ProduceRequest implements Requester {
   readonly #exchange: Exchange
@@ -190,7 +195,7 @@ class ProduceRequest implements Requester {
       const image = this.#context.metadata.find(topic.name, topic.topicId)
       const compression = isOwn ? undefined : compressionOf(image, this.#context.metadata.cluster)
       for (const partition of topic.partitions) {
-        const { index, records } = partition
+        const { index, records, signals } = partition
         const result = results[++part]!
         const target = openPartition(image, index)
         if (target === undefined || target.actor === noActor) {
@@ -199,6 +204,9 @@ class ProduceRequest implements Requester {
             : ErrorCode.NOT_LEADER_OR_FOLLOWER
         } else if (records === null) {
           result.errorCode = ErrorCode.INVALID_RECORD
+        } else if (signals && (signals.length > attachedSignalsMax || !signals.every(isSignal))) {
+          this.#context.gateway.release(target.actor, records.length)
+          result.errorCode = ErrorCode.INVALID_REQUEST
         } else if (rejection !== ErrorCode.NONE || thread?.isHere(target.actor) === false) {
           this.#context.gateway.release(target.actor, records.length)
           result.errorCode = rejection === ErrorCode.NONE ? ErrorCode.NOT_LEADER_OR_FOLLOWER : rejection
@@ -228,9 +236,10 @@ class ProduceRequest implements Requester {
             correlation: 0,
             acks: keepsCredit && acks === 0 ? 1 : acks,
             records: stored,
-            delays,
+            delays: delays || partition.delays,
             prepares,
-            transaction
+            transaction,
+            signals
           }
           this.#context.gateway.request(this, part, target.actor, append, records.length, deadlineMs)
         }
@@ -248,6 +257,7 @@ class ProduceRequest implements Requester {
       result.logAppendTimeMs = appended.logAppendTimeMs
       result.logStartOffset = appended.logStartOffset
       if (this.#request.countsDuplicates) result.duplicateCount = appended.duplicateCount ?? 0
+      if (appended.matches) result.matches = appended.matches
       if (appended.problem) describeProblem(appended.problem, appended.badRecords ?? none, result)
       else if (appended.text !== undefined) result.errorMessage = appended.text
     } else {

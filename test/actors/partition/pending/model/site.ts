@@ -4,7 +4,7 @@
  * wheel produce messages that the model may deliver at any time.
  */
 import { ErrorCode } from '../../../../../src/protocol/domain/error-code.ts'
-import type { ActorId, Offset, Term } from '../../../../../src/base/ids.ts'
+import type { ActorId, Offset, Term, PartitionIndex, TopicId } from '../../../../../src/base/ids.ts'
 import type { Message } from '../../../../../src/base/effect.ts'
 import { PendingStatus } from '../../../../../src/protocol/domain/pending-status.ts'
 import { PartitionState } from '../../../../../src/actors/partition/partition-state.ts'
@@ -335,6 +335,9 @@ export class Site implements PendingReplica {
       replica: this,
       state: this.state,
       wheel: wheelId,
+      topicId: 'a'.repeat(32) as TopicId,
+      partition: 0 as PartitionIndex,
+      leaders: 0 as ActorId,
       limits: () => limits,
       wallMs: now => now,
       metrics: { delivered: () => {}, cancelled: () => {}, undelivered: () => {}, signalled: () => {} },

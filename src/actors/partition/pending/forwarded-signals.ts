@@ -1,0 +1,68 @@
+/** Carries out the cancels and releases that other partitions have forwarded; see forwards.ts. */
+import { SignalAction } from '../../../protocol/domain/conditions.ts'
+import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
+import { baseTimestampOf, batchHeaderBytes } from '../../../protocol/record/record-batch.ts'
+import { RecordParts } from '../../../protocol/record/record-parts.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { keyHashAt } from '../../../storage/pending/conditions.ts'
+import type { PendingStore } from '../../../storage/pending/store.ts'
+import {
+  type ForwardedSignal,
+  type ForwardedSignals,
+  type PendingCommand,
+  type PendingMessage,
+  type SignalsTried,
+  Tried
+} from '../messages.ts'
+
+export type Command = Pick<PendingCommand, 'action' | 'messages' | 'withContent'>
+export type CommandDone = (messages: readonly PendingMessage[], out: Outbox) => void
+
+/** A message whose timestamp is further in the future has a wrong one, which says nothing about when it was sent. */
+const aheadMsMax = 1000
+const wanted = { cancel: PendingStatus.cancelled, release: PendingStatus.waiting }
+
+/** @param run  runs a command on this partition's messages */
+export function tryForwarded (
+  { signals, replyTo, correlation }: ForwardedSignals,
+  { slots }: PendingStore,
+  nowMs: number,
+  run: (command: Command, done: CommandDone, out: Outbox) => void,
+  out: Outbox
+): void {
+  const results = signals.map(({ target }): number => slots.findByKey(target) === -1 ? Tried.missed : Tried.unsettled)
+  const named = [...results.keys()].filter(index => results[index] === Tried.unsettled)
+  const targets = new Map<number, number>()
+  const act = (action: 'cancel' | 'release', out: Outbox, then: (out: Outbox) => void): void => {
+    const own = [...targets].filter(([index]) => signals[index]!.action === SignalAction[action])
+    run({ action, messages: own.map(([, offset]) => ({ offset, ownId: null })) }, (changed, out) => {
+      for (const [at, [index]] of own.entries()) {
+        const { errorCode, state } = changed[at]!
+        if (errorCode === ErrorCode.NONE) results[index] = state === wanted[action] ? Tried.found : Tried.missed
+      }
+      then(out)
+    }, out)
+  }
+  const respond = (out: Outbox): void =>
+    out.tell<SignalsTried>(replyTo, { kind: 'signals-tried', correlation, errorCode: ErrorCode.NONE, results })
+  const messages = named.map(index => ({ offset: -1, ownId: signals[index]!.target }))
+  run({ action: 'query', withContent: true, messages }, (found, out) => {
+    for (const [at, index] of named.entries()) {
+      const { content, offset } = found[at]!
+      // The signal stays unsettled if the message is in an open transaction, or its key did not fit into this read.
+      if (content === undefined) continue
+      if (isTarget(signals[index]!, content, nowMs)) targets.set(index, offset)
+      else results[index] = Tried.missed
+    }
+    act('cancel', out, out => act('release', out, respond))
+  }, out)
+}
+
+/** Whether the message in this batch has the signal's key, and was not sent after the signal. */
+function isTarget ({ keyHash, missedMs }: ForwardedSignal, batch: Uint8Array, nowMs: number): boolean {
+  const parts = new RecordParts()
+  parts.read(batch, batchHeaderBytes)
+  const sentMs = baseTimestampOf(batch, 0)
+  return keyHashAt(batch, parts.keyAt) === keyHash && (sentMs <= missedMs || sentMs > nowMs + aheadMsMax)
+}

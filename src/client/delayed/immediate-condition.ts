@@ -1,0 +1,68 @@
+/** The options with which a message without a delay cancels or releases a delayed one. */
+import { SignalAction } from '../../protocol/domain/conditions.ts'
+import { type Bytes, type RawMessage, topicProblem } from '../arguments.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
+import { partitionText } from '../producer/serializers.ts'
+import { type DelayConditions, keyProblem } from './delay-conditions.ts'
+import type { NamedDelay } from './delayed-message.ts'
+
+/** The option of a message that cancels a delayed one. */
+export interface CancelOption {
+  /**
+   * A delayed message of any topic to cancel. If it waits in this message's own partition, or in a transaction, the
+   * cancellation is atomic with the send. Otherwise it follows the send, and if it fails, the call fails with
+   * `OUTCOME_UNKNOWN`. The result's `matched` says whether the message was still waiting.
+   */
+  readonly cancelDelayed?: NamedDelay | undefined
+}
+
+export interface ImmediateCondition {
+  readonly topic: string
+  readonly target: string
+  readonly action: typeof SignalAction['cancel' | 'release']
+  /** Whether any partition may have the target. If not, it is where `partitionBy` or its name puts it. */
+  readonly isAnywhere: boolean
+  readonly partitionBy?: string | undefined
+  /** The key of the message that has the condition. */
+  readonly key: Bytes | null | undefined
+  /** The message's index in its batch, once the condition is attached to that. */
+  index: number
+  /** The `Match` that the partition's leader has reported, if it has stored the condition with the message. */
+  match?: number | undefined
+}
+
+type Message = RawMessage & CancelOption & DelayConditions & { readonly delay?: unknown }
+
+/** @throws RingMQError  INVALID_ARGUMENT */
+export function checkedCancellation ({ cancelDelayed: named, key, delay }: Message): ImmediateCondition {
+  if (typeof named !== 'object' || named === null) {
+    throw invalidArgument('cancelDelayed', named, "a topic and a name: { topic: 'orders', delayName: 'expiry-17' }")
+  }
+  const { topic, delayName: target } = named
+  const problem = topicProblem(topic) ?? keyProblem('cancelDelayed.delayName', target)
+  if (problem !== undefined) throw problem
+  if (delay !== undefined) {
+    throw new RingMQError('INVALID_ARGUMENT', 'cancelDelayed acts at once, so it needs a message without a delay')
+  }
+  return { topic, target, action: SignalAction.cancel, isAnywhere: true, key: copyOf(key), index: -1 }
+}
+
+/**
+ * Returns the condition of a message without a delay, and the fields that it consists of. An invalid `cancel` or
+ * `release` is left to cause a warning, because earlier versions have sent such messages.
+ */
+export function conditionOf (message: Message): [ImmediateCondition, fields: string[]] | undefined {
+  if (message.cancelDelayed !== undefined) return [checkedCancellation(message), ['cancelDelayed']]
+  const name = isName(message.cancel) ? 'cancel' : 'release'
+  const target = message[name]
+  if (!isName(target)) return undefined
+  const { topic, key } = message
+  const partitionBy = [message.partitionBy, (message as { [partitionText]?: string })[partitionText]].find(isName)
+  const action = SignalAction[name]
+  return [{ topic, target, action, isAnywhere: false, partitionBy, key: copyOf(key), index: -1 }, [name, 'partitionBy']]
+}
+
+const isName = (name: unknown): name is string => typeof name === 'string' && keyProblem('', name) === undefined
+
+const copyOf = (key: Bytes | null | undefined): Bytes | null | undefined =>
+  typeof key === 'object' && key !== null && ArrayBuffer.isView(key) ? Buffer.from(key) : key

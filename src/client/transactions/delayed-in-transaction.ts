@@ -1,0 +1,157 @@
+/**
+ * Delays, names and cancels messages in a transaction. All of that is written as headers, because only Produce can be
+ * part of a transaction.
+ */
+import { conditionHeaders, Match } from '../../protocol/domain/conditions.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
+import type { Admission } from '../admission.ts'
+import { durationMs } from '../arguments.ts'
+import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
+import { retrying } from '../deadlines.ts'
+import { addConditions, type Delay, partitionKeyOf } from '../delayed/delay-conditions.ts'
+import { DelayedMessages } from '../delayed/delayed-messages.ts'
+import type { ImmediateCondition } from '../delayed/immediate-condition.ts'
+import { mayWaitElsewhere, partitionOfKey } from '../delayed/key-routes.ts'
+import { RingMQError } from '../errors/error.ts'
+import { copyMessage } from '../producer/copy-message.ts'
+import { delivery, namedTimestamp, type RawSend, type SentMessage } from '../producer/message-to-send.ts'
+
+/** Matches the headers that have no effect without a delay. Those that cancel or release a message work without one. */
+const needsDelay = /^ringmq-(deliver|delay(?!-cancel$|-release$))/
+
+export class DelayedInTransaction {
+  readonly #router: TopicRouter
+  readonly #messages: DelayedMessages
+  readonly #write: (message: RawSend) => Promise<SentMessage>
+  readonly #canAskForHeaders: boolean
+  /** For each topic whose setting was needed, whether it has `ringmq.delay=true`. */
+  readonly #hasSetting = new Map<string, Promise<boolean>>()
+  readonly #asksForHeaders = new Set<string>()
+  /** The latest operation on each name of each topic. It yields the partition if it leaves a message with that name. */
+  readonly #latest = new Map<string, Promise<number | undefined>>()
+
+  /** @param write  sends a message without a delay in the transaction */
+  constructor (
+    router: TopicRouter,
+    admission: Admission,
+    featureLevel: number,
+    write: (message: RawSend) => Promise<SentMessage>
+  ) {
+    this.#router = router
+    this.#messages = new DelayedMessages(router, admission)
+    this.#canAskForHeaders = featureLevel >= levelFor.requestedDelays
+    this.#write = write
+  }
+
+  /** Whether the topic's batches must ask the broker to follow their delay headers. */
+  asksForHeaders (topic: string): boolean {
+    return this.#asksForHeaders.has(topic)
+  }
+
+  /** Whether the transaction may have written records to the topic that consumers never get. */
+  mayHide (topic: string): boolean {
+    return this.#asksForHeaders.has(topic) || this.#hasSetting.has(topic)
+  }
+
+  /**
+   * Sends a message with a delay. A delay of 0 is left out unless another header needs it, because the message would
+   * come only after the commit, and so behind all others.
+   */
+  async send (given: RawSend): Promise<SentMessage> {
+    const { delay, [delivery]: named, ...message } = copyMessage(given)
+    if (named !== undefined) return await this.#sendNamed(message, named)
+    const delayMs = durationMs(delay!)
+    const checked = this.#requireSetting(message.topic)
+    if (delayMs === 0 && !Object.keys(message.headers ?? {}).some(name => needsDelay.test(name))) {
+      return { ...(await Promise.all([this.#write(message), checked]))[0], offset: -1 }
+    }
+    await checked
+    const headers = { ...message.headers, 'ringmq-delay-ms': String(delayMs) }
+    return { ...await this.#write({ ...message, headers }), offset: -1 }
+  }
+
+  /** Cancels a delayed message at the commit, unless the message that has the condition has done so already. */
+  async complete (condition: ImmediateCondition, stored: Promise<SentMessage>): Promise<SentMessage> {
+    const { topic: topicName, target: ownId } = condition
+    let matched = false
+    const done = this.#inOrder(topicName, ownId, async ownPartition => {
+      await stored
+      const topic = await this.#topic(topicName, false)
+      matched = condition.match === Match.found || ownPartition !== undefined
+      if (condition.match === Match.found && ownPartition === undefined && topic.keyPartitions === undefined) return
+      const { found } = await this.#messages.search.findOrFail(topic, ownId)
+      for (const partition of new Set(ownPartition === undefined ? found : [...found, ownPartition])) {
+        await this.#useHeaders(topicName)
+        await this.#write({ topic: topicName, partition, value: null, headers: { [conditionHeaders.cancel]: ownId } })
+        // The stored cancellation holds the message back, so one that still waits now will never be delivered.
+        const { state } = await this.#messages.requestIn(topic, partition, 'query', { topic: topicName, ownId })
+        matched ||= state === 'waiting' || state === 'held'
+      }
+    })
+    const [sent] = await Promise.all([stored, done])
+    return { ...sent, matched }
+  }
+
+  async #sendNamed (message: RawSend, delay: Delay): Promise<SentMessage> {
+    let sent!: SentMessage
+    await this.#inOrder(message.topic, delay.ownId!, async () => {
+      const topic = await this.#topic(message.topic, true)
+      await this.#useHeaders(topic.name)
+      const headers = { ...message.headers, [delay.header]: String(delay.value) }
+      addConditions({ add: (name, value) => (headers[name] = value) }, delay)
+      const partition = await this.#partitionOf(topic, delay)
+      // The partition of a message with an `offset` would be ignored, because that message is being forwarded.
+      const { offset: _offset, ...own } = message as RawSend & { readonly offset?: unknown }
+      const placed = partition === undefined
+        ? message
+        : { ...own, partition, timestamp: namedTimestamp(message, 'key') }
+      sent = await this.#write({ ...placed, headers })
+      return sent.partition
+    })
+    return { ...sent, offset: -1 }
+  }
+
+  /** Returns undefined if the message gets its partition like any other. */
+  async #partitionOf (topic: KnownTopic, delay: Delay): Promise<number | undefined> {
+    const text = partitionKeyOf(delay)
+    if (text !== undefined) return partitionOfKey(topic, text)
+    return mayWaitElsewhere(topic, delay)
+      ? (await this.#messages.search.findOrFail(topic, delay.ownId!)).found[0]
+      : undefined
+  }
+
+  #inOrder (topic: string, name: string, step: (partition?: number) => Promise<number | undefined>): Promise<unknown> {
+    const key = `${topic} ${name}`
+    const done = (this.#latest.get(key) ?? Promise.resolve(undefined)).then(step)
+    this.#latest.set(key, done)
+    return done
+  }
+
+  async #topic (name: string, create: boolean): Promise<KnownTopic> {
+    return this.#router.get(name) ?? await this.#router.findFor('Write', name, create)
+  }
+
+  async #useHeaders (topic: string): Promise<void> {
+    if (this.#canAskForHeaders) this.#asksForHeaders.add(topic)
+    else await this.#requireSetting(topic)
+  }
+
+  /** Fails for a topic without `ringmq.delay`, which would ignore the headers. */
+  async #requireSetting (topic: string): Promise<void> {
+    if (!this.#hasSetting.has(topic)) this.#hasSetting.set(topic, this.#readSetting(topic))
+    if (await this.#hasSetting.get(topic) !== true) {
+      throw new RingMQError(
+        'INVALID_CONFIG',
+        `a transaction can delay messages only in a topic with ringmq.delay=true, which ${topic} is not` +
+          (this.#canAskForHeaders ? '; a message with a delayName does not need that' : '')
+      )
+    }
+  }
+
+  async #readSetting (topic: string): Promise<boolean> {
+    const { cluster } = this.#router
+    await this.#topic(topic, true)
+    const settings = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topicSettings(topic)))
+    return settings.some(({ name, value }) => name === 'ringmq.delay' && value === 'true')
+  }
+}

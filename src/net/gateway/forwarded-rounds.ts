@@ -1,0 +1,75 @@
+/**
+ * Takes the signals that this thread's partitions forward to the other partitions of their topic; see
+ * partition/pending/forwards.ts. They are merged into rounds, so that a topic's cost does not grow with the square of
+ * its partitions.
+ */
+import { forwardedMax, type ForwardSignals, type SignalsTried, Tried } from '../../actors/partition/messages.ts'
+import type { TopicId } from '../../base/ids.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import type { Reply } from '../../runtime/actor.ts'
+import { forward, type Router } from './leader-requests.ts'
+
+/** How long a round waits for a leader. It is short, because a failed broker delays the signals for all partitions. */
+const waitMs = 1500
+const pauseMs = 20
+/** The most partitions that are asked at once. */
+const inFlightMax = 50
+
+interface Host extends Router {
+  onTimer(delayMs: number, waiter: { timeUp(): void }): unknown
+}
+
+export class ForwardedRounds {
+  readonly #gateway: Host
+  /** The requests for the next rounds of each topic that has a round running. Each partition has at most one. */
+  readonly #waiting = new Map<TopicId, ForwardSignals[]>()
+
+  constructor (gateway: Host) {
+    this.#gateway = gateway
+  }
+
+  add (request: ForwardSignals): void {
+    const { topicId } = request
+    const waiting = this.#waiting.get(topicId)?.filter(({ replyTo }) => replyTo !== request.replyTo)
+    this.#waiting.set(topicId, [...waiting ?? [], request])
+    if (waiting === undefined) this.#run(topicId)
+  }
+
+  async #run (topicId: TopicId): Promise<void> {
+    for (let waiting; (waiting = this.#waiting.get(topicId)!).length > 0;) {
+      let count = 0
+      const end = waiting.findIndex(({ signals }) => (count += signals.length) > forwardedMax)
+      const requests = waiting.splice(0, end < 0 ? waiting.length : end)
+      const results = await this.#round(topicId, requests.flatMap(({ signals }) => signals))
+      const isStuck = results.includes(Tried.unsettled)
+      for (const { replyTo, correlation, signals } of requests) {
+        const own = results.splice(0, signals.length)
+        const reply: SignalsTried = { kind: 'signals-tried', correlation, errorCode: ErrorCode.NONE, results: own }
+        this.#gateway.tell(replyTo, reply)
+      }
+      await new Promise<void>(resolve => this.#gateway.onTimer(isStuck ? 10 * pauseMs : pauseMs, { timeUp: resolve }))
+    }
+    this.#waiting.delete(topicId)
+  }
+
+  async #round (topicId: TopicId, all: ForwardSignals['signals']): Promise<number[]> {
+    const topic = this.#gateway.metadata.byId(topicId)
+    const results = all.map((): number => topic === undefined ? Tried.unsettled : Tried.missed)
+    const ask = async (partition: number): Promise<void> => {
+      const signals = all.filter(({ from }) => from !== partition)
+      if (signals.length === 0) return
+      // An `undeliverable` reply has no results.
+      const reply = await new Promise<Reply>(resolve => {
+        const body = { kind: 'forwarded-signals', signals }
+        forward(this.#gateway, { place: { topicId, partition }, body, waitMs }, resolve)
+      }) as Partial<SignalsTried>
+      let at = 0
+      for (const [index, { from }] of all.entries()) {
+        if (from !== partition) results[index] = Math.max(results[index]!, reply.results?.[at++] ?? Tried.unsettled)
+      }
+    }
+    const left = [...topic?.partitions.keys() ?? []]
+    while (left.length > 0) await Promise.all(left.splice(0, inFlightMax).map(ask))
+    return results
+  }
+}
