@@ -75,6 +75,32 @@ t.test('new workers that retry and put follow-ups drain a queue beside a flood o
   await t.resolves(task.put(0, { delay: '1d' }))
 })
 
+t.test('outcomes pass a put that waits for room, unless their handler has made it', async t => {
+  const { client, setFullness } = await open(t)
+  override(t, stateLimits, { retriedMs: Infinity, allowance: 0 })
+  const queue = client.jobs()
+  const ids = await queue.putBatch(Array(backlog).fill({ topic: 'work', body: '0', keep: '1h' }))
+  const job = (await queue.reserve('work'))!
+  setFullness('full')
+  let stored = 0
+  const puts = [queue.put('work', '0', { delay: '1d' }).then(() => stored++)]
+  await t.resolves(queue.complete(job), 'an outcome that began to wait before the refusal')
+  const task = new Task(queue, {
+    topic: 'work',
+    concurrency: 2,
+    handler: (_, { job: { id } }) => {
+      if (id === ids[1]) puts.push(queue.put('next', '').then(() => stored++))
+    }
+  })
+  const completed: number[] = []
+  task.on('completed', () => completed.push(stored)).start()
+  await until(() => completed.length >= backlog - 2)
+  setFullness('room')
+  await Promise.all(puts)
+  await until(() => completed.length === backlog - 1)
+  t.same(completed, [...Array(backlog - 2).fill(0), puts.length])
+})
+
 t.test('a new consumer creates its topics, retries and writes dead letters, while delays are refused', async t => {
   const { client, setFullness } = await open(t)
   await client.admin().createTopic({ name: 'orders', partitions: 1 })

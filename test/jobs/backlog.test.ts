@@ -136,16 +136,25 @@ for (const worker of ['reserve', 'a handler that has timed out'] as const) {
   })
 }
 
-t.test('a completion passes waiting puts if its storage would let it pass those in flight', async t => {
-  const storage = Object.assign(new GatedStorage(), { overtakesPuts: true })
+t.test('a task reports a reservation that has expired while its outcome waited for a put', async t => {
+  const storage = Object.assign(new GatedStorage(), { putsInSteps: true })
   await using queue = await new JobQueue({ storage }).start()
-  await queue.put('a', '')
-  const job = (await queue.reserve('a'))!
-  const gate = Promise.withResolvers<void>()
-  storage.gate = gate.promise
-  fill(queue)
-  await t.resolves(queue.delete(job))
-  gate.resolve()
+  await queue.put('a', '0', { ttr: '900ms' })
+  const errors: unknown[] = []
+  const task: Task<number> = new Task(queue, {
+    topic: 'a',
+    onError: error => errors.push(error),
+    handler: (_, { signal }) => {
+      storage.extend = () => Promise.reject(new RingMQError('UNAVAILABLE', 'an outage', { canRetry: true }))
+      storage.gate = once(signal, 'abort').then(() => {})
+      queue.put('b', '')
+      stopping.resolve(task.stop())
+    }
+  })
+  const stopping = Promise.withResolvers<void>()
+  task.start()
+  await stopping.promise
+  t.match(errors, [{ code: 'NOT_RESERVED' }])
 })
 
 t.test('the jobs of a waiting batch keep their bodies', async t => {

@@ -101,16 +101,22 @@ export class JobClient {
   readonly #requests: JobRequests
   #watcher: JobWatcher | undefined
 
-  constructor (cluster: Cluster) {
+  /** @param onFull  is called when {@link isFull} becomes true */
+  constructor (cluster: Cluster, onFull?: () => void) {
     this.#cluster = cluster.lane('job outcomes')
     const leader = new JobLeader(this.#cluster)
     this.#shared = new JobRequests(cluster, leader)
     this.#outcomes = new JobRequests(this.#cluster, leader)
     this.#renewals = cluster.lane('job renewals')
     this.#requests = new JobRequests(cluster.lane('job control'), leader)
-    this.#puts = new JobPuts(this.#shared)
+    this.#puts = new JobPuts(this.#shared, onFull)
     this.#claims = new JobClaims(this.#outcomes, jobs => this.finish(jobs))
     this.schedules = new JobSchedules(this.#shared, cluster)
+  }
+
+  /** Whether the puts wait because the brokers lack memory or disk space. */
+  get isFull (): boolean {
+    return this.#puts.isFull
   }
 
   /**

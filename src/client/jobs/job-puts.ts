@@ -19,6 +19,7 @@ import { levelFor, type Need } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { FieldName } from '../../protocol/domain/job-fields.ts'
 import type { JobOptions } from '../../protocol/domain/job-options.ts'
+import { isMemoryShortage } from '../../protocol/domain/memory-shortage.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { jobPut } from '../../protocol/apis/jobs.ts'
 import { levelOf, needOf } from '../../protocol/needs.ts'
@@ -26,7 +27,7 @@ import type { Connection } from '../cluster/connection.ts'
 import { fillingShare, hasTimeToRetry, isRetriable } from '../deadlines.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import { publishRetry } from '../tracing/diagnostics.ts'
-import { isRejection, type JobRequests, unknownOutcome } from './job-requests.ts'
+import { isFullDisk, isRejection, type JobRequests, unknownOutcome } from './job-requests.ts'
 import { type RetryTokens, retryTokens } from './retry-tokens.ts'
 import { currentJob } from '../loop-stop.ts'
 
@@ -78,6 +79,8 @@ interface Put {
   isAged: boolean
   /** Whether the leader has refused the request, so that each call must try alone. */
   mustSplit: boolean
+  /** Whether the latest response said to try again, because a broker is full. */
+  awaitsRoom: boolean
 }
 
 interface Route {
@@ -100,6 +103,7 @@ const refusals: ReadonlySet<string> = new Set([
 
 export class JobPuts {
   readonly #requests: JobRequests
+  readonly #onFull: (() => void) | undefined
   #unsent: Put[] = []
   /** The puts that are in flight or wait to be sent again, oldest first. */
   readonly #sent = new Set<Put>()
@@ -114,8 +118,14 @@ export class JobPuts {
   #isRefusing = false
   #isFlushDue = false
 
-  constructor (requests: JobRequests) {
+  constructor (requests: JobRequests, onFull?: () => void) {
     this.#requests = requests
+    this.#onFull = onFull
+  }
+
+  /** Whether the oldest put, and so every other, waits for a full broker. */
+  get isFull (): boolean {
+    return this.#sent.values().next().value?.awaitsRoom === true
   }
 
   add (jobs: readonly NewJob[]): Promise<PutJob[]> {
@@ -147,7 +157,8 @@ export class JobPuts {
       canRepeat: true,
       doubts: 0,
       isAged: false,
-      mustSplit: false
+      mustSplit: false,
+      awaitsRoom: false
     }
   }
 
@@ -257,6 +268,8 @@ export class JobPuts {
       return await this.#requests.attempt(connection, jobPut, request, put)
     } catch (error) {
       if (isRejection(error) || (error instanceof BrokerError && refusals.has(error.code))) put.doubts--
+      put.awaitsRoom = isFullDisk(error) || (isRejection(error) && isMemoryShortage((error as Error).message))
+      if (put.awaitsRoom) this.#onFull?.()
       throw error
     }
   }

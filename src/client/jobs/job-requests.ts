@@ -171,4 +171,5 @@ export class JobRequests {
   }
 }
 
-const isFullDisk = (error: unknown): boolean => error instanceof RingMQError && error.code === 'KAFKA_STORAGE_ERROR'
+export const isFullDisk = (error: unknown): boolean =>
+  error instanceof RingMQError && error.code === 'KAFKA_STORAGE_ERROR'

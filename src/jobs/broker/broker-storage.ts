@@ -68,7 +68,7 @@ export class BrokerStorage implements JobStorage {
   readonly isShared = true
   readonly canWait = true
   /** @internal */
-  readonly overtakesPuts = true
+  readonly putsInSteps = true
   /** @internal */
   readonly hasKeyLimits = true
   readonly #source: ClusterOptions | (() => Promise<Cluster>)
@@ -90,10 +90,21 @@ export class BrokerStorage implements JobStorage {
    * running, and stays false once a warning has been given.
    */
   #examinesUnknown = true
+  #onFull: (() => void) | undefined
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: BrokerStorageOptions) {
     this.#source = lentClusters.get(options) ?? clusterAt(options)
+  }
+
+  /** @internal */
+  get isPartlyDown (): boolean {
+    return this.#jobs?.isFull === true
+  }
+
+  /** @internal */
+  onPartlyDown (listener: () => void): void {
+    this.#onFull = listener
   }
 
   async open (): Promise<void> {
@@ -108,7 +119,7 @@ export class BrokerStorage implements JobStorage {
     if (this.#closes !== closes) throw new ClosedError()
     this.#jobs?.close()
     this.#cluster?.close()
-    this.#jobs = new JobClient(source instanceof Cluster ? source : this.#cluster = new Cluster(source))
+    this.#jobs = new JobClient(source instanceof Cluster ? source : this.#cluster = new Cluster(source), this.#onFull)
     // The queue of `client.jobs()` shares the client's connections and opens implicitly. Put off contacting the brokers
     // until the user makes a call, which can then report an outage.
     if (source instanceof Cluster) return

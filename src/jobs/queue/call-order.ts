@@ -21,7 +21,7 @@ export interface Relations {
   readonly whileWaiting?: readonly Label[]
   /** Whether the call is related to puts, and so must not overtake those that wait in the backlog. */
   readonly followsPuts?: boolean
-  /** Whether the call may end a job. It then follows all earlier puts, unless its storage would reorder it anyway. */
+  /** Whether the call may end a job. It then follows the earlier puts. */
   readonly mayEnd?: boolean
 }
 
@@ -34,6 +34,8 @@ interface Outage {
 interface Group {
   readonly label: Label
   count: number
+  /** The group that this one includes, until that has ended. */
+  earlier: Group | undefined
   outage: Outage | undefined
   ended: PromiseWithResolvers<Outage | undefined> | undefined
 }
@@ -74,14 +76,25 @@ export class CallOrder {
     return Promise.all(groups.map(group => (group.ended ??= Promise.withResolvers()).promise))
   }
 
+  /** Ends the waits for the calls that have this label now. */
+  stopWaitingFor (label: Label): void {
+    for (let group = this.#groups.get(label); group !== undefined; group = group.earlier) {
+      group.ended?.resolve(undefined)
+    }
+  }
+
   #join (label: Label): Group {
     const newest = this.#groups.get(label)
     if (newest !== undefined && newest.ended === undefined) {
       newest.count++
       return newest
     }
-    const group: Group = { label, count: newest === undefined ? 1 : 2, outage: undefined, ended: undefined }
-    newest?.ended!.promise.then(outage => this.#leave(group, outage))
+    const count = newest === undefined ? 1 : 2
+    const group: Group = { label, count, earlier: newest, outage: undefined, ended: undefined }
+    newest?.ended!.promise.then(outage => {
+      group.earlier = undefined
+      this.#leave(group, outage)
+    })
     this.#groups.set(label, group)
     return group
   }

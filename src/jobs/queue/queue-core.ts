@@ -15,7 +15,7 @@ import { hasTracer, putInSpan } from '../../client/tracing/spans.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import { Backlog } from './backlog.ts'
 import { CallOrder, type Relations } from './call-order.ts'
-import { behindPuts, putting } from './relations.ts'
+import { anyPut, behindPuts, putting } from './relations.ts'
 import { HeldJobs } from './held-jobs.ts'
 import type { Job } from '../job.ts'
 import { ReleaseCounts } from '../tasks/release-counts.ts'
@@ -72,6 +72,7 @@ export class QueueCore {
     this.workers = new WaitingWorkers(storage, hold, job => this.#releaseJob(job))
     this.waiters = new StatusWaiters(storage)
     this.cancellations = storage.cancel && new StatusPolls(storage)
+    storage.onPartlyDown?.(() => this.#order.stopWaitingFor(anyPut))
   }
 
   /** Aborted when no more jobs may be reserved. */
@@ -95,7 +96,7 @@ export class QueueCore {
 
   /** Whether a job's outcome would now have to wait for puts. */
   get delaysOutcomes (): boolean {
-    return this.#backlog.hasPuts && this.storage.overtakesPuts !== true
+    return this.#backlog.hasPuts
   }
 
   start (): Promise<void> {

@@ -6,7 +6,7 @@ import type { JobKey, JobStorage, NewJob } from '../storage/storage.ts'
 import type { Label, Relations } from './call-order.ts'
 
 const anyChange = 'change'
-const anyPut = 'put'
+export const anyPut = 'put'
 /** A put that the storage does not have yet as a whole. Later puts must not overtake it. */
 const heldPut = 'held put'
 /** A call that may end a job, and that the storage does not have yet. It may make a job ready. */
@@ -69,11 +69,16 @@ export const reads = {
 
 /**
  * Makes a call that may end a job follow the earlier puts, because a crash must not lose the job's follow-ups. While
- * one of several servers is down, it follows only those of the job's handler, or that server would stop all jobs.
+ * puts wait for a server that is down or full, it follows only those of the job's handler. Otherwise one server would
+ * stop all jobs, and a producer would keep the workers from making room for its puts.
  */
 export const behindPuts = (relations: Relations, { putsInSteps, isPartlyDown }: JobStorage): Relations => ({
   ...relations,
-  after: [...relations.after, ...isPartlyDown ? relations.after.map(followUp) : [putsInSteps ? anyPut : heldPut]],
+  after: [
+    ...relations.after,
+    ...putsInSteps ? relations.after.map(followUp) : [],
+    ...isPartlyDown ? [] : [putsInSteps ? anyPut : heldPut]
+  ],
   whileWaiting: [heldEnding],
   followsPuts: true
 })

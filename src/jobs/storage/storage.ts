@@ -111,12 +111,12 @@ export interface JobStorage
   readonly canWait?: boolean | undefined
   /** Whether the storage obeys `keyRate` and `holdKey`. @internal */
   readonly hasKeyLimits?: boolean
-  /** Whether `finish` may overtake any earlier put, and so need not wait for the queue's backlog. @internal */
-  readonly overtakesPuts?: boolean
-  /** Whether a put takes several requests or servers, so that `finish` must wait until it has settled. @internal */
+  /** Whether `finish` could overtake a put on its way, and so must wait until that has settled. @internal */
   readonly putsInSteps?: boolean
-  /** Whether calls wait for one of several servers that is silent or unreachable. @internal */
+  /** Whether puts wait for a server that is full, or for one of several that is silent or unreachable. @internal */
   readonly isPartlyDown?: boolean
+  /** Sets the function to call when `isPartlyDown` becomes true. @internal */
+  onPartlyDown?(listener: () => void): void
   /** The only idempotency key that the end of a reserved job can free, or '', by the job's id, if known. @internal */
   readonly reservedKeys?: ReadonlyMap<number, string>
 

@@ -156,7 +156,8 @@ export class Reservation extends Attempt implements StatusWatcher {
    * @throws RingMQError  NOT_RESERVED; any error of the storage
    */
   async finish (outcome: Outcome): Promise<void> {
-    if (this.#queue.delaysOutcomes && !this.#isOver && !this.#isCut) {
+    const wasOver = this.#isOver
+    if (this.#queue.delaysOutcomes && !wasOver && !this.#isCut) {
       this.#followsPuts = true
       this.clearTimer()
       if (this.isAborted('signal')) this.#touchIn(0, 0)
@@ -164,7 +165,9 @@ export class Reservation extends Attempt implements StatusWatcher {
     // The handler need not have awaited its own calls about the job, or its puts. Their errors are the handler's.
     const ownCalls = this.#queue.endOf(reads.handler(this.id))
     if (ownCalls !== undefined) await ownCalls.catch(nothing)
-    for (let failures = 1; !this.#isOver && !this.#isFinished; failures++) {
+    // If the TTR has run out during that wait, only the storage knows whether the outcome is too late.
+    if (wasOver || this.#isCancelled) return
+    for (let failures = 1; !this.#isFinished; failures++) {
       const earlier = this.#hold.outcome
       try {
         await this.#queue.finish(this.job, earlier ?? outcome)

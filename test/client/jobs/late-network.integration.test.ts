@@ -63,18 +63,19 @@ t.test('the jobs of a claim that ends in an outage are given back', async t => {
   }
 })
 
-t.test('jobs are renewed, completed and deleted while a quota holds back sends and puts', async t => {
+t.test('jobs are renewed, completed and deleted while a quota holds back sends and later puts', async t => {
   const folder = await securityFolder(t)
   const options = { brokers: (await openSecuredBroker(t, folder)).address, ...folder.login(), timeout: 120_000 }
   const client = open(t, { ...options, clientId: 'slow' })
   const queue = client.jobs()
   await client.admin().createTopic({ name: 'rows' })
-  const [, other] = await queue.putBatch(['1', '2'].map(body => ({ topic: 'a', body })))
-  const job = (await queue.reserve('a'))!
+  const [, , other] = await queue.putBatch(['0', '1', '2'].map(body => ({ topic: 'a', body })))
+  const [job, running] = await queue.reserveBatch('a', 2)
   await client.admin().setQuotas({ clientId: 'slow' }, { producer_byte_rate: 20_000 })
   await client.producer().send({ topic: 'rows', value: Buffer.alloc(600_000) })
+  const endings = [queue.delete(job!), queue.delete(other!)]
   const put = queue.put('a', '3').then(() => 'put', () => 'failed')
-  const work = queue.touch(job).then(() => queue.delete(job)).then(() => queue.delete(other!))
+  const work = Promise.all([...endings, queue.touch(running!)])
   t.equal(await Promise.race([put, work.then(() => 'work')]), 'work')
 })
 

@@ -48,24 +48,20 @@ async function check (
 ): Promise<void> {
   const { proxy, port, stall, limit } = await stallingProxy(t)
   proxy.targetPort = await startServer(port)
-  const usual = storageAt(port)
-  await using queue = await new JobQueue({ storage: usual }).start()
+  await using queue = await new JobQueue({ storage: storageAt(port) }).start()
   await queue.putBatch(Array(3).fill({ topic: 'a', body: '', ttr: '1h', keep: '1h' }))
   const [running, small, large] = await queue.reserveBatch('a', 3)
   const endPut = await stall(() => queue.put('b', Buffer.alloc(500_000)))
   await t.resolves(queue.touch(running!), 'a renewal overtakes a put')
   const completing = queue.complete(small!)
-  if (usual instanceof BrokerStorage) await t.resolves(completing, 'a completion overtakes a put')
-  else {
-    const renewed = queue.touch(running!).then(() => queue.touch(running!)).then(() => 'waits')
-    t.equal(await Promise.race([completing, renewed]), 'waits', 'a completion waits for a put')
-    await Promise.all([endPut(), completing])
-  }
+  const renewed = queue.touch(running!).then(() => queue.touch(running!)).then(() => 'waits')
+  t.equal(await Promise.race([completing, renewed]), 'waits', 'a completion waits for a put')
+  await Promise.all([endPut(), completing])
   const endCompletion = await stall(() => queue.complete(large!, Buffer.alloc(60_000)))
   await t.resolves(queue.touch(running!), 'a renewal overtakes a completion')
-  await Promise.all([usual instanceof BrokerStorage && endPut(), endCompletion(), queue.delete(running!)])
+  await Promise.all([endCompletion(), queue.delete(running!)])
   t.same([...await queue.allStats()], [['b', { delayed: 0, ready: 1, reserved: 0, buried: 0 }]])
-  if (!(usual instanceof BrokerStorage)) await checkOutcomeOrder(t, queue)
+  await checkOutcomeOrder(t, queue)
 
   const [storage, upload] = [storageAt(port), Buffer.alloc(60_000)]
   await using limited = await new JobQueue({ storage }).start()
