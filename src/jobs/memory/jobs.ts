@@ -49,6 +49,7 @@ const noExtras: Readonly<Extras> = {
   debounceId: '',
   wasDebounced: false,
   holdsKey: false,
+  holdEnd: undefined,
   trace: '',
   keepFailedMs: 0,
   expiry: undefined,
@@ -72,6 +73,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   readonly #byAge = new Heap<HeapItem>()
   /** The buried jobs with `keepFailedMs`, by expiry. */
   readonly #failures = new Heap<HeapItem>()
+  readonly #holdEnds = new Heap<HeapItem>()
   readonly #finished = { count: 0, bytes: 0 }
   readonly #clock: Clock
   #bytes = 0
@@ -114,7 +116,8 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
 
   insert (job: NewJob, relatives?: Relatives): JobRecord {
     const { topic: name, body, priority, delayMs, ttrMs, uniqueId } = job
-    const isBlocked = debounce(this, job) || (relatives !== undefined && relatives.unfinishedChildren > 0)
+    const { isBlocked: hasPredecessor, holdMs } = debounce(this, job)
+    const isBlocked = hasPredecessor || (relatives !== undefined && relatives.unfinishedChildren > 0)
     let topic = this.topics.get(name)
     if (topic === undefined) this.topics.set(name, topic = new MemoryTopic(name, this.#keyUsages))
     const record: JobRecord = {
@@ -138,6 +141,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     topic.recordCount++
     if (uniqueId !== undefined) topic.byIdempotencyKey.set(uniqueId, record)
     this.#enter(record, isBlocked ? 'blocked' : delayMs > 0 ? 'delayed' : 'ready', delayMs)
+    if (holdMs > 0) this.hold(record.id, holdMs)
     return record
   }
 
@@ -195,6 +199,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     this.#records.delete(record.id)
     if (record.extras !== undefined) this.#setStack(record.extras)
     if (record.extras?.expiry !== undefined) this.#failures.remove(record.extras.expiry)
+    if (record.extras?.holdEnd !== undefined) this.#holdEnds.remove(record.extras.holdEnd)
     this.#bytes -= bytesOfRecord(record)
     freeIdempotencyKey(record)
     if (--topic.recordCount === 0) this.topics.delete(topic.name)
@@ -224,14 +229,16 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   node (id: number): MemoryNode | undefined {
     const record = this.record(id)
     if (record === undefined) return undefined
-    const { keepMs, parent, policy, lastError, debounceId, unfinishedChildren, buriedDescendants } = record.extras ??
-      noExtras
+    const { key, keepMs, parent, policy, lastError, debounceId, unfinishedChildren, buriedDescendants } =
+      record.extras ??
+        noExtras
     const { topic: { name: topic }, state } = record
     return {
       record,
       id,
       topic,
       state,
+      key,
       keepMs,
       parent,
       policy,
@@ -289,6 +296,31 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
 
   unblock ({ record }: MemoryNode): void {
     this.release(record, { to: 'ready', delayMs: Math.max(0, record.rank - this.#clock.monotonicMs()) })
+  }
+
+  holdMs ({ record: { state, rank, extras } }: MemoryNode): number {
+    return state === 'delayed' && extras!.holdsKey ? (extras!.holdEnd?.rank ?? rank) - this.#clock.monotonicMs() : 0
+  }
+
+  hold (id: number, holdMs: number): void {
+    const record = this.#records.get(id)!
+    const endMs = this.#clock.monotonicMs() + holdMs
+    record.topic.remove(record)
+    record.extras!.holdsKey = true
+    if (record.state !== 'delayed' || record.rank <= endMs) return this.#enter(record, 'delayed', holdMs)
+    this.#holdEnds.add(record.extras!.holdEnd = { id, rank: endMs, place: 0 })
+    record.topic.add(record)
+  }
+
+  /** Ends the inherited holds that are shorter than the delays of their jobs. @returns the time until the next ends */
+  endHolds (now: number): number {
+    for (let left = sweepJobsMax; left > 0; left--) {
+      const { first } = this.#holdEnds
+      if (first === undefined || first.rank > now) return (first?.rank ?? Infinity) - now
+      // A delayed job that is released for the rest of its delay no longer holds its key.
+      this.unblock(this.node(first.id)!)
+    }
+    return 0
   }
 
   count (id: number, counter: Counter, change: number): void {
@@ -353,6 +385,8 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 
   #followState ({ id, state }: JobRecord, extras: Extras): void {
+    if (extras.holdEnd !== undefined) this.#holdEnds.remove(extras.holdEnd)
+    extras.holdEnd = undefined
     const expires = state === 'buried' && extras.keepFailedMs > 0
     if (extras.expiry !== undefined) this.#failures.remove(extras.expiry)
     extras.expiry = expires ? { id, rank: this.#clock.monotonicMs() + extras.keepFailedMs, place: 0 } : undefined

@@ -149,7 +149,7 @@ export class MemoryStorage implements JobStorage {
     if (this.#schedules !== undefined) waitMs = Math.min(waitMs, this.#schedules.tick())
     const now = this.#clock.monotonicMs()
     const { topics, keyRates } = this.#jobs
-    waitMs = Math.min(waitMs, keyRates.sweep(now))
+    waitMs = Math.min(waitMs, keyRates.sweep(now), this.#jobs.endHolds(now))
     let left = sweepJobsMax
     for (const name of names) {
       const topic = topics.get(name)

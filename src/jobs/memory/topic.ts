@@ -18,6 +18,8 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   wasDebounced: boolean
   /** Whether the job holds its fairness key while it is delayed. */
   holdsKey: boolean
+  /** Set if an inherited hold ends before the delay, at this heap item's `rank`. */
+  holdEnd: HeapItem | undefined
   trace: string
   readonly keepFailedMs: number
   /** Set while a job with `keepFailedMs` is buried. This heap item's `rank` is the time to cancel the job. */

@@ -19,7 +19,6 @@ import { holdsKey, isUnstarted, type NewJob, type Outcome, sweepJobsMax } from '
 import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage/storage-features.ts'
 
 export interface SQLiteNode extends JobNode {
-  readonly key: string
   readonly rank: number
   readonly waitMs: number
   readonly attempts: number
@@ -77,7 +76,8 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     this.#file.upgrade()
     const { topic, priority, delayMs, ttrMs, uniqueId = null, key = null, keepMs = null } = job
     const { id = null, parent = null, policy = null, children = 0 } = relatives ?? {}
-    const isBlocked = debounce(this, job) || children > 0
+    const { isBlocked: hasPredecessor, holdMs } = debounce(this, job)
+    const isBlocked = hasPredecessor || children > 0
     const control = [job.debounceId ?? null, job.keepFailedMs ?? null, job.trace ?? null]
     const state = isBlocked ? 'blocked' : delayMs > 0 ? 'delayed' : key === null ? 'ready' : 'keyed'
     const rank = isBlocked || delayMs > 0 ? this.#jobs.nowMs + delayMs : priority
@@ -102,7 +102,8 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
       ...control
     )
     this.#jobs.setBody(Number(lastInsertRowid), job.body)
-    if (state === 'keyed') this.#limits.updateLane(topic, key!)
+    if (holdMs > 0) this.hold(Number(lastInsertRowid), holdMs)
+    else if (state === 'keyed') this.#limits.updateLane(topic, key!)
     return Number(lastInsertRowid)
   }
 
@@ -165,7 +166,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     this.#jobs.apply(job.id, outcome, job.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true)
     if (this.#file.hasKeyLimits && outcome.to === 'ready' && outcome.delayMs > 0) {
       const holds = job.state === 'reserved' && holdsKey(outcome)
-      this.#file.run('UPDATE {jobs} SET holds_key = ? WHERE id = ?', Number(holds), job.id)
+      this.#file.run('UPDATE {jobs} SET holds_key = ?, hold_lead_ms = NULL WHERE id = ?', Number(holds), job.id)
     }
     if (job.key === '') return
     this.#file.run("UPDATE {jobs} SET state = 'keyed' WHERE id = ? AND state = 'ready'", job.id)
@@ -198,6 +199,35 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
 
   unblock (job: SQLiteNode): void {
     this.move(job, { to: 'ready', delayMs: Math.max(0, Math.min(job.waitMs, job.rank - this.#jobs.nowMs)) })
+  }
+
+  holdMs ({ id, state }: SQLiteNode): number {
+    if (state !== 'delayed' || !this.#file.hasKeyLimits) return 0
+    const sql = 'SELECT rank - coalesce(hold_lead_ms, 0) AS rank FROM {jobs} WHERE id = ? AND holds_key = 1'
+    return (this.#file.get<Head>(sql, id)?.rank ?? 0) - this.#jobs.nowMs
+  }
+
+  hold (id: number, holdMs: number): void {
+    const { topic, key, state, rank } = this.node(id)!
+    const delayMs = Math.max(holdMs, state === 'delayed' ? rank - this.#jobs.nowMs : 0)
+    const sql =
+      "UPDATE {jobs} SET state = 'delayed', rank = ?, wait_ms = ?, holds_key = 1, hold_lead_ms = ? WHERE id = ?"
+    this.#file.run(sql, this.#jobs.nowMs + delayMs, delayMs, delayMs - holdMs, id)
+    if (key !== '') this.#limits.updateLane(topic, key)
+  }
+
+  /** Ends the inherited holds that are shorter than the delays of their jobs. @returns the time until the next ends */
+  endHolds (): number {
+    const sql = `
+      SELECT id, rank - hold_lead_ms AS rank FROM {jobs} AS job INDEXED BY ringmq_jobs_by_hold_end
+      WHERE hold_lead_ms > 0 AND state = 'delayed' ORDER BY job.rank - hold_lead_ms LIMIT 1`
+    for (let left = sweepJobsMax; left > 0; left--) {
+      const first = this.#file.hasKeyLimits ? this.#file.get<Head>(sql) : undefined
+      if (first === undefined || first.rank > this.#jobs.nowMs) return (first?.rank ?? Infinity) - this.#jobs.nowMs
+      // A delayed job that is released for the rest of its delay no longer holds its key.
+      this.unblock(this.node(first.id)!)
+    }
+    return 0
   }
 
   count (id: number, counter: Counter, change: number): void {

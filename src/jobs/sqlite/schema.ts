@@ -108,6 +108,11 @@ const additions = ({ jobs }: Tables): Record<string, string> => ({
     CREATE TABLE ringmq_paused (topic TEXT PRIMARY KEY) STRICT;
     -- A rate is strict while ringmq_limits has the same limits. Older versions read and replace only those.
     CREATE TABLE ringmq_windows (topic TEXT PRIMARY KEY, limits TEXT NOT NULL, starts TEXT NOT NULL) STRICT;
+  `,
+  hold_lead_ms: `
+    -- How long before its delay a job's inherited hold ends. Older versions keep the hold for the whole delay.
+    ALTER TABLE ${jobs} ADD COLUMN hold_lead_ms INTEGER;
+    CREATE INDEX ringmq_jobs_by_hold_end ON ${jobs} (rank - hold_lead_ms) WHERE hold_lead_ms > 0 AND state = 'delayed';
   `
 })
 

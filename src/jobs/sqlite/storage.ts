@@ -175,6 +175,7 @@ export class SQLiteStorage implements JobStorage {
       this.#control.unblockSuccessors()
       return Math.min(
         this.#control.expireBuried(),
+        this.#nodes.endHolds(),
         this.#nodes.removeExpired() ? 0 : Infinity,
         this.#schedules.tick(),
         this.#limits.sweepKeys(),

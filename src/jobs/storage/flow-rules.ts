@@ -5,7 +5,7 @@
  */
 import { tickOfRunKey } from '../../protocol/domain/schedules/timing.ts'
 import { resultsBytesMax, resultsMax } from './bounds.ts'
-import type { JobState, NewJob, Outcome, StoredJob } from './storage.ts'
+import { holdsKey, type JobState, type NewJob, type Outcome, type StoredJob } from './storage.ts'
 import type { Cancellation } from './storage-control.ts'
 import type { ChildFailurePolicy, NewFlowJob, StoredChild, StoredStatus } from './storage-features.ts'
 
@@ -20,6 +20,7 @@ export interface JobNode extends Readonly<Record<Counter, number>> {
   readonly id: number
   readonly topic: string
   readonly state: NodeState
+  readonly key: string
   readonly keepMs: number
   readonly parent: number
   /** The flow's `onChildFailure` option. It is set on every job of a flow, and empty for other jobs. */
@@ -45,6 +46,10 @@ export interface JobNodes<Node extends JobNode> {
   /** Allows a finished job to be removed once its result expires. It is safe to call more than once. */
   unpin(job: Node): void
   unblock(job: Node): void
+  /** Returns how much longer the job holds its fairness key, or at most 0. */
+  holdMs(job: Node): number
+  /** Makes a ready or delayed job hold its fairness key for this long. It is delayed at least as long. */
+  hold(id: number, holdMs: number): void
   count(id: number, counter: Counter, change: number): void
 }
 
@@ -85,7 +90,9 @@ export function settle<Node extends JobNode> (
     jobs.move(job, outcome as Move)
     countBuried(jobs, job, Number(outcome.to === 'buried') - Number(job.state === 'buried'))
   }
-  if (successor !== undefined) jobs.unblock(successor)
+  if (successor === undefined) return true
+  jobs.unblock(successor)
+  if (outcome.to === 'ready' && holdsKey(outcome) && successor.key === job.key) jobs.hold(successor.id, outcome.delayMs)
   return true
 }
 
@@ -99,12 +106,19 @@ export function cancel<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | 
   return 'cancelled'
 }
 
-/** Cancels the waiting job that a new one replaces. @returns whether the new job must wait for a running one */
-export function debounce<Node extends JobNode> (jobs: JobNodes<Node>, { topic, debounceId }: NewJob): boolean {
-  if (debounceId === undefined) return false
+/** Whether a new job must wait for a running one with its debounce id, and how long a hold that it inherits lasts. */
+const noPredecessor = { isBlocked: false, holdMs: 0 }
+
+/** Cancels the waiting job that a new one replaces. */
+export function debounce<Node extends JobNode> (
+  jobs: JobNodes<Node>,
+  { topic, debounceId, key = '' }: NewJob
+): Readonly<typeof noPredecessor> {
+  if (debounceId === undefined) return noPredecessor
   const earlier = jobs.debounced({ topic, debounceId })
+  const holdMs = Math.max(0, ...earlier.map(job => job.key === key ? jobs.holdMs(job) : 0))
   for (const job of earlier) if (job.state !== 'reserved') cancel(jobs, job)
-  return earlier.some(({ state }) => state === 'reserved')
+  return { isBlocked: earlier.some(({ state }) => state === 'reserved'), holdMs }
 }
 
 /** Returns the job with the same debounce id that waits for this running job to end, if there is one. */
@@ -259,7 +273,7 @@ export const finishedJobBytes = 500
  */
 export const withOptions = (
   job: StoredJob,
-  { key, keepMs, parent }: Pick<JobNode, 'keepMs' | 'parent'> & { readonly key: string },
+  { key, keepMs, parent }: Pick<JobNode, 'key' | 'keepMs' | 'parent'>,
   runKey: string | undefined
 ): StoredJob => ({
   ...job,

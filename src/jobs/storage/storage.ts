@@ -45,7 +45,8 @@ export type { JobKey, JobState, NewJob, JobInfo, StoredJob }
  * that no handler has got the reserved job, and refunds its place in the topic's rate limit.
  *
  * With `holdKey`, a reserved job that becomes delayed holds its fairness key: no job of that key is claimed until it
- * stops being delayed. Only the library's own storages with keys receive it.
+ * stops being delayed. A job with the same key that replaces it by its `debounceId` inherits the hold. Only the
+ * library's own storages with keys receive `holdKey`.
  *
  * `error` (1 to 256 bytes) becomes the job's last error. Without it the job keeps the one it has, also when it is
  * kicked or postponed. `stack` (at most 4 KiB) belongs to `error`, so each new error replaces or removes it. Stack

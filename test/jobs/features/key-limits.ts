@@ -115,12 +115,12 @@ export function keyLimits (check: Check): void {
     })
   }
 
-  check('the holding job is kicked, buried, cancelled or replaced', async (t, storage) => {
+  check('the holding job is kicked, buried, cancelled or replaced by a job of another key', async (t, storage) => {
     const endings = {
       kicked: (id: number, topic: string) => storage.finish({ id, topic }, undefined, kicked),
       buried: (id: number, topic: string) => storage.finish({ id, topic }, undefined, { to: 'buried' }),
       cancelled: (id: number) => storage.cancel(id),
-      replaced: (_id: number, topic: string) => storage.put(jobsOf('a', { topic, debounceId: 'd', delayMs: hourMs }))
+      replaced: (_id: number, topic: string) => storage.put(jobsOf('b', { topic, debounceId: 'd', delayMs: hourMs }))
     }
     for (const [topic, ending] of Object.entries(endings)) {
       await storage.put([...jobsOf('a', { topic, debounceId: 'd', keepMs: hourMs }), ...jobsOf('a', { topic })])
@@ -130,6 +130,49 @@ export function keyLimits (check: Check): void {
       await ending(job!.id, topic)
       t.equal((await takeSoon(storage, topic)).length, 1, topic)
     }
+  })
+
+  for (const when of ['before', 'after']) {
+    for (const [key, delayMs] of [['a', 0], ['.', 1000], ['a', 3 * hourMs], ['.', 3 * hourMs]] as const) {
+      check(
+        `debounced puts of "${key}" with a delay of ${delayMs} come ${when} a hold`,
+        async (t, storage, subject) => {
+          const debounce = async (): Promise<number> =>
+            (await storage.put(jobsOf(key + key, { debounceId: 'd', delayMs, ...bodyOf('n') }))).at(-1)!
+          await storage.put([...jobsOf(key, { debounceId: 'd' }), ...jobsOf(key)])
+          const [job] = await take(storage, 'a')
+          let id = when === 'before' ? await debounce() : 0
+          await end(storage, job, held())
+          id ||= await debounce()
+          t.has(await storage.find(id), { state: 'delayed' })
+          t.equal(await started(storage), '')
+          await subject.advance(hourMs / 2)
+          await debounce()
+          await subject.advance(hourMs / 2 - 1)
+          t.equal(await started(await subject.connect()), '', 'each successor inherits the hold')
+          if (!storage.canWait) t.equal(await storage.sweep(['a']), 1, 'a sweep says when the hold ends')
+          await subject.advance(1)
+          const due = delayMs < hourMs ? [key, 'n'] : [key]
+          t.same(bodiesOf(await takeSoon(storage, 'a', due.length)), due, 'the hold ends on time')
+          if (delayMs < hourMs) return
+          await debounce()
+          await storage.put(jobsOf(key))
+          t.equal(await started(storage), key, 'a hold that has ended is not passed on')
+          await subject.advance(delayMs)
+          t.equal(await started(storage), 'n', 'the successor keeps its own delay')
+        }
+      )
+    }
+  }
+
+  check('a successor is kicked, or has another key', async (t, storage) => {
+    await storage.put([...jobsOf('a', { debounceId: 'd' }), ...jobsOf('a', { debounceId: 'e' }), ...jobsOf('a')])
+    const [first, second] = await take(storage, 'a', 2)
+    const [heir] = await storage.put([...jobsOf('a', { debounceId: 'd' }), ...jobsOf('b', { debounceId: 'e' })])
+    for (const job of [first, second]) await end(storage, job, held())
+    t.equal(await started(storage), 'b')
+    await storage.finish({ id: heir!, topic: 'a' }, undefined, kicked)
+    t.equal(await started(storage), 'aa')
   })
 
   check('a queue validates and passes the options of keys', async (t, storage) => {

@@ -24,6 +24,7 @@ import type { PendingReads } from '../pending/reads.ts'
 import { Cancellations } from './flows/cancellations.ts'
 import { Claims, type ClaimOver, type JobAgain, type RateDue, type ReadsDue } from './queue/claims.ts'
 import { Debounces } from './limits/debounces.ts'
+import { InheritedHolds } from './limits/inherited-holds.ts'
 import { FlowCancels } from './flows/flow-cancels.ts'
 import { Flows } from './flows/flows.ts'
 import { InheritedReservations } from './queue/inherited-reservations.ts'
@@ -126,6 +127,7 @@ export class JobQueue {
   readonly #results: Results
   readonly #waiters: Waiters
   readonly #cancellations: Cancellations
+  readonly #holds: InheritedHolds
   readonly #flowCancels: FlowCancels
   readonly #receipts: Receipts
   /** The stored jobs and their indexes. The fields are unset until this replica first becomes the leader. */
@@ -185,12 +187,13 @@ export class JobQueue {
     const usableBytes = () => stateMemory?.usableBytes?.() ?? Infinity
     const views = this.#views = new JobViews({ ...shared, results, statuses, usableBytes })
     const refund: LimitSlots['refund'] = (tube, chargedAt) => limitSlots.refund(tube, chargedAt)
-    const changes = this.#changes = new JobChanges({ ...shared, results, waiters, refund })
+    const holds = this.#holds = new InheritedHolds(shared)
+    const changes = this.#changes = new JobChanges({ ...shared, results, waiters, holds, refund })
     const cancellations = this.#cancellations = new Cancellations({ ...shared, changes })
     const flowCancels = this.#flowCancels = new FlowCancels({ ...shared, changes, receipts, statuses })
     const respond = this.#respondToPut.bind(this)
     const newJobs = this.#newJobs = new NewJobs(
-      { ...shared, state, limits, stateMemory, results, flowCancels, receipts, respond }
+      { ...shared, state, limits, stateMemory, results, flowCancels, receipts, holds, respond }
     )
     this.runs = new JobRuns({ ...shared, state, newJobs })
     const pauses = this.#pauses = new Pauses({ ...shared, newJobs, receipts })
@@ -404,6 +407,7 @@ export class JobQueue {
       if (!this.#busy.has(next.slot) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
     }
     this.#cancellations.processDue(out)
+    this.#holds.processDue()
     this.#flowCancels.processDue(out)
     this.#inherited.processDue()
     this.#results.processDue()
@@ -418,6 +422,7 @@ export class JobQueue {
       : Math.min(
         this.#tables.tubes.nextDue - this.#time.dateMs,
         this.#tables.tubes.keysWaitMs,
+        this.#holds.waitMs,
         this.#results.waitMs,
         this.#flowCancels.waitMs,
         this.#receipts.waitMs

@@ -101,6 +101,34 @@ t.test('a hold outlasts a failover and a restart, and deleting its job wakes a w
   t.equal(waiting()?.jobs.length, 1)
 })
 
+for (const delayMs of [0, 2 * hold.delayMs]) {
+  for (const order of ['hold, put', 'put, hold']) {
+    t.test(`a hold and a debounced put with a delay of ${delayMs} are in flight together: ${order}`, async t => {
+      const jobs = await open(t, {}, three)
+      const debounced = { key: 'a', debounceId: 'd' }
+      await jobs.put('old', debounced)
+      const [job] = await jobs.claim()
+      const requests = [finishRequest(job, 'ready', hold), jobs.putRequest('new', { ...debounced, delayMs })]
+      await jobs.call(limitsRequest({ keyConcurrency: 1 }))
+      await put(jobs, 'a')
+      const waiting = waitForJob(jobs)
+      const commit = await jobs.holdCommits()
+      for (const request of order === 'hold, put' ? requests : requests.toReversed()) {
+        jobs.send(request)
+        await jobs.cluster.run(5)
+      }
+      await commit()
+      await jobs.cluster.run(50)
+      t.equal(waiting(), undefined, 'the key is never free')
+      await jobs.failOver()
+      t.equal(await started(jobs), '')
+      await jobs.put('newest', debounced)
+      await jobs.restart()
+      t.match(await jobs.tubes('default'), [{ heldBy: 'keyHold', ready: 1, delayed: 1 }])
+    })
+  }
+}
+
 t.test('a late copy of a hold arrives after its job was kicked', async t => {
   const jobs = await open(t)
   await put(jobs, 'aa')

@@ -113,12 +113,14 @@ export class JobExecution {
     const { nowMs } = this.#host
     const job = this.#ids.keys().find(job => job.holdsAt(nowMs - lookMs) && job.holdsAt(nowMs + lookMs))
     if (job === undefined) return
-    this.#note(`  ends the hold of job ${job.number}`)
+    this.#note(`  ${how === 'debounce' ? 'passes on' : 'ends'} the hold of job ${job.number}`)
+    const { dueMs, holdsFromMs } = job
     job.dueMs = nowMs
     if (how !== 'kick') job.state = 'done'
     if (how !== 'debounce') return await queue[how](this.#ids.get(job)!)
-    const { reactions, ...plan } = job.plan
-    return await queue.putBatch([{ ...toPut(this.#add(plan)), debounceId: String(job.number) }])
+    const { reactions, delay, ...plan } = job.plan
+    const successor = Object.assign(this.#add(plan), { dueMs, holdsFromMs })
+    return await queue.putBatch([{ ...toPut(successor), debounceId: String(job.number) }])
   }
 
   #add (plan: JobPlan, children: readonly ModelJob[] = []): ModelJob {

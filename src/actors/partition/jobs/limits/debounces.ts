@@ -4,19 +4,28 @@
  * older one is reserved, or has an uncommitted log entry that may reserve it.
  */
 import { assert } from '../../../../base/assert.ts'
+import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import { type PendingSlots, SlotState } from '../../../../storage/pending/slots.ts'
 import type { BusySlots } from '../../pending/busy-slots.ts'
 import { scopedKey } from '../queue/job-numbers.ts'
 
-interface Group {
+export interface Group {
   readonly key: string
   /** The ids of the jobs with this debounce id that no newer job has replaced, ascending. Rarely more than two. */
   readonly ids: number[]
+  holdEnd: HoldEnd | undefined
+}
+
+/** When an inherited hold ends, if that is before its job is due. `rank` is when the leader has to look at it next. */
+interface HoldEnd extends HeapItem {
+  readonly group: Group
+  readonly atMs: number
 }
 
 export class Debounces {
   /** The ids of jobs replaced by a newer one with the same debounce id, which the leader has yet to cancel. */
   readonly toCancel = new Set<number>()
+  readonly holdEnds = new Heap<HoldEnd>()
   readonly #slots: PendingSlots
   readonly #changed: (slot: number) => void
   readonly #byKey = new Map<string, Group>()
@@ -34,8 +43,15 @@ export class Debounces {
     return this.#byKey.size
   }
 
-  has (tube: string, debounceId: string): boolean {
-    return this.#byKey.has(scopedKey(tube, debounceId))
+  find (tube: string, debounceId: string): Group | undefined {
+    return this.#byKey.get(scopedKey(tube, debounceId))
+  }
+
+  /** @param atMs  Infinity if the group's hold, if any, lasts as long as the delay of its job */
+  setHoldEnd (group: Group, atMs: number, rank = atMs): void {
+    if (group.holdEnd !== undefined) this.holdEnds.remove(group.holdEnd)
+    group.holdEnd = atMs === Infinity ? undefined : { group, atMs, rank, id: 0, place: 0 }
+    if (group.holdEnd !== undefined) this.holdEnds.add(group.holdEnd)
   }
 
   isReplaced (slot: number): boolean {
@@ -82,8 +98,9 @@ export class Debounces {
     if (group === undefined) return
     this.#byJob.delete(id)
     group.ids.splice(group.ids.indexOf(id), 1)
-    if (group.ids.length === 0) this.#byKey.delete(group.key)
-    else this.#changed(this.#slots.find(group.ids.at(-1)!))
+    if (group.ids.length > 0) return this.#changed(this.#slots.find(group.ids.at(-1)!))
+    this.#byKey.delete(group.key)
+    this.setHoldEnd(group, Infinity)
   }
 
   #groupOf (slot: number): Group | undefined {
@@ -91,7 +108,7 @@ export class Debounces {
   }
 
   #join (id: number, key: string): void {
-    const group = this.#byKey.get(key) ?? { key, ids: [] }
+    const group = this.#byKey.get(key) ?? { key, ids: [], holdEnd: undefined }
     const newest = group.ids.at(-1)
     this.#byKey.set(key, group)
     this.#byJob.set(id, group)

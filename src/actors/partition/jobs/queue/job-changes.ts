@@ -22,6 +22,7 @@ import type { FinishJob } from '../messages.ts'
 import { atOnce } from '../job-slots.ts'
 import type { Reservation } from './reservations.ts'
 import type { Ending, Results } from '../flows/results.ts'
+import type { InheritedHolds } from '../limits/inherited-holds.ts'
 import type { Tube } from './tubes.ts'
 import type { Waiters } from '../flows/waiters.ts'
 import { type Due, fixedDeadline } from '../../../../storage/pending/deadlines.ts'
@@ -43,6 +44,7 @@ type Dependencies = JobDependencies<
 export interface JobChangesOptions extends Dependencies {
   readonly results: Results
   readonly waiters: Waiters
+  readonly holds: InheritedHolds
   readonly refund: (tube: Tube, chargedAt: number) => void
 }
 
@@ -65,6 +67,7 @@ export class JobChanges {
 
   /** Cancels a job, and ends its reservation if it has one. */
   cancel (slot: number): void {
+    this.#options.holds.passOn(slot)
     this.#end(slot, cancelled, () => {})
   }
 
@@ -80,6 +83,7 @@ export class JobChanges {
     if (priority !== -1) change.priority = priority
     const holdsKey = Number(request.holdKey === true && token !== 0 && to === 'ready' && delayMs > 0)
     if (holdsKey !== tables.slots.optional.number(slot, 'holdsKey')) change.optional = { ...change.optional, holdsKey }
+    if (holdsKey === 1) this.#options.holds.begin(slot, delayMs)
     const count = to === 'buried' ? 'buries' : tables.slots.state(slot) === SlotState.reserved ? 'releases' : 'kicks'
     const isPostponed = count === 'releases' && postpone === true
     if (isPostponed && request.postponements !== undefined && this.#options.featureLevel() >= levelFor.postponements) {

@@ -18,6 +18,7 @@ import { atOnce, optionalColumnsOf, StoredOutcome } from '../job-slots.ts'
 import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messages.ts'
 import { type Receipts, wasDone } from './receipts.ts'
 import type { FlowCancels } from '../flows/flow-cancels.ts'
+import type { InheritedHolds } from '../limits/inherited-holds.ts'
 import type { Results } from '../flows/results.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../../common/state-memory.ts'
 import { countByTube, JobAdmission, type JobsByTube } from './job-admission.ts'
@@ -70,6 +71,7 @@ export interface NewJobsOptions extends Dependencies {
   readonly results: Results
   readonly flowCancels: FlowCancels
   readonly receipts: Receipts
+  readonly holds: InheritedHolds
   readonly respond: (put: Put, out: Outbox) => void
 }
 
@@ -175,7 +177,8 @@ export class NewJobs {
         optional = { ...optional, trace }
       }
       let due: Due['due'] = atOnce
-      if (delayMs > 0) ({ due, optional } = this.#options.time.after(delayMs, optional))
+      const held = this.#options.holds.dueOf(job, optional)
+      if (held !== undefined || delayMs > 0) ({ due, optional } = held ?? this.#options.time.after(delayMs, optional))
       state.highestJob = id
       if (debounceId !== undefined && retry !== undefined && !receipts.markNewest(retry, scopedKey(tube, debounceId))) {
         this.#writeReplaced(id, job, dateMs)
@@ -219,7 +222,9 @@ export class NewJobs {
         'under a keyRate, a key also counts until it has earned back its recent starts'
     }
     const isFull = tables.debounces.count >= debounceIdsMax &&
-      jobs.some(({ tube, debounceId }) => debounceId !== undefined && !tables.debounces.has(tube, debounceId))
+      jobs.some(({ tube, debounceId }) =>
+        debounceId !== undefined && tables.debounces.find(tube, debounceId) === undefined
+      )
     return isFull ? `at most ${debounceIdsMax} debounce ids may have unfinished jobs: let workers catch up` : undefined
   }
 

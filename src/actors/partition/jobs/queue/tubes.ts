@@ -241,6 +241,9 @@ export class Tube implements HeapItem {
   }
 }
 
+/** A replaced job holds its key until it is cancelled, by which time its successor has inherited the hold. */
+const mayHold = (status: number): boolean => status === StatusInTube.delayed || status === StatusInTube.replaced
+
 export interface TubesOptions {
   /** Returns a job's status if other jobs keep it from running. When the result changes, call `Tubes.put` again. */
   readonly heldAs?: (slot: number) => 'blocked' | 'failed' | 'replaced' | undefined
@@ -265,7 +268,7 @@ export class Tubes {
   readonly #slotKeys = new SlotKeys()
   readonly #keysOptions: (tube: Tube) => KeysOptions
   readonly #keyTimers = new Heap<KeyTimer>()
-  /** The delayed jobs that hold their fairness keys. The store has already forgotten that when such a job ends. */
+  /** The jobs that hold their fairness keys. The store has already forgotten that when such a job ends. */
   readonly #holders = new Set<number>()
   readonly #now: () => number
   readonly #byName = new Map<string, Tube>()
@@ -452,7 +455,7 @@ export class Tubes {
     tube.bytes -= this.#sizes[slot]!
     if (status >= taken || status % picked === StatusInTube.reserved) tube.countRunning(slot, -1)
     if (status >= taken) tube.keys?.endStart(slot, isReserved)
-    if (status % picked === StatusInTube.delayed && this.#holders.delete(slot)) tube.keys!.countHolds(slot, -1)
+    if (mayHold(status % picked) && this.#holders.delete(slot)) tube.keys!.countHolds(slot, -1)
     this.#statuses[slot] = 0
     return tube
   }
@@ -530,7 +533,7 @@ export class Tubes {
   }
 
   #holdsKey (slot: number, status: number): boolean {
-    return status === StatusInTube.delayed && this.#slots.optional.number(slot, 'holdsKey') === 1
+    return mayHold(status) && this.#slots.optional.number(slot, 'holdsKey') === 1
   }
 
   #dueOf ({ delayed: { first }, pause }: Tube): number {
