@@ -19,8 +19,14 @@ t.same(files.map(file => basename(file)).sort(), Object.keys(expected).sort())
 const broker = await openBroker(t)
 const redis = withoutRedis === undefined ? await RedisServer.start(t) : undefined
 const source = (file: string): string => withSources(readFileSync(join(root, 'examples', file), 'utf8'))
-const folder = t.testdir(Object.fromEntries(files.map(file => [basename(file), source(basename(file))])))
-for (const [name, output] of Object.entries(expected)) {
+// The mailer asserts that the key is held for more than 59 minutes and at most an hour, whatever the header's form.
+const withDate = source('jobs-key-rates.mjs').replace("'3600'", 'new Date(Date.now() + 3_600_000).toUTCString()')
+t.not(withDate, source('jobs-key-rates.mjs'))
+const folder = t.testdir({
+  ...Object.fromEntries(files.map(file => [basename(file), source(basename(file))])),
+  'retry-after-date.mjs': withDate
+})
+for (const [name, output] of Object.entries({ ...expected, 'retry-after-date.mjs': expected['jobs-key-rates.mjs'] })) {
   t.test(name, { skip: name === 'jobs-redis.mjs' && (withoutRedis ?? false) }, async t => {
     const { stdout } = await promisify(execFile)(process.execPath, [join(folder, name)], {
       cwd: folder,
