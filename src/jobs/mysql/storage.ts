@@ -165,6 +165,7 @@ export class MySQLStorage implements JobStorage {
   }
 
   async close (): Promise<void> {
+    this.#successors.stop()
     await this.#database.close()
   }
 

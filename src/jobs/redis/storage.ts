@@ -138,6 +138,7 @@ export class RedisStorage implements JobStorage {
   }
 
   async close (): Promise<void> {
+    this.#successors.stop()
     this.#connection?.close()
   }
 

@@ -110,6 +110,7 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async close (): Promise<void> {
+    this.#successors.stop()
     this.#file.close()
   }
 

@@ -23,13 +23,23 @@ export class SuccessorWatchdog {
     this.#timer ??= realTimers.setTimeout(async () => await this.#check(), pauseMs).unref()
   }
 
+  /** Forgets all topics. Call it when the storage closes. */
+  stop (): void {
+    realTimers.clearTimeout(this.#timer)
+    this.#timer = undefined
+    this.#topics.clear()
+  }
+
   /** Unblocks debounced jobs in each watched topic. A topic is no longer watched after a permanent error. */
   async #check (): Promise<void> {
+    const timer = this.#timer!
     for (const topic of [...this.#topics]) {
       this.#topics.delete(topic)
-      if (await this.#repair(topic).catch(error => error.canRetry === true)) this.#topics.add(topic)
+      const isBlocked = await this.#repair(topic).catch(error => error.canRetry === true)
+      if (this.#timer !== timer) return
+      if (isBlocked) this.#topics.add(topic)
     }
-    if (this.#topics.size > 0) this.#timer!.refresh()
+    if (this.#topics.size > 0) timer.refresh()
     else this.#timer = undefined
   }
 }
