@@ -322,6 +322,7 @@ class Reactor {
       memory: io.memory,
       brokers: () => this.#gateway?.metadata.cluster.brokers,
       catalog: topicCatalog(() => this.#gateway),
+      gateway: () => this.#gateway,
       tubeRights: config.securityMode === 'off' ? undefined : tubeRights(() => this.#gateway),
       ownerRights: config.securityMode === 'off' ? undefined : topic => ownerRights(() => this.#gateway, topic)
     })

@@ -155,7 +155,7 @@ export type { RetryInfo } from './admin/group-retries.ts'
 export type { BlockedKey } from './admin/blocked-keys.ts'
 export type { WaitingMessages } from './admin/retry-now.ts'
 export type { MessagePosition, SkipMessageOptions, SkippedMessage } from './admin/skip-message.ts'
-export type { GroupMember, GroupOffset, GroupSummary } from './admin/group-admin.ts'
+export type { GroupMember, GroupOffset, GroupSummary, OffsetExpiry } from './admin/group-admin.ts'
 export type { Isolation } from './cluster/isolation.ts'
 export type { SerializerOptions, Serializers } from './producer/serializers.ts'
 

@@ -23,6 +23,9 @@ import type { LogEntries } from '../../replication/replica/log-entries.ts'
 import type { ReplicaMemory } from '../../actors/common/state-memory.ts'
 import { SnapshotTurn } from '../../replication/replica/pacing/snapshot-turn.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import type { Gateway } from '../../net/gateway/gateway.ts'
+import { ExpiryLog } from './expiry-log.ts'
 
 // The partition factory loads this file on demand, and must not load the coordinators before.
 export { coordinatedEntries } from '../../actors/coordinator/coordinated-entries.ts'
@@ -39,12 +42,14 @@ export interface ShardDependencies {
   readonly catalog: TopicCatalog
   readonly stateMemory: ReplicaMemory
   readonly memory: MemoryBudget
+  readonly logger: Logger
+  readonly gateway: () => Gateway | undefined
 }
 
 export function openShard (
   entries: CoordinatedEntries,
   options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>,
-  { config, random, clock, network, catalog, stateMemory, memory }: ShardDependencies
+  { config, random, clock, network, catalog, stateMemory, memory, logger, gateway }: ShardDependencies
 ): Shard {
   const { controller, partition, replica, topicId } = options
   const dates = { wallMs: () => clock.wallMs(), dueMs: clock.dueMs, expiryMs: clock.expiryMs }
@@ -62,6 +67,7 @@ export function openShard (
         place: { topicId, partition, network },
         catalog,
         countFinished,
+        expiryReports: new ExpiryLog(logger, gateway),
         stateMemory,
         canDecide: () => host.canDecide,
         table: host.machine,

@@ -2,6 +2,7 @@
 import { TableMemory } from '../../actors/partition/table-memory.ts'
 import { CheckpointThrottle } from '../../actors/partition/checkpoint-throttle.ts'
 import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
+import type { Gateway } from '../../net/gateway/gateway.ts'
 import type { TopicCatalog } from '../../actors/coordinator/groups/assigned/topic-index.ts'
 import type { TubeRights } from '../../actors/partition/jobs/job-access.ts'
 import { jobLimitsOf } from '../../actors/partition/jobs/job-limits.ts'
@@ -78,6 +79,8 @@ export interface PartitionFactoryOptions extends PartitionReportsOptions, ShareS
   /** The ACL checks for tubes, and (below) for the owners of schedules. Both are undefined if security is off. */
   readonly tubeRights: TubeRights | undefined
   readonly catalog: TopicCatalog
+  /** Returns the thread's network actor, which is replaced when it restarts. */
+  readonly gateway: () => Gateway | undefined
   readonly brokers: StateMemoryOptions['brokers']
   readonly ownerRights: ((topic: string) => OwnerRights) | undefined
 }

@@ -12,6 +12,7 @@ export function topicCatalog (current: () => Gateway | undefined): TopicCatalog 
     topics: () =>
       [...current()!.metadata.topics()].filter(topic => !isInternal(topic))
         .map(({ id, name, partitions }) => ({ id, name, partitionCount: partitions.length })),
+    nameOf: topicId => current()?.metadata.byId(topicId)?.name,
     leaderOf: (topicId, partition) => {
       const image = current()?.metadata.byId(topicId)?.partitions[partition]
       return `${image?.leader}/${image?.thread}`

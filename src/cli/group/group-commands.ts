@@ -65,10 +65,13 @@ export async function describeGroups (
     if (lag.partitions.some(({ isAgeEstimated }) => isAgeEstimated)) {
       printNote(`note: ${name} has archived messages to read, which may be older than shown; see --exact-ages`)
     }
-    shown.push({ group, lag, retries: await readRetries(session.cluster, group, offsets) })
+    const expiries = group.type === 'share' ? [] : await admin.expiries(name)
+    shown.push({ group, lag, expiries, retries: await readRetries(session.cluster, group, offsets) })
   }
-  if (json === true) return printJson(shown.map(({ group, lag, retries }) => groupAsJson(group, lag, retries)))
-  console.log(shown.map(({ group, lag, retries }) => groupAsText(group, lag, retries)).join('\n\n'))
+  if (json === true) {
+    return printJson(shown.map(({ group, lag, retries, expiries }) => groupAsJson(group, lag, retries, expiries)))
+  }
+  console.log(shown.map(({ group, lag, retries, expiries }) => groupAsText(group, lag, retries, expiries)).join('\n\n'))
   for (const { group: { id, type, members = [] }, lag } of shown) {
     if (type !== 'share' || members.length === 0 || !lag.partitions.some(({ lag }) => (lag ?? 0) > 0)) continue
     printNote(`see which keys hold up messages: ${commandLine(`group keys ${shellWord(id)}`, session.config)}`)

@@ -3,7 +3,7 @@ import { formatAddress } from '../../base/address.ts'
 import { printable } from '../../base/text/printable.ts'
 import type { AssignedTopic } from '../../client/consumer/assignment.ts'
 import type { BrokerInfo } from '../../client/cluster/cluster.ts'
-import type { Group, GroupMember, GroupSummary } from '../../client/admin/group-admin.ts'
+import type { Group, GroupMember, GroupSummary, OffsetExpiry } from '../../client/admin/group-admin.ts'
 import type { GroupLag, PartitionLag } from '../../client/admin/group-lag.ts'
 import type { RetryInfo } from '../../client/admin/group-retries.ts'
 import type { Change } from '../../client/admin/offset-reset.ts'
@@ -33,7 +33,8 @@ export const groupsAsJson = (groups: readonly GroupSummary[]): object =>
 export function groupAsText (
   { id, state, type, assignor, coordinator, members }: Group,
   { partitions, gone, omitted }: GroupLag,
-  retries?: RetryInfo
+  retries?: RetryInfo,
+  expiries: readonly OffsetExpiry[] = []
 ): string {
   const owners = ownersOf(type, members)
   const count = members === undefined ? 'members unknown' : plural(members.length, 'member')
@@ -76,6 +77,10 @@ export function groupAsText (
       `not listed: ${plural(omitted, 'partition')} that may hold messages, with neither a member nor an offset; ` +
         'running consumers can take five minutes to find new partitions'
     )
+  }
+  for (const [time, same] of Map.groupBy(expiries, ({ expiresAt }) => expiresAt.toISOString())) {
+    const topics = same.map(({ topic }) => topic).join(', ')
+    lines.push(printable(`the offsets of ${topics} expire at ${time}, unless the group reads there again`))
   }
   lines.push(sumAsText(partitions, omitted))
   if (retries !== undefined) lines.push(retriesAsText(retries))
@@ -123,7 +128,8 @@ function sumOf (
 export function groupAsJson (
   { id, members, ...group }: Group,
   { partitions, gone, omitted }: GroupLag,
-  retries?: RetryInfo
+  retries?: RetryInfo,
+  expiries: readonly OffsetExpiry[] = []
 ): object {
   const owners = ownersOf(group.type, members)
   return {
@@ -143,6 +149,7 @@ export function groupAsJson (
     })),
     ...sumOf(partitions, omitted),
     ...retries && { retries },
+    ...expiries.length > 0 && { expiries },
     deleted: gone
   }
 }

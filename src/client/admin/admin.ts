@@ -13,7 +13,7 @@ import { isRetriable, retrying } from '../deadlines.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { Acl, AclFilter } from './acls.ts'
 import type { BlockedKey } from './blocked-keys.ts'
-import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
+import type { Group, GroupOffset, GroupSummary, OffsetExpiry } from './group-admin.ts'
 import type { OffsetChange, ResetOffsetsOptions } from './group-reset.ts'
 import type { RetryInfo } from './group-retries.ts'
 import { requirePartitions, startOf } from '../reader/reader.ts'
@@ -309,6 +309,19 @@ export class Admin {
       const found = await admin.find(group)
       return found === undefined ? undefined : { ...found, offsets: await admin.offsets(group, found.type) }
     })
+  }
+
+  /**
+   * Returns when a group's offsets will expire, for each topic that no member reads, the earliest first. The list is
+   * empty for a share group, during a rebalance, and with Apache Kafka or brokers before 0.7.0.
+   *
+   * @example const [first] = await admin.listOffsetExpiries('mails')
+   */
+  async listOffsetExpiries (group: string): Promise<OffsetExpiry[]> {
+    requireGroup(group)
+    return await this.#read(async ({ router }) =>
+      await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).expiries(group)
+    )
   }
 
   /**

@@ -69,6 +69,13 @@ export interface GroupOffset {
   readonly unfinished?: number | null
 }
 
+/** The time at which a group loses its offsets in a topic, unless it reads the topic again before. */
+export interface OffsetExpiry {
+  readonly topic: string
+  /** The brokers delete the offsets within about a minute after this time. */
+  readonly expiresAt: Date
+}
+
 /** The maximum number of groups in one DescribeGroups request. */
 const groupsAtOnce = 500
 /** The generation id for an offset commit from outside the group. */
@@ -162,6 +169,18 @@ export class GroupAdmin {
           }
         )
       ).sort(byPartition)
+    })
+  }
+
+  /** Returns the topics whose offsets are going to expire, the earliest first. */
+  async expiries (id: string): Promise<OffsetExpiry[]> {
+    return await this.#requestCoordinator(id, 'Describe', async connection => {
+      const request = { groupId: id, topics: null, includeExpiry: true }
+      const { errorCode, topics } = await connection.request(offsetFetch, 7, request)
+      check(errorCode, null, { group: ['Describe', id] })
+      return topics.filter(({ expiresAtMs }) => expiresAtMs > 0)
+        .sort((a, b) => a.expiresAtMs - b.expiresAtMs || (a.name < b.name ? -1 : 1))
+        .map(({ name, expiresAtMs }) => ({ topic: name, expiresAt: new Date(expiresAtMs) }))
     })
   }
 

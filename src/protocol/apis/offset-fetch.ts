@@ -2,6 +2,9 @@
  * Returns a group's committed offsets. A null `topics` requests all of them. A request has one group up to version 7,
  * and several in `groups` from version 8. Version 5 adds leader epochs, 7 `requireStable` for open transactions, 9 the
  * requesting member, and 10 topic ids.
+ *
+ * In versions 6 and 7, a client that sets RingMQ's own field `includeExpiry` gets `expiresAtMs` for each topic whose
+ * offsets are going to expire.
  */
 import { defineApi } from '../api.ts'
 import { partitionIndexesByTopic } from '../common-fields.ts'
@@ -25,7 +28,8 @@ export const offsetFetch = defineApi({
         partitionIndexes: array(int32())
       }).nullable()
     }).since(8).or([]),
-    requireStable: bool().since(7).or(false)
+    requireStable: bool().since(7).or(false),
+    includeExpiry: bool().since(6).until(7).or(false).tagged(10000)
   },
   response: {
     throttleTimeMs: int32().since(3).or(0),
@@ -37,7 +41,8 @@ export const offsetFetch = defineApi({
         committedLeaderEpoch: int32().since(5).or(-1),
         metadata: string().nullable(),
         errorCode: int16()
-      })
+      }),
+      expiresAtMs: int64().since(6).or(0).tagged(10000)
     }).until(7).or([]),
     errorCode: int16().since(2).until(7).or(0),
     groups: array({

@@ -100,6 +100,7 @@ const tasks: Record<string, Task> = {
     await tab.submit('Reset')
     t.equal(await committed(), end - 3)
     await tab.page.getByText('Why this group lags').waitFor()
+    await tab.page.getByText(/The offsets of mails expire in [67] d/).waitFor()
     await tab.audit()
   },
 

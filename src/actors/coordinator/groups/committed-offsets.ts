@@ -165,11 +165,14 @@ export class CommittedOffsets {
   }
 
   list (): CommittedGroup['topics'] {
-    return Array.from(this.#topics, ([id, { numbers }]) => {
-      const offsets: Array<readonly [number, number]> = []
-      for (let at = 0; at < numbers.length; at += width) offsets.push([numbers[at]!, numbers[at + 1]!])
-      return { id, offsets }
-    })
+    return Array.from(this.#topics.keys(), id => ({ id, offsets: this.of(id) }))
+  }
+
+  of (id: TopicId): Array<readonly [partition: number, offset: number]> {
+    const numbers = this.#topics.get(id)?.numbers ?? []
+    const offsets: Array<readonly [number, number]> = []
+    for (let at = 0; at < numbers.length; at += width) offsets.push([numbers[at]!, numbers[at + 1]!])
+    return offsets
   }
 
   save (): SavedTopic[] {

@@ -32,7 +32,7 @@ import { ClassicGroups } from './classic-groups.ts'
 import { type GroupConfig, groupConfigDefaults } from './group-config.ts'
 import { GroupDescriptions } from './group-descriptions.ts'
 import type { GroupChanged, GroupEntry } from './group-entry.ts'
-import { GroupExpiry } from './group-expiry.ts'
+import { type ExpiryReports, GroupExpiry } from './group-expiry.ts'
 import type { GroupTable, TableGroup } from './group-table.ts'
 import type {
   ContinueGroup,
@@ -83,6 +83,7 @@ export interface GroupCoordinatorOptions extends Dates {
   readonly inheritedAtMs?: number
   readonly config?: Partial<GroupConfig>
   readonly stateMemory?: ReplicaMemory
+  readonly expiryReports?: ExpiryReports
 }
 
 export class GroupCoordinator implements Actor<GroupMessage> {
@@ -113,7 +114,8 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     this.#busy = new BusyKeys(decisions, this.#config.waitingMax)
     this.#offsets = new OffsetRequests(table, decisions, this.#budget)
     const { waitingMax } = this.#config
-    this.#fetches = new OffsetFetches({ table, decisions, deadlines: this.#deadlines, waitingMax })
+    const expiryOf = (groupId: string) => this.#expiry.timesOf(groupId)
+    this.#fetches = new OffsetFetches({ table, decisions, deadlines: this.#deadlines, waitingMax, expiryOf })
     this.#transactions = new TransactionOffsets({ table, decisions, place, wallMs, inheritedAtMs, waitingMax })
     const { random, controller, expiryMs, catalog = noCatalog, canDecide = () => true } = options
     const shared = { table, busy: this.#busy, budget: this.#budget, wallMs }
@@ -132,6 +134,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       controller,
       wallMs,
       expiryMs,
+      reports: options.expiryReports,
       config: this.#config,
       deadlines: this.#deadlines,
       transactions: this.#transactions

@@ -18,8 +18,28 @@ import type { TransactionOffsets } from './transaction-offsets.ts'
 const expiryCheckMs = 60_000
 /** The most groups that one expiry check removes. If it is reached, the next check follows a second later. */
 const expiredMax = 1000
+/** The part of the retention time after which offsets count as about to expire. */
+const warningShare = 0.75
+
+type Removal = Extract<GroupEntry, { kind: 'gone' | 'offsets-expired' }>
+
+/** A group's offsets in one topic. */
+export interface ExpiringOffsets {
+  readonly groupId: string
+  readonly id: TopicId
+  readonly offsets: ReadonlyArray<readonly [partition: number, offset: number]>
+  readonly expiresAtMs: number
+}
+
+export interface ExpiryReports {
+  /** Called at each check, with all offsets that are about to expire or expire now. */
+  expiring(all: readonly ExpiringOffsets[]): void
+  /** Called once the removal is committed. */
+  expired(removed: ExpiringOffsets): void
+}
 
 export interface GroupExpiryOptions extends Dates {
+  readonly reports: ExpiryReports | undefined
   readonly table: GroupTable
   readonly decisions: Decisions<GroupEntry>
   readonly deadlines: Deadlines
@@ -38,6 +58,8 @@ export class GroupExpiry {
   readonly #offsets: OffsetExpiry
   /** The number of proposals to remove expired groups or offsets that are still waiting to be committed. */
   #removing = 0
+  /** The offsets that those proposals may remove, by topic and group. */
+  readonly #endangered = new Map<string, ExpiringOffsets>()
   /** The wall-clock time at which `followDate` last expired everything due, so that it does not repeat the work. */
   #followedMs = -1
 
@@ -71,9 +93,9 @@ export class GroupExpiry {
    * @returns false if the limit per check was reached, so that expired groups may remain
    */
   expire (out: Outbox, now: number): boolean {
-    const { table, classic, assigned, config, controller, deadlines, transactions } = this.#options
+    const { table, classic, assigned, config, controller, deadlines, transactions, reports } = this.#options
     const [since, emptySince] = [this.#retainedSince(now), this.#retainedSince(now, config.emptyRetentionMs)]
-    const entries: GroupEntry[] = []
+    const entries: Removal[] = []
     for (const [id, { at, isEmpty, offsets, type, hasBegun }] of table.groups) {
       // A share group that was created again would start at the end of the log, and skip its backlog.
       if (type === 'share' || assigned.hasMembers(id)) continue
@@ -87,6 +109,9 @@ export class GroupExpiry {
     if (isAll) {
       transactions.checkHanging(config.transactionTimeoutMsMax, out, now)
       this.checkTopics(out)
+      // A very short retention must still leave time for a check that warns.
+      const leadMs = Math.max((1 - warningShare) * this.#offsetsRetentionMs(), 2 * expiryCheckMs)
+      reports?.expiring([...table.groups.keys()].flatMap(id => this.#expiring(id, since + leadMs)))
       const ids = this.#offsets.candidates(since)
       if (ids.size > 0) {
         out.tell<NameTopics>(controller, { kind: 'name-topics', actor: out.self, ids: [...ids] })
@@ -119,17 +144,40 @@ export class GroupExpiry {
     this.#remove(this.#offsets.expired(names, this.#retainedSince(now)), out)
   }
 
+  /** Returns when the group's offsets expire in each topic, if nothing changes. It omits topics that are safe. */
+  timesOf (groupId: string, unusedSince = Infinity): Map<TopicId, number> {
+    const retentionMs = this.#offsetsRetentionMs()
+    if (retentionMs === Infinity) return new Map()
+    const unused = this.#offsets.unusedSince(groupId, unusedSince, this.#options.catalog.nameOf)
+    return new Map(unused.map(([id, sinceMs]) => [id, Math.ceil(sinceMs + retentionMs)]))
+  }
+
   checkInvariants (isSettled: boolean): void {
     const hasGroups = this.#options.table.groups.size > 0
     assert(hasGroups === (this.deadline.place >= 0), 'expiry is checked while there are groups')
     assert(!isSettled || this.#removing === 0, 'a removal ends with its commit')
   }
 
-  #remove (entries: readonly GroupEntry[], out: Outbox): void {
+  #expiring (groupId: string, unusedSince?: number): ExpiringOffsets[] {
+    const { offsets } = this.#options.table.groups.get(groupId)!
+    const times = this.timesOf(groupId, unusedSince)
+    return Array.from(times, ([id, expiresAtMs]) => ({ groupId, id, offsets: offsets.of(id), expiresAtMs }))
+  }
+
+  #remove (entries: readonly Removal[], out: Outbox): void {
     if (entries.length === 0) return
+    const { table, decisions, reports } = this.#options
+    for (const one of entries.flatMap(({ id }) => this.#expiring(id))) {
+      this.#endangered.set(`${one.id} ${one.groupId}`, one)
+    }
     this.#removing++
-    this.#options.decisions.decide(entries, () => {
-      this.#removing--
+    decisions.decide(entries, () => {
+      // A group and its offsets may be removed by two proposals, and neither removes what was committed meanwhile.
+      if (--this.#removing > 0) return
+      for (const one of this.#endangered.values()) {
+        if ((table.groups.get(one.groupId)?.offsets.of(one.id) ?? []).length === 0) reports?.expired(one)
+      }
+      this.#endangered.clear()
     }, out)
   }
 

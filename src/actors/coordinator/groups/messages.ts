@@ -191,6 +191,7 @@ export interface OffsetFetch extends Request {
    * and this flag is set, the offset is reported as unstable. The default is false.
    */
   readonly requiresStable?: boolean
+  readonly includesExpiry?: boolean
 }
 
 export interface OffsetsFetched extends Reply {
@@ -203,6 +204,8 @@ export interface FetchedGroup {
   readonly errorCode: number
   readonly topics: readonly {
     readonly id: TopicId
+    /** Only with `includesExpiry`, and only if the topic's offsets are going to expire. */
+    readonly expiresAtMs?: number
     /** `offset` and `leaderEpoch` are -1 and `metadata` is empty where nothing is committed. */
     readonly partitions: readonly {
       readonly partition: number

@@ -8,6 +8,8 @@ import type { TopicId } from '../../../base/ids.ts'
 import type { OffsetsExpired } from './group-entry.ts'
 import type { GroupTable, TableGroup } from './group-table.ts'
 
+type NameOf = (id: TopicId) => string | undefined
+
 export class OffsetExpiry {
   readonly #table: GroupTable
   readonly #isSettled: (groupId: string) => boolean
@@ -31,14 +33,26 @@ export class OffsetExpiry {
   expired (names: ReadonlyMap<TopicId, string>, moment: number): OffsetsExpired[] {
     const entries: OffsetsExpired[] = []
     for (const [id, group] of this.#table.groups) {
-      const idle = this.#idle(id, group, moment)
-      const read = idle.length === 0 ? null : group.isEmpty ? [] : group.topicsRead()
-      if (read === null) continue
-      const kept = new Set(read)
-      const topics = idle.filter(([topic]) => names.has(topic) && !kept.has(names.get(topic)!))
+      const topics = this.#unread(id, group, moment, topic => names.get(topic))
       if (topics.length > 0) entries.push({ kind: 'offsets-expired', id, topics })
     }
     return entries
+  }
+
+  /** Returns the group's topics that count as unused since `moment` or earlier, each with the time since when. */
+  unusedSince (groupId: string, moment: number, nameOf: NameOf): Array<readonly [id: TopicId, sinceMs: number]> {
+    const group = this.#table.groups.get(groupId)
+    if (group === undefined) return []
+    return this.#unread(groupId, group, moment, nameOf).map(([id, at]) => [id, Math.max(at, emptySince(group))])
+  }
+
+  /** Returns the idle topics that no member subscribes to. Skips topics whose name is unknown. */
+  #unread (groupId: string, group: TableGroup, moment: number, nameOf: NameOf): OffsetsExpired['topics'] {
+    const idle = this.#idle(groupId, group, moment)
+    const read = idle.length === 0 ? null : group.isEmpty ? [] : group.topicsRead()
+    if (read === null) return []
+    const kept = new Set<string | undefined>([...read, undefined])
+    return idle.filter(([topic]) => !kept.has(nameOf(topic)))
   }
 
   /**
@@ -46,14 +60,13 @@ export class OffsetExpiry {
    * Also returns none if the last member left after `moment`, because that member may have been reading any topic.
    * A share group's offsets never expire, because it would start at the end of the log and skip its backlog.
    */
-  #idle (
-    groupId: string,
-    { changed, roster, type, offsets, isEmpty }: TableGroup,
-    moment: number
-  ): ReturnType<TableGroup['offsets']['idleSince']> {
-    const changedAt = (roster ?? changed)?.at ?? -Infinity
-    return type === 'share' || !this.#isSettled(groupId) || (isEmpty && changedAt > moment)
+  #idle (groupId: string, group: TableGroup, moment: number): OffsetsExpired['topics'] {
+    return group.type === 'share' || !this.#isSettled(groupId) || emptySince(group) > moment
       ? []
-      : offsets.idleSince(moment)
+      : group.offsets.idleSince(moment)
   }
 }
+
+/** Returns when the last member left, or -Infinity if the group has members or never had any. */
+const emptySince = ({ isEmpty, roster, changed }: TableGroup): number =>
+  (isEmpty ? (roster ?? changed)?.at : undefined) ?? -Infinity

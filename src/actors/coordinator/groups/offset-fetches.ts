@@ -30,6 +30,7 @@ export interface OffsetFetchesOptions {
   readonly deadlines: Deadlines
   /** The maximum number of fetches that wait for transactions. */
   readonly waitingMax: number
+  readonly expiryOf: (groupId: string) => ReadonlyMap<TopicId, number>
 }
 
 export class OffsetFetches {
@@ -93,25 +94,28 @@ export class OffsetFetches {
     this.#respond(request, out)
   }
 
-  #respond ({ replyTo, correlation, groups, requiresStable = false }: OffsetFetch, out: ReplySink): void {
+  #respond (request: OffsetFetch, out: ReplySink): void {
+    const { replyTo, correlation, groups } = request
     const reply: OffsetsFetched = {
       kind: 'offsets-fetched',
       correlation,
-      groups: groups.map(group => this.#fetchGroup(group, requiresStable))
+      groups: groups.map(group => this.#fetchGroup(group, request))
     }
     out.tell(replyTo, reply)
   }
 
   #fetchGroup (
     { groupId, topics: requested, isPartial }: OffsetFetch['groups'][number],
-    requiresStable: boolean
+    { requiresStable = false, includesExpiry = false }: OffsetFetch
   ): FetchedGroup {
     const { groups, staged } = this.#options.table
     const offsets = groups.get(groupId)?.offsets ?? noOffsets
     const isUnstable = (id: TopicId, partition: number): boolean =>
       requiresStable && staged.hasPartition(groupId, id, partition)
+    const expiry = includesExpiry ? this.#options.expiryOf(groupId) : undefined
     const topics = offsets.fetch(requested).map(({ id, partitions }) => ({
       id,
+      ...expiry?.has(id) === true && { expiresAtMs: expiry.get(id)! },
       partitions: partitions.map(entry => isUnstable(id, entry.partition) ? { ...entry, ...unstable } : entry)
     }))
     const lacks = isPartial || topics.some(({ partitions }) => partitions.some(({ offset }) => offset === -1))

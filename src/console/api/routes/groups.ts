@@ -215,9 +215,10 @@ async function describe (context: RouteContext, name: string, isCounting: boolea
   const listed = await findGroup(new Survey(context), name)
   const survey = new Survey(context)
   const admin = new GroupAdmin(context.cluster)
-  const [found, offsets, sample] = await Promise.all([
+  const [found, offsets, expiries, sample] = await Promise.all([
     admin.find(name),
     admin.offsets(name, listed.type),
+    listed.type === 'share' ? [] : admin.expiries(name),
     currentSamples(survey, sampled)
   ])
   const members = (found?.members ?? []).map(member => ({ ...member, assignment: member.assignment ?? [] }))
@@ -255,6 +256,7 @@ async function describe (context: RouteContext, name: string, isCounting: boolea
     assignor: found?.assignor ?? '',
     members,
     partitions,
+    expiries: expiries.map(({ topic, expiresAt }) => ({ topic, expiresAtMs: expiresAt.getTime() })),
     ...await holdupsOf(survey, name, isShared && members.length > 0 ? topics : [])
   }
   const open = partitions.some(isHeld) ? await transactionsIn(survey, openStates) : []

@@ -95,6 +95,10 @@ export const groupDetails = v.object({
     ),
     isStuck: doc(v.boolean(), 'Whether its member gets nowhere here, although the group reads other partitions.')
   })),
+  expiries: doc(
+    v.array(v.object({ topic: v.string(), expiresAtMs: v.number() })),
+    'When the offsets expire in each topic that no member reads, the earliest first.'
+  ),
   blockedKeys: doc(v.array(blockedKey), 'Up to 20 keys that hold up messages in a share group, failing ones first.'),
   omittedKeys: doc(v.number(), 'The number of further keys that hold up messages.'),
   parked: doc(

@@ -16,6 +16,7 @@ export interface TopicCatalog {
   revision(): object | undefined
   /** Returns all topics except the internal ones. */
   topics(): Iterable<KnownTopic>
+  readonly nameOf: (topicId: TopicId) => string | undefined
   /** Names the broker and thread that lead a partition. Clients see a thread with its own port as a broker. */
   leaderOf(topicId: TopicId, partition: number): string
   featureLevel(): number
@@ -32,6 +33,7 @@ export interface TopicCatalog {
 export const noCatalog: TopicCatalog = {
   revision: () => undefined,
   topics: () => [],
+  nameOf: () => undefined,
   leaderOf: () => '',
   featureLevel: () => 0,
   offsetsRetentionMs: () => 0,

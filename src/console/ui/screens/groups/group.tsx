@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { GroupDetails } from '../../../api/schemas/groups.ts'
 import { Opener } from '../../components/action.tsx'
-import { Badge, Card, Empty, Notice, Stat, Stats } from '../../components/basics.tsx'
+import { Badge, Card, Empty, Notice, Stat, Stats, Time } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
 import { Lag, lagColumns, lagTone } from '../../components/lag.tsx'
 import { Findings, Loaded, Page, Tabs } from '../../components/page.tsx'
@@ -47,6 +47,7 @@ export function Group ({ name, tab = 'progress' }: { name: string, tab: string |
             <Notice tone='warning' title='The group has given up on some messages.'>
               See its <a href={link('dead-letters')}>dead letters</a>.
             </Notice>}
+          <Expiry group={group} />
           <Stats>
             <Stat
               label='Lag'
@@ -77,6 +78,17 @@ export function Group ({ name, tab = 'progress' }: { name: string, tab: string |
   </Page>
 }
 
+/** Names the offsets that expire first. The table of partitions has the time of each topic. */
+function Expiry ({ group: { expiries: [first, ...others], partitions } }: { group: GroupDetails }): VNode | null {
+  if (first === undefined) return null
+  const expiring = new Set([first, ...others].map(({ topic }) => topic))
+  return <Notice tone={partitions.some(({ topic, lag }) => Boolean(lag) && expiring.has(topic)) ? 'warning' : 'info'}>
+    The offsets of {first.topic} expire <Time ms={first.expiresAtMs} />, unless the group reads there again.
+    {others.length > 0 && ` Those of ${plural(others.length, 'other topic')} follow.`}{' '}
+    Its consumers can then miss or repeat messages.
+  </Notice>
+}
+
 /** Shows the settings that apply to the group's type, which is a part of their names. */
 function GroupSettings ({ group: { name, type } }: { group: GroupDetails }): VNode {
   const polled = usePolled(api('GET /groups/:group/settings', { group: name }))
@@ -104,6 +116,7 @@ function Partitions ({ group }: { group: GroupDetails }): VNode {
   const isFailing = ({ topic, partition, delayedRetries }: Partition): boolean =>
     Boolean(delayedRetries) ||
     group.blockedKeys.some(key => key.topic === topic && key.partition === partition && key.failingMs !== null)
+  const expiries = new Map(group.expiries.map(({ topic, expiresAtMs }) => [topic, expiresAtMs]))
   const { query, change } = useAddress()
   const used = group.partitions.filter(({ delayedRetries, lag }) => delayedRetries !== 0 || lag !== 0)
   const emptyCount = group.partitions.length - used.length
@@ -143,6 +156,13 @@ function Partitions ({ group }: { group: GroupDetails }): VNode {
         numberColumn('End', row => row.end, { width: 100, isMinor: true }),
         used.some(row => row.delayedRetries) && numberColumn('Retries', row => row.delayedRetries, { width: 84 }),
         ...lagColumns<Partition>(),
+        expiries.size > 1 && {
+          title: 'Expires',
+          width: 110,
+          isMinor: true,
+          value: row => expiries.get(row.topic),
+          cell: row => <Time ms={expiries.get(row.topic)} />
+        },
         actionsColumn(
           124,
           ({ topic, partition, committed, start, lag }) =>

@@ -267,14 +267,16 @@ export const handleOffsetFetch: Handler<'offsetFetch'> = (exchange, request, con
     }
     const wanted = requested.topics ??
       topics.map(({ id }) => ({ name: context.metadata.byId(id)!.name, topicId: id, partitionIndexes: [] }))
+    const expiries = new Map(topics.map(({ id, expiresAtMs }) => [id as string, expiresAtMs && { expiresAtMs }]))
     return {
       groupId,
       errorCode,
       topics: wanted.map(topic => {
-        const partitions = partitionsOf.get(imageOf(topic)?.id ?? '')
+        const id = imageOf(topic)?.id ?? ''
+        const partitions = partitionsOf.get(id)
         return partitions === undefined
           ? nothingFetched(topic, byId ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.NONE)
-          : { name: topic.name, topicId: topic.topicId, partitions }
+          : { name: topic.name, topicId: topic.topicId, partitions, ...expiries.get(id) }
       })
     }
   }
@@ -289,7 +291,8 @@ export const handleOffsetFetch: Handler<'offsetFetch'> = (exchange, request, con
         }) ?? null
         return { groupId, topics: known, isPartial: known?.length !== topics?.length }
       }),
-      requiresStable: request.requireStable
+      requiresStable: request.requireStable,
+      includesExpiry: request.includeExpiry
     }),
     entries: reply => (reply as OffsetsFetched).groups,
     rejected: ({ groupId }) => ({ groupId, errorCode: tryAgain, topics: [], others: [] }),

@@ -35,6 +35,7 @@ export class MemberKit extends LogKit {
         topics: () =>
           Object.entries(world.topics)
             .map(([id, partitionCount]) => ({ id: id as TopicId, name: id.replace("'", ''), partitionCount })),
+        nameOf: id => id.replace("'", ''),
         leaderOf: () => '',
         featureLevel: () => world.featureLevel,
         offsetsRetentionMs: () => 0,
