@@ -102,6 +102,10 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   )
   // A delayed message gets its timestamp when it is delivered.
   if (flags.delay === undefined) await noteOldTimestamp(cluster, topic, sender.oldestMs)
+  if (flags.idempotencyKey !== undefined && flags.delay === undefined) {
+    const { ignoresIds } = await cluster.sizeLimit(topic).catch(() => ({ ignoresIds: false }))
+    if (ignoresIds) printNote(`note: --idempotency-key drops no duplicates, as topic ${topic} lacks ringmq.dedup=id`)
+  }
   if (duplicates > 0) {
     printNote(
       `note: ${duplicates} of them ${duplicates === 1 ? 'was a duplicate' : 'were duplicates'} and left out, ` +

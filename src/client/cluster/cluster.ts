@@ -79,6 +79,8 @@ export interface SizeLimit {
   readonly bytesMax: number
   /** Whether the client lacks the right to read the limit, and assumes the default. */
   readonly isLimitHidden?: boolean
+  /** Whether the topic is known to store duplicates of an idempotency key. The same request tells this. */
+  readonly ignoresIds?: boolean
 }
 export interface ProducerIdentity {
   readonly producerId: number
@@ -528,9 +530,11 @@ export class Cluster {
   /** Returns the size of the largest record batch that a topic accepts. */
   async sizeLimit (name: string): Promise<SizeLimit> {
     // Every lookup of leaders waits for this, so a slow broker must not hold it up.
-    const [result] = await this.#configs(name, ['max.message.bytes'], true)
+    const [result] = await this.#configs(name, ['max.message.bytes', 'ringmq.dedup'], true)
+    const values = new Map(result?.configs.map(({ name, value }) => [name, value]))
     return {
-      bytesMax: Number(result?.configs[0]?.value ?? defaultMessageBytesMax),
+      bytesMax: Number(values.get('max.message.bytes') ?? defaultMessageBytesMax),
+      ignoresIds: values.size > 0 && values.get('ringmq.dedup') !== 'id',
       isLimitHidden: result?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
     }
   }

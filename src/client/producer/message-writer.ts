@@ -22,6 +22,7 @@ import { PartitionChoice } from './partitioner.ts'
 import type { BatchSettings } from './producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { traceSend, tracesSends } from '../tracing/tracing.ts'
+import { isNewWarning, warnOnce } from '../warnings.ts'
 import { copyMessage } from './copy-message.ts'
 
 type MessageAccumulator = Accumulator<BatchBuilder, BatchResponse>
@@ -263,6 +264,7 @@ export class MessageWriter {
     const chosen = partition ?? this.#choice.choose(topic, key)
     const timestampMs = namedTimestamp(message, partitioner) ?? nowMs
     const block = headers === undefined ? undefined : this.#headers.fill(message)
+    if (headers !== undefined && topic.ignoresIds === true) warnOfIgnoredId(message)
     const accumulator = this.#options.accumulatorOf(topic, chosen)
     let queued = accumulator.filling
     if (queued.batch.signals?.length === attachedSignalsMax || !queued.batch.append(key, value, timestampMs, block)) {
@@ -272,6 +274,12 @@ export class MessageWriter {
     if (message[condition]?.topic === topic.name) queued.batch.attach(message[condition])
     return { queued, sent: { topic: topic.name, partition: chosen, offset: queued.batch.count - 1 } }
   }
+}
+
+/** A forwarded message may have the header too, but its sender has not asked for deduplication. */
+function warnOfIgnoredId ({ topic, headers, idempotencyKey }: RawSend & { readonly idempotencyKey?: string }): void {
+  if (idempotencyKey === undefined || headers!['ringmq-id'] === undefined || !isNewWarning('ringmq.dedup')) return
+  warnOnce(`idempotencyKey drops no duplicates in topic ${topic}, which lacks ringmq.dedup=id`, 'ringmq.dedup')
 }
 
 /** The estimated bytes of memory per message of a waiting `sendBatch` call, excluding its key and value. */
