@@ -147,6 +147,17 @@ export function requireKnownOptions (
   if (problem !== undefined) throw problem
 }
 
+/** For calls that earlier versions accepted with any options, and that therefore must not throw. */
+export function warnOfUnknownOptions (call: string, options: object | undefined, names: readonly string[]): void {
+  const problem = optionsProblem(options, names)
+  if (problem !== undefined) warnOnce(`${call} ignores an option: ${problem.message}`)
+}
+
+/** `Object.entries` finds nothing in a Map. */
+export function warnOfMap (name: string, value: unknown): void {
+  if (isMap(value as object)) warnOnce(`${name} in a Map is ignored: pass Object.fromEntries(${name})`)
+}
+
 const sendForms = 'write send({ topic, value }) for one message, or sendBatch([{ topic, value }, …]) for several'
 
 export function messageProblem (message: RawMessage): RingMQError | undefined {

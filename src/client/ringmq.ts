@@ -6,7 +6,7 @@ import { recogniseCopies } from '../base/host/copies.ts'
 import { ClientQueue } from '../jobs/client-queue.ts'
 import type { JobQueue } from '../jobs/job-queue.ts'
 import { Admin } from './admin/admin.ts'
-import type { Bytes } from './arguments.ts'
+import { type Bytes, warnOfUnknownOptions } from './arguments.ts'
 import { clusterAt, type RingMQOptions } from './cluster/cluster-options.ts'
 import type { Cluster, ClusterOptions } from './cluster/cluster.ts'
 import { Consumer } from './consumer/consumer.ts'
@@ -94,6 +94,7 @@ export class RingMQ {
   delayedProducer<Key = Bytes, Value = Bytes> (
     options?: DelayedProducerOptions<Key, Value>
   ): DelayedProducer<Key, Value> {
+    warnOfUnknownOptions('delayedProducer', options, ['serializers', 'onOutcome'])
     return this.#delayedProducer.withOptions(options)
   }
 

@@ -253,7 +253,7 @@ async function withoutMembers (
   session: Session,
   name: string,
   purpose: string,
-  act: () => Promise<void>
+  act: () => Promise<unknown>
 ): Promise<void> {
   try {
     await act()

@@ -3,8 +3,9 @@ import { copyArgument } from '../../base/copy-argument.ts'
 import { isUint8Array } from '../../base/host/realms.ts'
 import type { Silence } from '../../protocol/domain/alert.ts'
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
+import { groupChangeWarnings, topicChangeWarnings } from './settings-without-effect.ts'
 import { withoutUnit } from '../../config/topic-config.ts'
-import { optionsProblem, requireKnownOptions, requireObject, topicProblem } from '../arguments.ts'
+import { optionsProblem, requireKnownOptions, requireObject, topicProblem, warnOfMap } from '../arguments.ts'
 import type { Cluster, CreatedTopic, PartitionInfo, TopicInfo } from '../cluster/cluster.ts'
 import { requireWhole } from '../consumer/consumer-options.ts'
 import { BrokerError, ignoreDenial } from '../errors/broker-error.ts'
@@ -221,8 +222,9 @@ export class Admin {
    * @example await admin.alterTopic('orders', { 'retention.ms': '86400000', 'max.message.bytes': null })
    */
   async alterTopic (name: string, config: Readonly<Record<string, string | null>>): Promise<void> {
-    config = copyArgument(config)
     requireObject('config', config, "{ 'retention.ms': '86400000' }")
+    warnOfChanges(config, topicChangeWarnings)
+    config = copyArgument(config)
     await this.#ofTopic(
       name,
       async ({ router: { cluster } }) =>
@@ -248,6 +250,7 @@ export class Admin {
    */
   async alterTopicDefaults (config: Readonly<Record<string, string | null>>): Promise<void> {
     requireObject('config', config, "{ 'retention.ms': '30d' }")
+    warnOfChanges(config, topicChangeWarnings)
     const changes = Object.entries(config).map(([name, value]) => ({
       name,
       value: value === null ? null : String(value)
@@ -263,6 +266,7 @@ export class Admin {
    * @example await client.admin().deleteRecords('orders', { 0: 1000 })
    */
   async deleteRecords (name: string, below: Readonly<Record<number, number>>): Promise<Record<number, number>> {
+    warnOfMap('below', below)
     const offsets = Object.entries(below ?? {}).map(([partition, offset]) => [Number(partition), offset] as const)
     for (const [partition, offset] of offsets) {
       if (!Number.isSafeInteger(offset) || offset < 0) throw invalidArgument(`below.${partition}`, offset, 'an offset')
@@ -361,6 +365,7 @@ export class Admin {
   async alterGroup (group: string, config: Readonly<Record<string, string | null>>): Promise<void> {
     requireGroup(group)
     requireObject('config', config, "{ 'ringmq.share.order': 'key' }")
+    warnOfChanges(config, groupChangeWarnings)
     const changes = Object.fromEntries(
       Object.entries(config).map(([name, value]) => [name, value === null ? null : setting(name, value).value])
     )
@@ -449,10 +454,11 @@ export class Admin {
     )
   }
 
-  /** Deletes a group and its committed offsets. The group must have no members. */
+  /** Deletes a group and its committed offsets. The group must have no members. A missing one causes a warning. */
   async deleteGroup (group: string): Promise<void> {
     await this.#run(async ({ router }) => {
-      await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).delete(group)
+      const wasFound = await new (await import('./group-admin.ts')).GroupAdmin(router.cluster).delete(group)
+      if (!wasFound) warnOnce(`deleteGroup has found no group ${group}`, 'deleteGroup')
     })
   }
 
@@ -523,6 +529,7 @@ export class Admin {
    */
   async setQuotas (entity: QuotaEntity, values: QuotaChanges): Promise<void> {
     entity = copyArgument(entity)
+    warnOfMap('values', values)
     values = copyArgument(values)
     await this.#security(async admin => await admin.setQuotas(entity, values))
   }
@@ -566,6 +573,7 @@ export class Admin {
       const plan = await rebalance(router.cluster, options)
       if (plan.hiddenPartitions !== undefined) warnOnce(hiddenText('the plan', plan.hiddenPartitions))
       if (plan.ignoredThrottle !== undefined) warnOnce(plan.ignoredThrottle)
+      if (options.throttle !== undefined && options.execute !== true) warnOnce('throttle has no effect without execute')
       return plan
     })
   }
@@ -633,6 +641,7 @@ export function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<Crea
   for (const [what, count] of Object.entries({ partitions, replicas })) {
     if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
   }
+  warnOfChanges(config, topicChangeWarnings)
   const settings = Object.entries(config).map(([name, value]) => setting(name, value))
   return async cluster => await cluster.createTopic(name, partitions, replicas, settings)
 }
@@ -668,6 +677,11 @@ function requireTopic (name: string): void {
 
 function requireGroup (name: string): void {
   if (typeof name !== 'string' || name === '') throw invalidArgument('group', name, 'the name of a group')
+}
+
+function warnOfChanges (config: Readonly<Record<string, unknown>>, warningsOf: typeof topicChangeWarnings): void {
+  warnOfMap('config', config)
+  for (const warning of warningsOf(config)) warnOnce(warning)
 }
 
 function setting (name: string, value: string): { name: string, value: string } {

@@ -232,13 +232,14 @@ export class GroupAdmin {
   }
 
   /**
-   * Deletes a group. A group that no longer exists counts as deleted.
+   * Deletes a group, and returns whether it has found one.
    * @throws BrokerError  NON_EMPTY_GROUP if the group has members
    */
-  async delete (id: string): Promise<void> {
-    await this.#requestCoordinator(id, 'Delete', async connection => {
+  async delete (id: string): Promise<boolean> {
+    return await this.#requestCoordinator(id, 'Delete', async connection => {
       const { errorCode } = only((await connection.request(deleteGroups, 2, { groupNames: [id] })).results)
       if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode, null, { group: ['Delete', id] })
+      return errorCode === ErrorCode.NONE
     })
   }
 

@@ -14,6 +14,7 @@ import type { Place } from '../reader/find-offsets.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import type { OpenClient } from '../open-client.ts'
 import { type ReadFrom, startOf } from '../reader/reader.ts'
+import { warnOnce } from '../warnings.ts'
 
 /** The methods that `Consumer`, `TransactionalConsumer` and `RetryingConsumer` share. */
 export abstract class GroupConsumer {
@@ -125,5 +126,9 @@ export abstract class GroupConsumer {
       throw invalidArgument('topic', topic, `one that this consumer reads: ${[...topics, ...patterns].join(', ')}`)
     }
     control.setPaused(isPaused, topic, partition)
+    if (!isPaused || partition === undefined || control.assignments.size === 0) return
+    if (control.assignments.values().some(({ generation }) => generation.owns({ topic: topic!, partition }))) return
+    const place = `partition ${partition} of ${topic}`
+    warnOnce(`pause has no effect while ${place} is not assigned to this consumer`, 'pause of another partition')
   }
 }

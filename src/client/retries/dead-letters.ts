@@ -2,7 +2,14 @@
 import { copyArgument } from '../../base/copy-argument.ts'
 import { timeoutSignal } from '../../base/host/real-timers.ts'
 import { isUint8Array } from '../../base/host/realms.ts'
-import { type CallOptions, messageProblem, optionsProblem, requireObject, topicProblem } from '../arguments.ts'
+import {
+  type CallOptions,
+  messageProblem,
+  optionsProblem,
+  requireObject,
+  topicProblem,
+  warnOfUnknownOptions
+} from '../arguments.ts'
 import { Deserializer, type DeserializerOptions, type Deserializers } from '../consumer/deserializers.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
@@ -133,6 +140,7 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
    */
   async redrive (choice: DeadLetterChoice, options: CallOptions = {}): Promise<number> {
     const isChosen = explicitChoice(choice)
+    warnOfUnknownOptions('redrive', options, ['signal'])
     const { signal } = options
     return await this.#call(async ({ box }) => await box.settle('redrive', isChosen, signal))
   }
@@ -147,6 +155,7 @@ export class DeadLetters<Key = Buffer, Value = Buffer> {
    */
   async drop (choice: DeadLetterChoice, options: CallOptions = {}): Promise<number> {
     const isChosen = explicitChoice(choice)
+    warnOfUnknownOptions('drop', options, ['signal'])
     const { signal } = options
     return await this.#call(async ({ box }) => await box.settle('drop', isChosen, signal))
   }

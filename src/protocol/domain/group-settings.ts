@@ -39,6 +39,8 @@ export interface GroupSettingDefinition {
   readonly expected: string
   readonly accepts: (value: string) => boolean
   readonly doc: string
+  /** Set if the value is validated but has no effect. */
+  readonly idle?: true
 }
 
 const integer = (fallback: number, min: number, max: number, doc: string): GroupSettingDefinition => ({
@@ -65,7 +67,10 @@ const sessionTimeout = integer(
   'How long a member stays in the group without a heartbeat.'
 )
 const heartbeatInterval = integer(5000, 100, 600_000, 'How often members send heartbeats.')
-const assignmentInterval = integer(1000, 0, 15_000, 'Accepted for compatibility, and ignored.')
+const assignmentInterval = {
+  ...integer(1000, 0, 15_000, 'Accepted for compatibility, and ignored.'),
+  idle: true as const
+}
 
 const definitions = {
   'consumer.session.timeout.ms': sessionTimeout,

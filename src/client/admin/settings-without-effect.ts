@@ -1,0 +1,25 @@
+/** Finds the changes of settings that brokers accept, as Kafka's do, although nothing follows from them. */
+import { groupSettingDefinitions } from '../../protocol/domain/group-settings.ts'
+import { retryOwnerKey, shortened, topicSetting, topicSettings } from '../../config/topic-config.ts'
+
+/** Names with their new values. Null restores the default. */
+type Changes = Readonly<Record<string, unknown>>
+
+const withoutEffect = (name: string): string => `the setting ${name} is accepted, but has no effect in RingMQ`
+
+/** Returns a warning for each such change of a topic, or of the defaults of all topics. */
+export const topicChangeWarnings = (changes: Changes): string[] =>
+  Object.entries(changes).flatMap(([name, value]) => {
+    const setting = topicSetting(name) ?? topicSettings.find(({ brokerWide }) => brokerWide === name)
+    if (value !== null) return setting?.idle === true ? withoutEffect(name) : []
+    // A broker rejects a misspelt name only if it comes with a value.
+    return setting !== undefined || name === retryOwnerKey ? [] : `RingMQ has no setting ${shortened(name)} to reset`
+  })
+
+/** @param type  the type of the group, if it is known */
+export const groupChangeWarnings = (changes: Changes, type?: string): string[] =>
+  Object.keys(changes).filter(name => changes[name] !== null).flatMap(name => {
+    if (groupSettingDefinitions.get(name as never)?.idle === true) return withoutEffect(name)
+    // The name of a setting includes the type of group that it is for.
+    return type === undefined || name.split('.').includes(type) ? [] : `${name} has no effect in a ${type} group`
+  })
