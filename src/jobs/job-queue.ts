@@ -343,6 +343,7 @@ export class JobQueue {
   async complete (job: Job, result: string | Uint8Array = ''): Promise<void> {
     const bytes = checkedContent('result', result)
     checkJob(job)
+    if (bytes.length > 0 && job.keepsResult !== true) warnOnce('complete stores no result for a job without keep')
     await this.#finish(job, job.keepsResult === true ? { to: 'deleted', result: bytes } : deleted)
   }
 

@@ -250,6 +250,12 @@ export class JobClient {
     return (await this.#requests.send(jobFind, { id, withBody, allStates: true })).jobs[0]
   }
 
+  /** Whether the job is known to keep no result. This serves only a warning, so a failed lookup returns false. */
+  async dropsResult (id: number): Promise<boolean> {
+    const job = await this.find(id, false).catch(() => undefined)
+    return job !== undefined && job.keepMs === 0 && job.parent === 0
+  }
+
   /**
    * Returns the jobs at the front of a tube's queue for the given state, without reserving them. It returns at most
    * 1,000. If the jobs are large it returns fewer, but at least one if there is any.
