@@ -51,7 +51,24 @@ export function acceptClientFileFlags (command: Command): void {
   for (const name of ['topic', 'partition', 'message', 'offset', 'count', 'partitions', 'replicas']) {
     if (command.options.some(option => option.name() === name)) continue
     command.addOption(new Option(`--${name} <value>`).hideHelp())
+    noteIgnored(command, name, 'by this command')
   }
+}
+
+/**
+ * Prints a note if a flag is typed where it has no effect. That is no error, because scripts may pass such flags.
+ * @param where  completes "--flag is ignored"
+ */
+export function noteIgnored (
+  command: Command,
+  name: string,
+  where: string,
+  isIgnored: (flags: Readonly<Record<string, unknown>>) => boolean = () => true
+): Command {
+  return command.hook('preAction', () => {
+    const isTyped = command.getOptionValueSource(new Option(`--${name}`).attributeName()) === 'cli'
+    if (isTyped && isIgnored(command.opts())) console.error(`note: --${name} is ignored ${where}`)
+  })
 }
 
 /**

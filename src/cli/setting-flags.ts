@@ -34,6 +34,9 @@ export function changesOf (flags: Pick<ClientFlags, 'set'>, read = plainValue): 
   throw usageError('no setting named; use --set NAME=VALUE, and repeat it for more')
 }
 
+export const byName = (changes: readonly Change[]): Record<string, string | null> =>
+  Object.fromEntries(changes.map(({ name, value }) => [name, value]))
+
 export const changesAsText = (changes: readonly Change[]): string =>
   changes.map(({ name, value }) => `${name} ${value === null ? 'has its default again' : `= ${value}`}`).join(', ')
 

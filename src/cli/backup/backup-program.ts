@@ -1,6 +1,6 @@
 /** Defines the `ringmq backup` commands, with their flags and help. */
 import type { Command } from 'commander'
-import { addClientCommand } from '../client-command.ts'
+import { addClientCommand, noteIgnored } from '../client-command.ts'
 import { collect } from '../command.ts'
 import { examples } from '../help.ts'
 import type { CompareFlags } from './compare-command.ts'
@@ -95,7 +95,7 @@ export function addBackupCommands (program: Command): void {
     .option('--exclude <topic>', 'leave out a topic, as in the import; repeat it or use commas for more', collect)
     .option('--full', 'compare all messages (default: the last ones of each partition)')
 
-  addStoreCommand(
+  const salvage = addStoreCommand(
     'salvage',
     'make a backup from the data folders of stopped brokers, after a majority is lost',
     ['salvage --data-dir survivor-1 --store backups', 'salvage --finish --store backups']
@@ -110,4 +110,5 @@ export function addBackupCommands (program: Command): void {
     .option('--cluster <id>', 'the cluster, if the store has several or the folder has lost its identity')
     .addHelpText('after', '\nFor all steps, see docs/operations/disasters.md.')
     .action(async (flags: SalvageFlags) => await (await import('./salvage-command.ts')).salvage(flags))
+  noteIgnored(salvage, 'skip-interrupted', 'without --finish', flags => !('finish' in flags))
 }

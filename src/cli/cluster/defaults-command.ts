@@ -3,8 +3,9 @@ import { alterTopicDefaults, topicDefaults } from '../../client/admin/topic-defa
 import { ignoreDenial } from '../../client/errors/broker-error.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { usageError } from '../failure.ts'
-import { changesAsText, changesOf } from '../setting-flags.ts'
-import { printJson, printResult } from '../terminal/output.ts'
+import { topicChangeWarnings } from '../../client/admin/settings-without-effect.ts'
+import { byName, changesAsText, changesOf } from '../setting-flags.ts'
+import { printJson, printResult, printWarning } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 import { warnOfExposedKeys } from '../topic/exposed-keys.ts'
 
@@ -18,6 +19,7 @@ export async function defaults ({ cluster }: Session, flags: ClientFlags): Promi
     const changes = changesOf(flags, (_, value) => value)
     const before = changes.some(({ name }) => name.endsWith('cleanup.policy')) ? await policyOf(cluster) : undefined
     await alterTopicDefaults(cluster, changes)
+    topicChangeWarnings(byName(changes)).forEach(printWarning)
     if (before !== undefined) warnOfExposedKeys('all topics without their own policy', before, await policyOf(cluster))
     const text = `changed the defaults of topics: ${changesAsText(changes)}; a topic with its own value keeps it`
     return printResult(flags, text, { changes })

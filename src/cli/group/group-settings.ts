@@ -3,8 +3,9 @@ import { GroupAdmin } from '../../client/admin/group-admin.ts'
 import { alterGroupSettings, groupSettings } from '../../client/admin/group-settings.ts'
 import { groupSettingDefinitions } from '../../protocol/domain/group-settings.ts'
 import type { Session } from '../client-session.ts'
-import { changesAsText, changesOf, suggesting } from '../setting-flags.ts'
-import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
+import { groupChangeWarnings } from '../../client/admin/settings-without-effect.ts'
+import { byName, changesAsText, changesOf, suggesting } from '../setting-flags.ts'
+import { printJson, printLine, printNote, printResult, printWarning } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 import { type GroupFlags, oneGroup } from './group-commands.ts'
 
@@ -21,10 +22,13 @@ export async function showSettings ({ cluster }: Session, flags: GroupFlags): Pr
 export async function alterGroup ({ cluster }: Session, flags: GroupFlags): Promise<void> {
   const group = oneGroup(flags)
   const changes = changesOf(flags)
-  const values = Object.fromEntries(changes.map(({ name, value }) => [name, value]))
+  const values = byName(changes)
   await suggesting(changes, [...groupSettingDefinitions.keys()], () => alterGroupSettings(cluster, group, values))
   printResult(flags, `changed group ${group}: ${changesAsText(changes)}`, { group, changes })
   // The change is stored, so the command succeeds even if the user may not describe the group.
-  const isMissing = await new GroupAdmin(cluster).find(group).then(found => found === undefined, () => false)
-  if (isMissing) printNote(`note: there is no group ${group} yet; it begins with these settings`)
+  const found = await new GroupAdmin(cluster).find(group).catch(() => null)
+  // A classic group without members may come back with the newer protocol.
+  const type = found?.state === 'Empty' && found.type === 'classic' ? 'consumer' : found?.type
+  groupChangeWarnings(values, type).forEach(printWarning)
+  if (found === undefined) printNote(`note: there is no group ${group} yet; it begins with these settings`)
 }

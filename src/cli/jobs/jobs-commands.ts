@@ -148,6 +148,7 @@ export async function searchJobs (
 }
 
 export async function kickJobs (session: Session, flags: JobsFlags, names: readonly string[]): Promise<void> {
+  if (flags.id === true && flags.count !== undefined) printNote('note: --count is ignored with --id')
   if (flags.id === true) return await finishJobs(session, flags, 'kick', names)
   checkTubes(names)
   const { cluster, config } = session
@@ -225,6 +226,10 @@ export async function finishJobs (
   const { to, past } = outcomes[command]
   const client = new JobClient(cluster)
   const debounced = command === 'kick' ? await debouncedAmong(client, ids) : []
+  const unkept = new Set<number>()
+  for (const id of command === 'delete' && report.value !== undefined ? ids : []) {
+    if (await client.dropsResult(id)) unkept.add(id)
+  }
   const responses: Array<{ readonly isDone: boolean }> = []
   for (let at = 0; at < ids.length; at += batchJobsMax) {
     const jobs = ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs, holdKey, ...report }))
@@ -236,6 +241,9 @@ export async function finishJobs (
   else for (const id of done) printLine(`job ${id} was ${past}`)
   for (const [tube, jobs] of Map.groupBy(debounced.filter(({ id }) => !left.includes(id)), job => job.tube)) {
     printNote(debouncedKickText(tube, jobs.length))
+  }
+  for (const id of done.filter(id => unkept.has(id))) {
+    printNote(`the result of job ${id} is not stored, because the job was put without --keep`)
   }
   if (left.length === 0) return
   const reasons = await Promise.all(

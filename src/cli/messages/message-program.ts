@@ -1,6 +1,6 @@
 /** Defines `ringmq produce` and `ringmq consume`, with their flags and help. */
 import { type Command, Option } from 'commander'
-import { acceptClientFileFlags, addClientCommand } from '../client-command.ts'
+import { acceptClientFileFlags, addClientCommand, noteIgnored } from '../client-command.ts'
 import { collect } from '../command.ts'
 import type { ConsumeFlags } from './consume-range.ts'
 import type { ProduceFlags } from './produce-input.ts'
@@ -57,6 +57,7 @@ export function addMessageCommands (program: Command): void {
     .option('--follow', 'keep reading as messages arrive, until Ctrl-C')
     .option('--committed', 'skip aborted transactions, and stop at the first open one, as the SDK does by default')
     .addOption(new Option('--isolation <level>').hideHelp())
+    .addOption(new Option('--offset <value>').hideHelp())
     .option('--client-rack <name>', 'read from replicas in this rack, if the brokers have enable_follower_read')
     .option('--with-keys', 'print the key and a tab before each value, and a tombstone as its key alone')
     .addHelpText(
@@ -66,6 +67,8 @@ export function addMessageCommands (program: Command): void {
         "\n--key reads only the partitions that RingMQ and Kafka's Java client choose for the key. " +
         'Others, such as kcat, may choose another one: --partition -1 reads all.'
     )
+  for (const name of ['timestamp', 'compression']) noteIgnored(produce, name, 'with --delay', flags => 'delay' in flags)
+  noteIgnored(produce, 'key-hash', 'with --partition', flags => Number(flags['partition']) >= 0)
   addSchemaFlags(produce, 'encode')
   addSchemaFlags(consume, 'decode')
   for (const command of [produce, consume]) acceptClientFileFlags(command)

@@ -15,7 +15,8 @@ import { storageOf } from '../../client/admin/topic-storage.ts'
 import { noteTiering, printStorage, tieringOf } from './tiering.ts'
 import type { TopicFlags } from './topic-changes.ts'
 import { byDefault, planTopic } from './topic-plan.ts'
-import { changesAsText, changesOf, type Setting, settingsOf, suggesting } from '../setting-flags.ts'
+import { topicChangeWarnings } from '../../client/admin/settings-without-effect.ts'
+import { byName, changesAsText, changesOf, type Setting, settingsOf, suggesting } from '../setting-flags.ts'
 
 const settingNames = topicSettings.map(({ name }) => name)
 
@@ -23,6 +24,7 @@ export async function createTopic (session: Session, flags: TopicFlags): Promise
   const settings = settingsOf(flags)
   try {
     await create(session, flags, settings)
+    topicChangeWarnings(byName(settings)).forEach(printWarning)
   } catch (error) {
     if (flags.ifNotExists !== true || !(error instanceof BrokerError) || error.code !== 'TOPIC_ALREADY_EXISTS') {
       throw error
@@ -30,6 +32,19 @@ export async function createTopic (session: Session, flags: TopicFlags): Promise
     const { topic } = session.config
     printResult(flags, `topic ${topic} exists already`, { topic, created: false })
     await warnOfOtherSettings(session, settings)
+    await warnOfOtherShape(session)
+  }
+}
+
+/** Fewer partitions or replicas than wanted are a surprise. More are taken to be deliberate, as by `ensureTopic`. */
+async function warnOfOtherShape ({ config, given, cluster }: Session): Promise<void> {
+  if (!given.has('partitions') && !given.has('replicas')) return
+  const [topic] = await cluster.existingTopics([config.topic]).catch(() => [])
+  if (topic === undefined) return
+  const counts = { partitions: topic.partitions.length, replicas: topic.partitions[0]?.replicas.length ?? 0 }
+  for (const name of ['partitions', 'replicas'] as const) {
+    if (!given.has(name) || counts[name] >= config[name]) continue
+    printWarning(`--${name} was not applied; topic ${topic.name} keeps ${plural(counts[name], name.slice(0, -1))}`)
   }
 }
 
@@ -101,6 +116,7 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
   const tiering = changes.some(({ name }) => name === tieringSetting) ? await tieringOf(cluster, topic) : undefined
   await suggesting(changes, settingNames, () => cluster.alterTopicSettings(topic, changes))
   printResult(flags, `changed topic ${topic}: ${changesAsText(changes)}`, { topic, changes })
+  topicChangeWarnings(byName(changes)).forEach(printWarning)
   if (tiering !== undefined) await noteTiering(cluster, topic, tiering.isEnabled)
   if (before !== undefined) warnOfExposedKeys(topic, before, policy?.value ?? await policyOf(cluster, topic))
 }
