@@ -13,8 +13,16 @@ import { type Endpoint, type Fields, nameOf } from './schemas/endpoint.ts'
 const growth = { bytes: 3, json: 16 }
 const smallBodyBytes = 4096
 
-/** @throws Refusal */
-export async function readInput (endpoint: Endpoint, request: Request, context: RouteContext): Promise<object> {
+/**
+ * @param warnings  receives a warning if the endpoint ignores the body
+ * @throws Refusal
+ */
+export async function readInput (
+  endpoint: Endpoint,
+  request: Request,
+  context: RouteContext,
+  warnings: string[]
+): Promise<object> {
   const { pathname, search } = new URL(request.url)
   const { params = {}, query = {}, body } = endpoint
   const input = {
@@ -28,8 +36,12 @@ export async function readInput (endpoint: Endpoint, request: Request, context: 
   }
   if (body === undefined) {
     // Other fields of a needless body do no harm, but a caller that asks for a preview must not get the change.
-    if (!/"dryRun"\s*:\s*true/.test(bytes.toString('latin1'))) return input
-    throw invalid(`this route takes no body, ${'dryRun' in query ? 'but ?dryRun=true' : 'and has no dryRun'}`)
+    const text = bytes.toString('latin1')
+    if (/"dryRun"\s*:\s*true/.test(text)) {
+      throw invalid(`this route takes no body, ${'dryRun' in query ? 'but ?dryRun=true' : 'and has no dryRun'}`)
+    }
+    if (/[^\s{}]/.test(text)) warnings.push('the body is ignored, because this route takes none')
+    return input
   }
   if (body === 'bytes') return { ...input, body: bytes }
   return { ...input, body: validated('body', body, jsonOf(bytes, request.headers.get('content-type'))) }

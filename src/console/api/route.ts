@@ -5,11 +5,16 @@ import type { Endpoint, InputOf, Shape } from './schemas/endpoint.ts'
 
 type Output<E extends Endpoint> = E['response'] extends GenericSchema ? Shape<E['response']>
   : E['response'] extends readonly string[] ? Response
-  : void | Response
+  : void
+
+export interface Warnings {
+  /** What the request has not done, or may have done unexpectedly. A header carries it, since a 204 has no body. */
+  readonly warnings: string[]
+}
 
 export type Handler<E extends Endpoint> = (
   context: RouteContext,
-  input: InputOf<E>,
+  input: InputOf<E> & Warnings,
   request: Request
 ) => Promise<Output<E>>
 
@@ -20,10 +25,6 @@ export interface Route {
 
 /** Pairs an endpoint with its handler. To fail a request, the handler throws a `Refusal` or any error of the SDK. */
 export const route = <E extends Endpoint>(endpoint: E, handle: Handler<NoInfer<E>>): Route => ({ endpoint, handle })
-
-/** Responds for an endpoint without a result. Its status 204 allows no body, so a header carries the warning. */
-export const doneWithWarning = (text: string): Response =>
-  new Response(null, { status: 204, headers: { 'ringmq-warning': text } })
 
 /** The routes, grouped by the heading under which the OpenAPI document and the API reference list them. */
 export type Sections = Readonly<Record<string, readonly Route[]>>

@@ -102,8 +102,8 @@ export const clusterRoutes = [
     ...await rebalance(cluster, { ...options, execute: !dryRun }).catch(asConflict)
   })),
 
-  route(schemas.cancelRebalance, async ({ cluster }) => {
-    await (await Rebalancer.open(cluster)).cancel()
+  route(schemas.cancelRebalance, async ({ cluster }, { warnings }) => {
+    if (await (await Rebalancer.open(cluster)).cancel() === 0) warnings.push('no move of a rebalance was left')
   }),
 
   route(schemas.listMoves, async (context, { query }) => {

@@ -10,6 +10,7 @@ import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { topicsOf } from '../../../client/cluster/topic-ids.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { shown } from '../../../client/errors/error.ts'
+import { groupChangeWarnings } from '../../../client/admin/settings-without-effect.ts'
 import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { bytesFrom } from '../bytes.ts'
@@ -69,8 +70,9 @@ export const groupRoutes = [
     return { settings: await settingsOfGroup(cluster, params.group) }
   }),
 
-  route(schemas.alterGroup, async ({ client }, { params, body }) => {
+  route(schemas.alterGroup, async ({ client }, { params, body, warnings }) => {
     await client.admin().alterGroup(params.group, asTexts(body))
+    warnings.push(...groupChangeWarnings(body))
   }),
 
   route(schemas.readAsGroup, async (context, { params: { group }, body }) => {
@@ -92,7 +94,8 @@ export const groupRoutes = [
     return { items: page.items, offsets, incomplete: page.incomplete }
   }),
 
-  route(schemas.commitOffsets, async (context, { params: { group }, body }) => {
+  route(schemas.commitOffsets, async (context, { params: { group }, body, warnings }) => {
+    if (body['dryRun'] === true) warnings.push('this route has no dryRun, so the offsets are committed')
     await commit(context, group, body.offsets).catch((error: unknown) => {
       // A commit creates a missing group, so this error means that the name belongs to a share group.
       throw error instanceof BrokerError && error.code === 'GROUP_ID_NOT_FOUND' ? wrongType(group, 'share') : error
@@ -288,7 +291,7 @@ const hasMembers = (group: string): Refusal =>
     `group ${shown(group)} has members; stop its consumers first (a killed one is a member until its session expires)`
   )
 
-async function withoutMembers (group: string, change: Promise<void>): Promise<void> {
+async function withoutMembers (group: string, change: Promise<unknown>): Promise<void> {
   await change.catch((error: unknown) => {
     throw error instanceof BrokerError && memberErrors.includes(error.code) ? hasMembers(group) : error
   })

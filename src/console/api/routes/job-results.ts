@@ -41,8 +41,10 @@ export const jobResultRoutes = [
     return attachment(result, 'application/octet-stream', `result-${id}.bin`)
   }),
 
-  route(schemas.putResult, async (context, { params: { id }, query: { token }, body }) => {
+  route(schemas.putResult, async (context, { params: { id }, query: { token }, body, warnings }) => {
+    const isDropped = body.length > 0 && await context.jobs.dropsResult(id)
     await changeJob(context, { id, token, to: 'deleted', value: body })
+    if (isDropped) warnings.push('the result is not stored, because the job was put without keep')
   }),
 
   route(schemas.putProgress, async (context, { params: { id }, query: { token }, body }) => {

@@ -35,6 +35,8 @@ const actions = {
   delete: { to: 'deleted', needsToken: false }
 } as const
 
+const actionsTaking = { delay: ['release', 'kick'], priority: ['release', 'kick', 'bury'], error: ['release', 'bury'] }
+
 /** The job states that are listed if the request names none. Those that need attention come first. */
 const unfinished = ['buried', 'failed', 'reserved', 'ready', 'delayed', 'blocked'] as const
 
@@ -139,9 +141,16 @@ export const jobRoutes = [
     return attachment(body, 'application/octet-stream', `job-${id}.bin`)
   }),
 
-  route(schemas.changeJob, async (context, { params: { id, action }, query, body }) => {
-    if (action === 'cancel') return await cancelJob(context, id)
+  route(schemas.changeJob, async (context, { params: { id, action }, query, body, warnings }) => {
     const { token = 0, delay, holdKey, priority, error } = query
+    const given = { delay: delay > 0, priority: priority !== undefined, error: error !== undefined }
+    for (const name of ['delay', 'priority', 'error'] as const) {
+      if (given[name] && !actionsTaking[name].includes(action)) warnings.push(`${action} ignores ?${name}=`)
+    }
+    if (!error && /[^\s{}]/.test(Buffer.from(body.subarray(0, 100)).toString('latin1'))) {
+      warnings.push('the body is ignored without ?error=; options go in the query, and a result to /jobs/ID/result')
+    }
+    if (action === 'cancel') return await cancelJob(context, id)
     const { to, needsToken } = actions[action]
     if (needsToken && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
     if (holdKey && (action !== 'release' || delay === 0)) throw invalid('holdKey needs release, and a ?delay=')

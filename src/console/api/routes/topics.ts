@@ -8,7 +8,8 @@ import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts'
 import { invalid } from '../problem.ts'
 import { pageOf } from '../paging.ts'
-import { doneWithWarning, route } from '../route.ts'
+import { topicChangeWarnings } from '../../../client/admin/settings-without-effect.ts'
+import { route } from '../route.ts'
 import * as schemas from '../schemas/topics.ts'
 import { countMessages, sumOfCounts } from '../survey/counts.ts'
 import { allGroups, groupPositions } from '../survey/groups.ts'
@@ -27,7 +28,8 @@ export const topicRoutes = [
     return { ...page, items: summaries, incomplete: survey.gaps }
   }),
 
-  route(schemas.createTopic, async ({ cluster }, { body: { settings, ...topic } }) => {
+  route(schemas.createTopic, async ({ cluster }, { body: { settings, ...topic }, warnings }) => {
+    warnings.push(...topicChangeWarnings(settings))
     const created = await creationOf({ ...topic, config: asTexts(settings) })(cluster)
     const { partitions } = await untilLed(cluster, topic.name) ?? {}
     const counts = partitions && { partitions: partitions.length, replicas: partitions[0]!.replicas.length }
@@ -67,8 +69,9 @@ export const topicRoutes = [
 
   route(schemas.deleteTopic, async ({ client }, { params }) => await client.admin().deleteTopic(params.topic)),
 
-  route(schemas.alterTopic, async ({ client }, { params, body }) => {
+  route(schemas.alterTopic, async ({ client }, { params, body, warnings }) => {
     await client.admin().alterTopic(params.topic, asTexts(body))
+    warnings.push(...topicChangeWarnings(body))
   }),
 
   route(schemas.getTopicDefaults, async ({ client }) => ({
@@ -76,13 +79,14 @@ export const topicRoutes = [
       .map(({ fallback, ...one }) => ({ ...one, default: fallback }))
   })),
 
-  route(schemas.alterTopicDefaults, async ({ client }, { body }) => {
+  route(schemas.alterTopicDefaults, async ({ client }, { body, warnings }) => {
     await client.admin().alterTopicDefaults(asTexts(body))
+    warnings.push(...topicChangeWarnings(body))
   }),
 
-  route(schemas.addPartitions, async ({ cluster }, { params, body }) => {
+  route(schemas.addPartitions, async ({ cluster }, { params, body, warnings }) => {
     const warning = await addPartitions(cluster, params.topic, body.total)
-    return warning === undefined ? undefined : doneWithWarning(warning)
+    if (warning !== undefined) warnings.push(warning)
   }),
 
   route(schemas.truncateTopic, async (context, { params, body: { below, partitions, count, dryRun } }) => {

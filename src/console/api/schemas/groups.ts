@@ -188,7 +188,7 @@ export const commitOffsets = endpoint({
   right: 'Read on the group and the topics',
   params: ofGroup,
   // Unknown fields are ignored, so that a client can send back the response of /groups/:group/read unchanged.
-  body: v.object({ offsets })
+  body: v.looseObject({ offsets })
 })
 
 export const deleteOffsets = endpoint({
