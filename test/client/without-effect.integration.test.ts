@@ -1,0 +1,172 @@
+/** Calls, commands and routes that succeed without their effect, or ignore an argument, say so. */
+import { setImmediate } from 'node:timers/promises'
+import t, { type Test } from 'tap'
+import { RingMQ } from '../../src/index.ts'
+import { openBroker } from '../broker/kit.ts'
+import { runHere } from '../cli/in-process.ts'
+import { apiOf, okOf } from '../console/api/kit.ts'
+import { until } from '../support/until.ts'
+import { resetWarnings } from '../support/warnings.ts'
+
+const broker = await openBroker(t, { httpConsole: 'on' })
+const client = new RingMQ({ brokers: broker.address })
+t.teardown(async () => await client.close())
+const [admin, queue, api] = [client.admin(), client.jobs(), apiOf(broker.address)]
+await admin.createTopic({ name: 'plain' })
+await admin.createTopic({ name: 'unique', config: { 'ringmq.dedup': 'id' } })
+await admin.resetOffsets('readers', { topic: 'plain', to: 'earliest' })
+
+/** Returns the process warnings of a call. */
+async function warningsOf (t: Test, call: () => unknown): Promise<string[]> {
+  resetWarnings(t)
+  const emitted = t.capture(process, 'emitWarning')
+  try {
+    await call()
+    await setImmediate()
+    return emitted().map(({ args }) => String(args[0]))
+  } finally {
+    emitted.restore()
+  }
+}
+
+/** Returns the stderr of a command, which must succeed. */
+async function notesOf (t: Test, line: string): Promise<string> {
+  const { code, stderr } = await runHere(t, [...line.split(' '), '--broker', broker.address])
+  t.equal(code, 0, line)
+  return stderr
+}
+
+/** Returns the warning of a request, which must succeed. */
+async function headerOf (t: Test, ...call: Parameters<typeof api>): Promise<unknown> {
+  const { status, headers } = await api(...call)
+  t.ok(status < 300, call[0])
+  return headers['ringmq-warning']
+}
+
+async function reserved (tube: string, query = ''): Promise<{ id: number, token: number }> {
+  await okOf(api)(`POST /tubes/${tube}/jobs${query}`, 'work')
+  return (await okOf(api)(`POST /tubes/${tube}/reserve`)).items[0]
+}
+
+t.test('an idempotency key in a topic without deduplication', async t => {
+  const producer = client.producer()
+  const send = (topic: string) => async () => {
+    for (const value of 'ab') await producer.send({ topic, value, idempotencyKey: 'order-17' })
+  }
+  t.strictSame(await warningsOf(t, send('plain')), [
+    'idempotencyKey drops no duplicates in topic plain, which lacks ringmq.dedup=id'
+  ])
+  t.strictSame(await warningsOf(t, send('unique')), [])
+  const forwarded = { topic: 'plain', value: 'a', headers: { 'ringmq-id': 'order-17' } }
+  t.strictSame(await warningsOf(t, () => producer.send(forwarded)), [])
+  t.match(await notesOf(t, 'produce plain a --idempotency-key k'), /--idempotency-key drops no duplicates/)
+  t.equal(await notesOf(t, 'produce unique a --idempotency-key k'), '')
+})
+
+t.test('calls of the SDK', async t => {
+  const letters = client.deadLetters({ group: 'readers', topic: 'plain' })
+  const [idle, map] = [{ 'compression.gzip.level': '5' }, new Map([['retention.ms', '1d']]) as never]
+  const cases: Array<[RegExp, () => unknown]> = [
+    [/^deleteGroup has found no group raeders/, () => admin.deleteGroup('raeders')],
+    [/compression.gzip.level is accepted, but has no effect/, () => admin.createTopic({ name: 'idle', config: idle })],
+    [/compression.gzip.level is accepted/, () => admin.alterTopic('plain', idle)],
+    [/compression.gzip.level is accepted/, () => admin.alterTopicDefaults(idle)],
+    [/no setting retention.mss to reset/, () => admin.alterTopic('plain', { 'retention.mss': null })],
+    [/interval.ms is accepted/, () => admin.alterGroup('readers', { 'consumer.assignment.interval.ms': '1' })],
+    [/^config in a Map is ignored/, () => admin.alterTopic('plain', map)],
+    [/^below in a Map is ignored/, () => admin.deleteRecords('plain', map)],
+    [/^values in a Map is ignored/, () => admin.setQuotas({ clientId: 'shop' }, map)],
+    [/^throttle has no effect without execute/, () => admin.rebalance({ throttle: '1MB' })],
+    [/^drop ignores an option: .* dryRun/, () => letters.drop({ all: true }, { dryRun: true } as never)],
+    [/^redrive ignores an option: .* limit/, () => letters.redrive({ all: true }, { limit: 1 } as never)],
+    [/^delayedProducer ignores an option: .* acks/, () => client.delayedProducer({ acks: 'none' } as never)]
+  ]
+  for (const [warning, call] of cases) t.match(await warningsOf(t, call), [warning], String(call))
+  const effective = async (): Promise<void> => {
+    await admin.alterTopic('plain', { 'retention.ms': '30d', 'compression.gzip.level': null })
+    await admin.resetOffsets('brief', { topic: 'plain', to: 'earliest' })
+    await admin.deleteGroup('brief')
+    await letters.drop({ all: true }, { signal: undefined })
+  }
+  t.strictSame(await warningsOf(t, effective), [])
+})
+
+t.test('the pause of a partition that a consumer does not have', async t => {
+  const consumer = client.consumer({ group: 'pausers', topics: ['plain'] })
+  t.strictSame(await warningsOf(t, () => consumer.pause('plain', 0)), [], 'it may be paused before it is assigned')
+  const running = consumer.run(() => {})
+  await until(() => consumer.getAssignment().length > 0)
+  t.strictSame(await warningsOf(t, () => consumer.pause('plain', 0)), [])
+  t.match(await warningsOf(t, () => consumer.pause('plain', 1)), [/partition 1 of plain is not assigned/])
+  const note = await notesOf(t, 'group alter pausers --set consumer.session.timeout.ms=10s')
+  t.match(note, /consumer.session.timeout.ms has no effect in a classic group/)
+  await Promise.all([consumer.close(), running])
+})
+
+t.test('the result of a job that keeps none', async t => {
+  const complete = (options: object) => async () => {
+    await queue.put('library', 'work', options)
+    await queue.complete((await queue.reserve('library'))!, 'sent')
+  }
+  t.match(await warningsOf(t, complete({})), [/^complete stores no result/])
+  t.strictSame(await warningsOf(t, complete({ keep: '1m' })), [])
+  const byCommand = ({ id, token }: { id: number, token: number }) =>
+    notesOf(t, `jobs delete ${id} --token ${token} --result sent`)
+  const byRoute = ({ id, token }: { id: number, token: number }) =>
+    headerOf(t, `PUT /jobs/${id}/result?token=${token}`, 'sent')
+  for (const finish of [byCommand, byRoute]) {
+    t.match(await finish(await reserved('results')), /result .*is not stored/)
+    t.notOk(await finish(await reserved('results', '?keep=1m')))
+    await queue.putFlow({ topic: 'parents', body: '', children: [{ topic: 'children', body: '' }] })
+    t.notOk(await finish((await okOf(api)('POST /tubes/children/reserve')).items[0]), 'a child keeps its result')
+  }
+})
+
+t.test('flags and settings of commands', async t => {
+  const delayed = await queue.put('later', '', { delay: '1h' })
+  const cases: Array<[string, RegExp]> = [
+    ['topic create doomed --set segment.jitter.ms=1s', /segment.jitter.ms is accepted, but has no effect/],
+    ['topic create doomed --partitions 3 --if-not-exists', /--partitions was not applied; .* keeps 1 partition\n/],
+    ['topic alter doomed --set retention.mss=', /no setting retention.mss to reset/],
+    ['topic delete doomed --partition 0', /--partition is ignored by this command/],
+    ['cluster defaults --set log.roll.jitter.ms=1s', /log.roll.jitter.ms is accepted/],
+    ['group alter readers --set ringmq.share.order=key', /ringmq.share.order has no effect in a consumer group/],
+    ['produce plain a --partitions 3', /--partitions is ignored by this command/],
+    ['produce plain a --key k --key-hash crc32 --partition 0', /--key-hash is ignored with --partition/],
+    ['produce later a --delay 1h --compression gzip', /--compression is ignored with --delay/],
+    ['produce later a --after 1h --timestamp 2026-01-01', /--timestamp is ignored with --delay/],
+    ['cluster rebalance --wait-timeout 1m', /--wait-timeout is ignored without --wait/],
+    ['cluster drain 1 --undo --wait', /--wait is ignored with --undo/],
+    [`jobs kick --id ${delayed} --count 1`, /--count is ignored with --id/],
+    ['acl grant --user a --operation Read --topic b --dead-letter-suffix .x --dry-run', /ignored without --role/]
+  ]
+  for (const [line, note] of cases) t.match(await notesOf(t, line), note, line)
+  const quiet = ['topic create plain --partitions 1 --if-not-exists', 'produce plain a --compression gzip']
+  for (const line of [...quiet, 'consume plain --offset 0 --count 1']) t.equal(await notesOf(t, line), '', line)
+  const salvage = ['backup', 'salvage', '--store', t.testdir(), '--data-dir', t.testdirName, '--skip-interrupted']
+  t.match((await runHere(t, salvage)).stderr, /--skip-interrupted is ignored without --finish/)
+})
+
+t.test('routes of the HTTP API', async t => {
+  const [{ id, token }, idle] = [await reserved('routes'), { 'segment.jitter.ms': '1s' }]
+  const offsets = [{ topic: 'plain', partition: 0, offset: 0 }]
+  const cases: Array<[Parameters<typeof api>, RegExp | undefined]> = [
+    [['POST /topics', { name: 'web', settings: idle }], /^the setting segment.jitter.ms is accepted/],
+    [['PATCH /topics/web/settings', { 'zürich\n': null }], /^RingMQ has no setting z\?rich\? to reset$/],
+    [['PATCH /cluster/defaults', idle], /segment.jitter.ms is accepted/],
+    [['PATCH /groups/readers/settings', { 'share.assignment.interval.ms': '1' }], /interval.ms is accepted/],
+    [['POST /tubes/routes/reserve', { wait: '1s' }], /^the body is ignored/],
+    [['POST /tubes/routes/reserve', {}], undefined],
+    [['PUT /groups/readers/offsets', { offsets, dryRun: true }], /has no dryRun/],
+    [['PUT /groups/readers/offsets', { offsets, items: [] }], undefined],
+    [['DELETE /cluster/rebalance'], /^no move of a rebalance was left/],
+    [[`POST /jobs/${id}/touch?token=${token}&delay=1m&error=x`], /^touch ignores \?delay=; touch ignores \?error=$/],
+    [[`POST /jobs/${id}/touch?token=${token}`, { delay: '1m' }], /^the body is ignored without \?error=/],
+    [[`POST /jobs/${id}/release?token=${token}&delay=1m&priority=1&error=x`, 'stack'], undefined]
+  ]
+  for (const [call, warning] of cases) {
+    const header = await headerOf(t, ...call)
+    if (warning === undefined) t.equal(header, undefined, call[0])
+    else t.match(header, warning, call[0])
+  }
+})
