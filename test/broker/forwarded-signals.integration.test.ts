@@ -77,10 +77,13 @@ t.test('a signal in a transaction is forwarded at the commit, and never after an
   const topic = 'transactions'
   await grow(topic, ['aborted', 'committed'].map(key => reminder(topic, key)))
   const producer = client.producer({ transactionalId: 'shop' })
-  await t.rejects(producer.transaction(async tx => {
-    await tx.send(cancel(topic, 'aborted') as never)
-    throw new Error('aborted')
-  }))
+  await t.rejects(
+    producer.transaction(async tx => {
+      await tx.send(cancel(topic, 'aborted') as never)
+      throw new Error('aborted')
+    }),
+    { message: 'aborted' }
+  )
   await producer.transaction(tx => tx.send(cancel(topic, 'committed') as never))
   await eventually(t, () => waiting(topic), /^aborted waiting$/)
   await settled(topic)

@@ -10,7 +10,7 @@ import { check, checkTopic } from '../errors/broker-error.ts'
 import { brokerTimeoutMs } from '../deadlines.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { SerialAccumulator, Accumulators } from '../producer/accumulator.ts'
-import { type MessageToSend, type RawSend, type SentMessage } from '../producer/message-to-send.ts'
+import type { MessageToSend, RawSend, SentMessage } from '../producer/message-to-send.ts'
 import { MessageWriter } from '../producer/message-writer.ts'
 import type { GroupMemberName, OffsetToCommit, Transaction } from './transaction.ts'
 import type { BatchSettings } from '../producer/producer-options.ts'
@@ -68,13 +68,11 @@ export class OpenTransaction implements Transaction {
       return this.#accumulators.get(topic.name, partition) ??
         this.#accumulators.add(topic.name, partition, this.#openAccumulator(topic, partition))
     }
-    const delayed = (): DelayedInTransaction =>
-      this.#delayed ??= new DelayedInTransaction(
-        router,
-        admission,
-        identity.featureLevel,
-        message => this.#writer.sendUntraced(message, true)
-      )
+    const write = (message: RawSend): Promise<SentMessage> => this.#writer.sendUntraced(message, true)
+    const delayed = (): DelayedInTransaction => {
+      this.#delayed ??= new DelayedInTransaction(router, admission, identity.featureLevel, write)
+      return this.#delayed
+    }
     this.#writer = new MessageWriter(router, admission, {
       settings,
       accumulatorOf,

@@ -140,9 +140,8 @@ t.test('a send with cancel succeeds wherever it did without effect', async t => 
     t.notOk(matches(sent).includes(false))
     t.equal(await pendingIn(topic), 0)
   }
-  let count = 0
-  for await (const _message of client.reader({ topic, until: 'end' })) count++
-  t.equal(count, keys.length, 'duplicates are dropped, although their cancellations act')
+  const stored = await Array.fromAsync(client.reader({ topic, until: 'end' }))
+  t.equal(stored.length, keys.length, 'duplicates are dropped, although their cancellations act')
 })
 
 t.test('calls about one name keep their order without being awaited', async t => {
@@ -258,10 +257,10 @@ t.test('a transaction names a message and cancels one in any topic, at its commi
   const reminder = (key: string) => ({ ...named(reminders, key), key, value: 'remind', delay: '1h' } as const)
   const payment = (key: string, topic = events) => ({ topic, key, value: 'paid', cancelDelayed: named(reminders, key) })
 
-  await t.rejects(inTransaction(key => [reminder(key)], true))
+  await t.rejects(inTransaction(key => [reminder(key)], true), { message: 'aborted' })
   for (const topic of [events, reminders]) {
     await inTransaction(key => [{ topic: events, value: 'ordered' }, reminder(key)])
-    await t.rejects(inTransaction(key => [payment(key, topic)], true))
+    await t.rejects(inTransaction(key => [payment(key, topic)], true), { message: 'aborted' })
     t.match(await delayed.query(named(reminders, '5')), { state: 'waiting', key: Buffer.from('5') })
     await inTransaction(key => [{ ...reminder(key), replace: true, value: 'replaced' }])
     t.strictSame(matches(await inTransaction(key => [payment(key, topic)])), all(true))
