@@ -202,6 +202,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/logging/log-file.ts',
     'src/base/logging/log-writer.ts',
     'src/config/home-path.ts',
+    'src/config/script-mistakes.ts',
     'src/storage/disk/sync-permission.ts',
     'src/cli/'
   ],

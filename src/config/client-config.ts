@@ -10,6 +10,7 @@ import {
   type Given,
   integer,
   maxInt32,
+  mistakenPlaces,
   oneOf,
   path,
   setting,
@@ -93,6 +94,9 @@ export function loadClient (
   const warnings: string[] = []
   const given = file === undefined ? new Map<string, Given>() : readConfigFile(file, clientSettings, problems, warnings)
   const fromVariable = environment[brokerVariable]
+  if (fromVariable === '' && flags.brokerAddrs === undefined) {
+    warnings.push(`${brokerVariable}: empty, so it is ignored`)
+  }
   if (fromVariable !== undefined && fromVariable !== '') {
     given.set('brokerAddrs', { value: fromVariable, from: `environment ${brokerVariable}`, typed: brokerVariable })
   }
@@ -100,6 +104,9 @@ export function loadClient (
     if (value !== undefined) given.set(name, { value, from: 'the command line', typed: `--${flagNames[name] ?? name}` })
   }
   const config = checkValues(clientSettings, given, problems)
+  const mistakes = mistakenPlaces(clientSettings, given)
+  problems.push(...mistakes.problems)
+  warnings.push(...mistakes.warnings)
   if (problems.length > 0) throw new ConfigError(problems)
   warnings.push(...unknownVariables(environment), ...suspiciousValues(clientSettings, given, config))
   return {

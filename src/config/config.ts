@@ -15,6 +15,7 @@ import {
   checkValues,
   ConfigError,
   type Given,
+  mistakenPlaces,
   quoted,
   type Setting,
   shownValue,
@@ -70,19 +71,21 @@ export function loadConfig (sources: ConfigSources): LoadedConfig {
       given.set(name, { value, from: settingFlag(name as SettingName), typed: settingFlag(name as SettingName) })
     }
   }
-  const config = check(given, problems)
+  const mistakes = mistakenPlaces(settings, given)
+  const config = check(given, [...problems, ...mistakes.problems])
   const places = new Map([...given].map(([name, { from }]) => [name as SettingName, from]))
   warnings.push(
     ...unknownVariables(sources.environment ?? {}),
     ...overriddenLines(inFile, given, config),
     ...unusedSettings(places),
+    ...mistakes.warnings,
     ...suspiciousValues(settings, given, config)
   )
   if (config.threadAddresses && config.threadPlacement === 'packed' && places.has('threadPlacement')) {
     warnings.push(`thread_placement (from ${places.get('threadPlacement')}) has no effect with thread_addresses`)
   }
   const bindAddr = given.get('bindAddr')
-  if (bindAddr?.value === '') {
+  if (bindAddr !== undefined && String(bindAddr.value).trim() === '') {
     warnings.push(
       `${
         bindAddr.typed ?? settings.bindAddr.key
@@ -129,7 +132,8 @@ export function optionWarnings (options: object): string[] {
   const known = Object.entries(options).filter(([name, value]) => Object.hasOwn(settings, name) && value !== undefined)
   const places = new Map(known.map(([name]) => [name as SettingName, `option ${name}`]))
   const given = new Map(known.map(([name, value]) => [name, { value, from: `option ${name}`, typed: name }]))
-  return [...unusedSettings(places), ...suspiciousValues(settings, given, {})]
+  const { problems, warnings } = mistakenPlaces(settings, given)
+  return [...unusedSettings(places), ...problems, ...warnings, ...suspiciousValues(settings, given, {})]
 }
 
 const withUnit = (value: unknown, unit: string | undefined): unknown =>

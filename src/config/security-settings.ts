@@ -113,7 +113,7 @@ export const securitySettings = {
   listeners: setting(
     'listeners',
     '',
-    entries<ListenerEntry>(listenersMax, parseText),
+    { ...entries<ListenerEntry>(listenersMax, parseText), place: 'address' },
     'Further ports, each with its own protocol, advertised address, TLS and logins'
   ),
   etcdCaFile: setting(

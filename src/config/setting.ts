@@ -4,6 +4,7 @@ import { formatAddress, isHost, isWildcard, parseAddress, parseBindAddress } fro
 import { isPublicUrl, pathPrefixOf } from '../base/public-url.ts'
 import { valueWithoutSecrets } from '../base/text/secrets.ts'
 import { expandHome, homeWarning } from './home-path.ts'
+import { mistakeInAddresses, mistakeInPath } from './script-mistakes.ts'
 import {
   type DurationUnit,
   durationWarning,
@@ -27,7 +28,8 @@ export interface Kind<T> {
   readonly unit?: 'ms' | 'B'
   /** Set if a value in a file is taken verbatim even when it looks like a number, such as `1.10` or `001`. */
   readonly isText?: true
-  readonly isPath?: true
+  /** What the value names, if it is a place. A store is a path or a URL. */
+  readonly place?: 'path' | 'store' | 'address' | undefined
 }
 
 export interface Setting<T = unknown> extends Kind<T> {
@@ -99,14 +101,14 @@ export const pathOrUrl = (allowed: string, lengthMin = 0): Kind<string> => {
   return {
     ...kind,
     schema: v.pipe(schema, v.check(value => !/\p{Cc}/u.test(value)), v.transform(expandHome)),
-    isPath: true
+    place: 'store'
   }
 }
 /** The path of a file or folder. A URL with a secret is refused, because messages and file names would show it. */
 export const path = (allowed: string, lengthMin = 0): Kind<string> => {
   const { schema, ...kind } = pathOrUrl(allowed, lengthMin)
   const hasSecret = (value: string): boolean => value.includes('://') && valueWithoutSecrets(value) !== value
-  return { ...kind, schema: v.pipe(schema, v.check(value => !hasSecret(value))) }
+  return { ...kind, schema: v.pipe(schema, v.check(value => !hasSecret(value))), place: 'path' }
 }
 export const nodeName: Kind<string> = {
   schema: prepared(numberAsText, v.pipe(v.string() as v.GenericSchema<unknown, string>, v.regex(/^[\w.-]{1,128}$/))),
@@ -181,7 +183,8 @@ const host = (isAllowed: (host: string) => boolean, allowed: string, empty = '')
     value => typeof value === 'string' ? value.trim().replace(/^\[([\da-f:.]+)\]$/i, '$1') || empty : value,
     v.pipe(v.string() as v.GenericSchema<unknown, string>, v.check(isAllowed))
   ),
-  allowed
+  allowed,
+  place: 'address'
 })
 export const bindHost = host(
   isHost,
@@ -202,6 +205,7 @@ export const advertisedAddress: Kind<string> = {
       v.check(text => text === '' || !isWildcard(parseAddress(text)?.host ?? '::'))
     )
   ),
+  place: 'address',
   allowed: `HOST:PORT with ${reachable}, or empty`
 }
 /** A single address, or empty. */
@@ -210,6 +214,7 @@ export const address: Kind<string> = {
     value => typeof value === 'string' ? canonical(value.trim()) : value,
     v.union([v.literal(''), v.pipe(v.string(), addressShape)]) as unknown as v.GenericSchema<unknown, string>
   ),
+  place: 'address',
   allowed: 'HOST:PORT with a port from 1 to 65535 (an IPv6 address in brackets), or empty'
 }
 /** An address to listen on. */
@@ -238,6 +243,7 @@ export const endpoints: Kind<readonly string[]> = {
       v.maxLength(1000)
     ) as unknown as v.GenericSchema<unknown, readonly string[]>
   ),
+  place: 'address',
   allowed: 'a list of HOST:PORT (IPv6 addresses in brackets; https://HOST:PORT for etcd with TLS), ' +
     'or one comma-separated string'
 }
@@ -257,6 +263,7 @@ export const brokers: Kind<readonly string[]> = {
       v.maxLength(1000)
     )
   ),
+  place: 'address',
   allowed: 'a list of HOST or HOST:PORT (without http://; IPv6 addresses in brackets), or one comma-separated string'
 }
 
@@ -271,6 +278,7 @@ export const listOf = <T>(kind: Kind<T>, separator = ','): Kind<readonly T[]> =>
     value => typeof value === 'string' ? value.split(separator).filter(part => part.trim() !== '') : value,
     v.pipe(v.array(kind.schema), v.maxLength(1000)) as unknown as v.GenericSchema<unknown, readonly T[]>
   ),
+  place: kind.place,
   allowed: `a list, or one string with "${separator}" between the values; each is ${kind.allowed}`
 })
 /**
@@ -288,14 +296,16 @@ const isScalar = (value: unknown): boolean => typeof value !== 'object' || value
 /** Whether a value is an object without nested objects. With nesting, a YAML alias could make it contain itself. */
 const isFlatObject = (value: unknown): boolean =>
   !isScalar(value) && !Array.isArray(value) && Object.values(value as object).flat().every(isScalar)
-const shaped = (isAllowed: (text: string) => boolean, allowed: string): Kind<string> => ({
+const shaped = (isAllowed: (text: string) => boolean, allowed: string, place?: 'address'): Kind<string> => ({
   schema: v.pipe(v.string(), v.trim(), v.maxLength(4096), v.check(isAllowed)) as Kind<string>['schema'],
-  allowed
+  allowed,
+  place
 })
 export const principal = shaped(text => /^User:(?!\*$)\P{Cc}+$/u.test(text), 'a principal such as User:alice')
 export const webHost = shaped(
   text => !/[\s@/\\?#*]/.test(text) && URL.canParse(`http://${text}`),
-  'a host name with an optional port, such as mq.example.com or mq.example.com:8443'
+  'a host name with an optional port, such as mq.example.com or mq.example.com:8443',
+  'address'
 )
 export const publicUrl: Kind<string> = {
   schema: v.pipe(
@@ -304,16 +314,22 @@ export const publicUrl: Kind<string> = {
     v.check(isPublicUrl),
     v.transform(text => new URL(text).origin + pathPrefixOf(text))
   ) as Kind<string>['schema'],
+  place: 'address',
   allowed: "an address such as https://example.com/mq, without /ui or another of the broker's own paths"
 }
-export const httpsUrl = shaped(text => {
-  const url = URL.parse(text)
-  return url?.protocol === 'https:' && url.username === '' && url.password === ''
-}, 'an https:// address without a user or password')
+export const httpsUrl = shaped(
+  text => {
+    const url = URL.parse(text)
+    return url?.protocol === 'https:' && url.username === '' && url.password === ''
+  },
+  'an https:// address without a user or password',
+  'address'
+)
 const serviceUrl = shaped(text => /^https?:\/\/[^\s@?#,]+$/i.test(text) && URL.canParse(text), 'an address')
 /** The instances of one service. The value is one text with commas, even if a file has a list. */
 export const serviceUrls: Kind<string> = {
   schema: v.pipe(listOf(serviceUrl).schema, v.check(urls => urls.length <= 32), v.transform(urls => urls.join(','))),
+  place: 'address',
   allowed: 'up to 32 http:// or https:// addresses without a user, password or query, as a list or with commas'
 }
 export const network = shaped(text => {
@@ -360,9 +376,11 @@ recogniseCopies(ConfigError, 'ConfigError')
  * tab, but the error message prints it as `\t` again, so the user would see nothing wrong.
  */
 const hintOn = (value: unknown): string =>
-  typeof value === 'string' && /\p{Cc}/u.test(value)
-    ? '; \\t, \\n and the like are escapes in double quotes: write a Windows path in single quotes, or with /'
-    : ''
+  typeof value !== 'string' || !/\p{Cc}/u.test(value)
+    ? ''
+    : /[\r\n]$/.test(value)
+    ? '; it ends with a line break or a carriage return'
+    : '; \\t, \\n and the like are escapes in double quotes: write a Windows path in single quotes, or with /'
 
 /** Formats a rejected value for an error message, without its secrets. Any key or value of an object could be one. */
 export const quoted = (value: unknown): string => isQuotable(value) ? JSON.stringify(masked(value)) : 'the value'
@@ -378,8 +396,8 @@ export function suspiciousValues (
   values: Readonly<Record<string, unknown>>
 ): string[] {
   return [...given].flatMap(([name, { value, from, typed }]) => {
-    const { key, unit, fallback, isPath } = settings[name]!
-    const warning = isPath === true
+    const { key, unit, fallback, place } = settings[name]!
+    const warning = place === 'path' || place === 'store'
       ? homeWarning(String(value))
       : unit === 'ms'
       ? durationWarning(value) ?? (key === 'log.retention_ms' ? retentionWarning(value) : undefined)
@@ -390,6 +408,32 @@ export function suspiciousValues (
       Number(value) > 0 && Number(value) < suspiciousMs && (parseDuration(fallback) ?? 0) >= secondMs
     return isSuspicious ? [`${key} (from ${from}) is ${value} milliseconds; for seconds write ${value}s`] : []
   })
+}
+
+/** Describes the mistakes of scripts in paths and addresses. Invalid values are left to {@link checkValues}. */
+export function mistakenPlaces (
+  settings: Record<string, Setting>,
+  given: ReadonlyMap<string, Given>
+): { problems: string[], warnings: string[] } {
+  const [problems, warnings]: [string[], string[]] = [[], []]
+  for (const [name, { value, from, typed }] of given) {
+    const { key, place, schema } = settings[name]!
+    const parsed = place && v.safeParse(schema, value)
+    if (parsed?.success !== true) continue
+    const mistake = place === 'address'
+      ? mistakeInAddresses([parsed.output].flat().flatMap(addressesIn))
+      : mistakeInPath(place === 'store' ? String(value).trim() : String(value))
+    if (mistake === undefined) continue
+    const lines = mistake.isCertain ? problems : warnings
+    lines.push(`${typed ?? `${key} (from ${from})`}: ${quoted(value)} ${mistake.cause}`)
+  }
+  return { problems, warnings }
+}
+
+/** @param item  a text with commas, or the entry of a listener */
+function addressesIn (item: unknown): string[] {
+  const text = typeof item === 'string' ? item : String((item as { advertised?: unknown }).advertised ?? '')
+  return text.trim().split(/,(?=.)/)
 }
 
 /** Returns the given or default value of every setting, and appends a line to `problems` for each invalid one. */

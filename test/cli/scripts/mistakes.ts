@@ -1,0 +1,29 @@
+/** What shell scripts and env files make of a value. */
+export const mistakes = {
+  empty: () => '',
+  blank: () => ' ',
+  'leading space': value => ` ${value}`,
+  'trailing space': value => `${value} `,
+  'carriage return': value => `${value}\r`,
+  newline: value => `${value}\n`,
+  'double quotes': value => `"${value}"`,
+  'single quotes': value => `'${value}'`,
+  'empty quotes': () => '""',
+  variable: () => '$VALUE',
+  'variable in braces': value => `\${PREFIX}${value}`,
+  'variable of Kubernetes': () => '$(VALUE)',
+  'variable of Windows': () => '%VALUE%',
+  star: () => '*',
+  tilde: () => '~nobody',
+  undefined: () => 'undefined',
+  null: () => 'null',
+  'trailing comma': value => `${value},`,
+  'trailing slash': value => `${value}/`,
+  'two with a space': value => `${value} ${value}`,
+  'two with a comma': value => `${value},${value}`,
+  'two lines': value => `${value}\n${value}`,
+  comment: value => `${value} # the usual one`
+} as const satisfies Record<string, (value: string) => string>
+
+export type MistakeName = keyof typeof mistakes
+export const mistakeNames = Object.keys(mistakes) as MistakeName[]
