@@ -79,6 +79,24 @@ function knownFlags (program: Command): KnownFlags {
   }
 }
 
+function commandNamed (parent: Command, [word, ...rest]: readonly string[]): Command {
+  const inner = parent.commands.find(command => command.name() === word)
+  return inner === undefined ? parent : commandNamed(inner, rest)
+}
+
+/** After an unset variable, as in `--group $GROUP --dry-run`, the next flag would be the value, and have no effect. */
+function requireFlagValues ({ options }: Command, args: readonly string[]): void {
+  const optionOf = (word = '') => options.find(({ long }) => long === word || long === `-${word}`)
+  for (let i = 0; i < args.length && args[i] !== '--'; i++) {
+    const flag = args[i]!
+    if (optionOf(flag)?.required !== true) continue
+    const next = optionOf(args[++i]?.split('=')[0])
+    // After a flag with two dashes, a word with one is a value.
+    if (next === undefined || (flag.startsWith('--') && !args[i]!.startsWith('--'))) continue
+    throw usageError(`${flag} has no value, because ${next.long} follows it; if that is the value, use ${flag}=VALUE`)
+  }
+}
+
 function fileKind (path: string): FileKind {
   return isClientFile(readConfigFile(path))
     ? { kind: 'client', command: clientConfig({ config: [path] }).commandType }
@@ -106,6 +124,7 @@ async function runCommand (program: Command, args: readonly string[]): Promise<n
       program.outputHelp()
       return exitCode.ok
     }
+    requireFlagValues(commandNamed(program, normalized), args)
     await program.parseAsync(normalized, { from: 'user' })
     return exitCode.ok
   } catch (error) {

@@ -205,7 +205,7 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
       return `${error.message} (${error.code})`
     case 'COORDINATOR_NOT_AVAILABLE':
       return `no coordinator was available within ${timeoutMs} ms (${error.code}); its brokers may be down, which ` +
-        `${commandLine('cluster status')} shows, or it may be full, which ${commandLine('alerts list')} shows; ` +
+        `${command('cluster status')} shows, or it may be full, which ${command('alerts list')} shows; ` +
         'otherwise try again, or use a longer --timeout'
     case 'COORDINATOR_LOAD_IN_PROGRESS':
     case 'NOT_COORDINATOR':

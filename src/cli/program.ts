@@ -25,6 +25,7 @@ import { addTopCommand } from './top/top-program.ts'
 import { addTopicCommands } from './topic/topic-program.ts'
 import { addTransactionCommands } from './transaction/transaction-program.ts'
 import { addUserCommands } from './user/user-program.ts'
+import { checkValuesOf } from './value-checks.ts'
 
 const sections = {
   'Running brokers:': [
@@ -51,8 +52,9 @@ export function buildProgram (): Command {
   }
   program.helpCommand('help [command]', 'show the help of a command')
   for (const command of program.commands) {
-    // Warn about repeated flags, except for `broker` and `config`, where scripts repeat a flag to override a setting.
-    if (!['broker', 'config'].includes(command.name())) noteRepeatedFlags(command)
+    // The flags of these two are settings, which have their own checks, and which scripts repeat to override them.
+    if (['broker', 'config'].includes(command.name())) continue
+    noteRepeatedFlags(command.hook('preAction', (_group, chosen) => checkValuesOf(chosen)))
   }
   return program
 }

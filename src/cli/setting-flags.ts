@@ -29,6 +29,9 @@ export function settingsOf ({ set = [] }: Pick<ClientFlags, 'set'>, read = plain
 }
 
 export function changesOf (flags: Pick<ClientFlags, 'set'>, read = plainValue): Change[] {
+  // A script may have lost the value, and the default of a setting such as retention.ms can delete messages.
+  const bare = flags.set?.find(word => !word.includes('='))
+  if (bare !== undefined) throw usageError(`--set ${bare} has no value; write NAME=VALUE, or NAME= for the default`)
   const changes = settingsOf(flags, read).map(({ name, value }) => ({ name, value: value === '' ? null : value }))
   if (changes.length > 0) return changes
   throw usageError('no setting named; use --set NAME=VALUE, and repeat it for more')

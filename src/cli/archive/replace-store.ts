@@ -16,6 +16,7 @@ import { replaceObject } from '../../storage/objects/objects.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import type { Store } from '../../storage/objects/store.ts'
 import type { Session } from '../client-session.ts'
+import { commandLine } from '../command-line.ts'
 import { CliError, exitCode, notFoundError } from '../failure.ts'
 import { printLine, printResult } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
@@ -70,7 +71,10 @@ export async function replaceStore (session: Session, flags: ReplaceFlags): Prom
     if (left.length > 0) await mark('An operator has accepted this store, although it lacks archived messages.\n')
     printResult(flags, `the brokers now use ${store.url}`, result)
     if (left.length > 0 && flags.keepLost !== true) {
-      throw new CliError('further objects are lost; "ringmq archive check" lists them', exitCode.damaged)
+      throw new CliError(
+        `further objects are lost; list them with: ${commandLine('archive check', session.config)}`,
+        exitCode.damaged
+      )
     }
   } finally {
     stores.close()

@@ -23,7 +23,7 @@ import { CliError, exitCode, noSuchPartition, notFoundError, usageError } from '
 import { printLine, printNote, printResult } from '../terminal/output.ts'
 import { type Coverage, Rebalancer } from '../../client/admin/rebalancer.ts'
 import { plural } from '../terminal/table.ts'
-import { commandLine } from '../command-line.ts'
+import { commandLine, type TargetFlags } from '../command-line.ts'
 import { apiVersions } from '../../protocol/apis/api-versions.ts'
 import { formatAddress } from '../../base/address.ts'
 import { reportCoverage, Wait, type WaitFlags } from './wait.ts'
@@ -179,7 +179,7 @@ export async function movePartition (
   const wait = new Wait(session, flags, status)
   const to = parseBrokers(flags.to!, status, flags)
   const before = await wait.reader.read([topic])
-  const now = findPlace(before, topic, partition)
+  const now = findPlace(session.config, before, topic, partition)
   const moves = now.target.join() === to.join() ? [] : [{ topic, partition, from: now.target, to }]
   const state = moves.length > 0 ? 'moves' : `is ${now.isMoving ? 'moving to' : 'on'} ${to.join(' ')} already`
   announce(moves, flags, `${topic}/${partition} ${state}`)
@@ -206,7 +206,7 @@ async function cancelMove (session: Session, flags: ClusterFlags, topic: string,
   printResult(flags, `${topic}/${partition} goes back to where it was`)
   if (wait === undefined) return
   const view = await wait.reader.read([topic])
-  const { target: to } = findPlace(view, topic, partition)
+  const { target: to } = findPlace(session.config, view, topic, partition)
   await awaitMove(wait, goalsOf([{ topic, partition, to }], view))
   printResult(flags, `${topic}/${partition} is on ${to.join(' ')}`)
 }
@@ -227,7 +227,7 @@ export async function transferLeader (
   const status = await admin.status()
   const { nodeId } = findBroker(status, flags.to, flags)
   const label = nameOf(nodeId, status.brokers)
-  const now = findPlace(await new PlacementReader(cluster, status).read([topic]), topic, partition)
+  const now = findPlace(config, await new PlacementReader(cluster, status).read([topic]), topic, partition)
   const { target: replicas } = now
   if (!replicas.includes(nodeId)) {
     throw new CliError(
@@ -381,9 +381,14 @@ function parsePartition (text: string): number {
   return /^\d{1,9}$/.test(text) ? Number(text) : reject('partition', text, 'a number from 0')
 }
 
-function findPlace ({ partitions }: PlacementView, topic: string, partition: number): PartitionView {
+function findPlace (
+  target: TargetFlags,
+  { partitions }: PlacementView,
+  topic: string,
+  partition: number
+): PartitionView {
   const ofTopic = [...partitions.values()]
-  if (ofTopic.length === 0) throw notFoundError(`there is no topic ${topic}; see ${commandLine('topic list')}`)
+  if (ofTopic.length === 0) throw notFoundError(`there is no topic ${topic}; see ${commandLine('topic list', target)}`)
   const place = ofTopic.find(place => place.partition === partition)
   if (place === undefined) throw noSuchPartition(topic, partition, ofTopic.length)
   return place

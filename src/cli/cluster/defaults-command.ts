@@ -2,7 +2,6 @@
 import { alterTopicDefaults, topicDefaults } from '../../client/admin/topic-defaults.ts'
 import { ignoreDenial } from '../../client/errors/broker-error.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
-import { usageError } from '../failure.ts'
 import { topicChangeWarnings } from '../../client/admin/settings-without-effect.ts'
 import { byName, changesAsText, changesOf } from '../setting-flags.ts'
 import { printJson, printResult, printWarning } from '../terminal/output.ts'
@@ -11,10 +10,6 @@ import { warnOfExposedKeys } from '../topic/exposed-keys.ts'
 
 export async function defaults ({ cluster }: Session, flags: ClientFlags): Promise<void> {
   if (flags.set !== undefined) {
-    const bare = flags.set.find(word => !word.includes('='))
-    if (bare !== undefined) {
-      throw usageError(`--set ${bare} has no value; write NAME=VALUE, or NAME= to remove a default`)
-    }
     // The units are converted later, when a broker's name for a setting has been resolved.
     const changes = changesOf(flags, (_, value) => value)
     const before = changes.some(({ name }) => name.endsWith('cleanup.policy')) ? await policyOf(cluster) : undefined

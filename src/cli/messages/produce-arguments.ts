@@ -10,7 +10,8 @@ export function parseCompression (name: string): Compression {
 }
 
 export function parseAcks (text: string): -1 | 0 | 1 {
-  return ({ all: -1, '-1': -1, 1: 1, 0: 0 } as const)[text] ?? reject('--acks', text, 'all, 1, 0')
+  if (text === 'all') return -1
+  return ([-1, 0, 1] as const).find(acks => String(acks) === text) ?? reject('--acks', text, 'all, 1, 0')
 }
 
 export function parseKeyHash (text: string): TopicWriterOptions['placeKey'] {

@@ -158,7 +158,11 @@ t.test('a name stays text whatever is in it', async t => {
     await run('group', 'reset-offsets', '--group', name, '--topic', 'odd', '--to-latest', '--execute').then((
       { stdout, stderr }
     ) => [stdout.split('\n').at(-2), stderr]),
-    [`set 1 offset of group ${shown}`, `note: there was no group ${shown} yet; it begins with these offsets\n`]
+    [
+      `set 1 offset of group ${shown}`,
+      `warning: group: ${JSON.stringify(name)} looks like several values, or one with a comment\n` +
+      `note: there was no group ${shown} yet; it begins with these offsets\n`
+    ]
   )
   t.ok((await run('group', 'list')).stdout.includes(`│ ${shown} │ Empty `))
   t.ok(
