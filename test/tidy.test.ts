@@ -236,6 +236,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/cli/bench/beanstalk.ts',
     'src/cli/bench/saturate-load.ts',
     'src/cli/ip-address.ts',
+    'src/cli/terminal/input.ts',
     'src/storage/disk/folder-lock.ts'
   ],
   'node:crypto': [

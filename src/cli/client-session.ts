@@ -6,6 +6,7 @@ import { type ClientConfig, loadClient, type LoadedClientConfig } from '../confi
 import type { ConfigFile } from '../config/config-file.ts'
 import { brokerVariable } from '../config/config.ts'
 import { expandHome } from '../config/home-path.ts'
+import { maxInt32 } from '../config/setting.ts'
 import type { LogOutput, Logger } from '../base/logging/logger.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
 import type { Cluster } from '../client/cluster/cluster.ts'
@@ -57,6 +58,8 @@ export interface Session {
   /** The settings that were set explicitly, by a flag, an environment variable or the configuration file. */
   readonly given: LoadedClientConfig['given']
   readonly cluster: Cluster
+  /** Returns a client for a command that may wait for hours; see {@link lastingLimits}. Its callers must retry. */
+  readonly lastingCluster: () => Cluster
   /** The credentials with which `cluster` connects. */
   readonly credentials: Credentials
   /** The client's logger, or undefined if no log file is configured. */
@@ -125,26 +128,50 @@ export async function withSession (
   const credentials = await credentialsOf(target.profile)
   const brokers = config.brokerAddrs.map(parseBroker)
   const { timeoutMs } = config
-  const cluster = new Cluster({ brokers, timeoutMs, rack: flags.clientRack, ...securityOptions(credentials) })
+  const options = { brokers, timeoutMs, rack: flags.clientRack, ...securityOptions(credentials) }
+  const cluster = new Cluster(options)
+  let lasting: Cluster | undefined
+  const lastingCluster = (): Cluster => (lasting ??= new Cluster({ ...options, ...lastingLimits(timeoutMs) }))
   const log = config.logFile === '' ? undefined : await openClientLog(config.logFile)
   const logger = log?.logger
   const [registry, ended] = [target.profile?.registry, new AbortController()]
   try {
     logger?.info({ command: name, brokers: config.brokerAddrs, topic: config.topic }, 'command started')
-    await run({ config, given: loaded.given, cluster, credentials, logger, registry, ended: ended.signal })
+    await run({
+      config,
+      given: loaded.given,
+      cluster,
+      lastingCluster,
+      credentials,
+      logger,
+      registry,
+      ended: ended.signal
+    })
     logger?.info({ command: name }, 'command done')
   } catch (error) {
     logger?.error({ command: name, error }, 'command failed')
     // A CliError would put all its causes on one line.
     if (error instanceof SeveralCauses) throw error
-    const { text, code } = describeFailure(error, { ...placeOf(config), isCluster: cluster.brokerCount > 1 })
+    const isCluster = (lasting ?? cluster).brokerCount > 1
+    const { text, code } = describeFailure(error, { ...placeOf(config), isCluster })
     throw new CliError(text, code)
   } finally {
     ended.abort()
     cluster.close()
+    lasting?.close()
     await log?.close()
   }
 }
+
+/**
+ * A router may forget a connection without telling either end. The client gives one up after a third of the timeout,
+ * if a new one works. The broker may only have been slow, so that time is added, and the retry gets the whole timeout.
+ */
+const lastingLimits = (timeoutMs: number) => ({
+  responseTimeoutMs: Math.ceil(timeoutMs / 3),
+  patienceMs: timeoutMs,
+  timeoutMs: Math.min(Math.ceil(timeoutMs * 1.4), maxInt32)
+})
 
 function namedBrokers ({ broker }: ClientFlags, { config, given }: LoadedClientConfig): NamedBrokers {
   const list = config.brokerAddrs

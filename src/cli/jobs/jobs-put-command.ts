@@ -3,14 +3,13 @@
  * creates a flow from JSON.
  */
 import { createReadStream } from 'node:fs'
-import { addAbortSignal } from 'node:stream'
 import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { isRejection } from '../../client/jobs/job-requests.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { JobClient, type NewJob } from '../../client/jobs/job-client.ts'
 import { placeOf, type Session } from '../client-session.ts'
 import { CliError, describeFailure, usageError } from '../failure.ts'
-import { openFile, readBytes } from '../terminal/input.ts'
+import { type InputFile, openFile, readInput } from '../terminal/input.ts'
 import { parseFlow } from './flow-file.ts'
 import { type JobsFlags, parseJobShape } from './job-arguments.ts'
 import { jobLines } from './job-lines.ts'
@@ -22,7 +21,7 @@ import { plural } from '../terminal/table.ts'
 const flowFileBytesMax = 64 * 2 ** 20
 
 export async function putJobs (
-  { cluster, config }: Session,
+  session: Session,
   flags: JobsFlags,
   tube: string,
   text: string | undefined
@@ -36,7 +35,8 @@ export async function putJobs (
     throw usageError(`${flag} is for one job; give its text, or use --whole`)
   }
   const shape = parseJobShape(tube, flags)
-  const path = file === undefined ? undefined : openFile(file).path
+  const input = file === undefined ? undefined : openFile(file)
+  const cluster = text === undefined && input?.isPipe !== false ? session.lastingCluster() : session.cluster
   // Check the connection first, so that the user does not type lines for an unreachable broker.
   await cluster.brokers()
 
@@ -48,8 +48,8 @@ export async function putJobs (
     const bodies = text !== undefined
       ? [[Buffer.from(text)]]
       : whole
-      ? [[await wholeOf(inputOf(path, whole, stop.signal), jobBounds.bodyBytesMax)]]
-      : jobLines(inputOf(path, whole, stop.signal), path !== undefined)
+      ? [[await wholeOf(inputOf(input, whole, stop.signal), jobBounds.bodyBytesMax)]]
+      : jobLines(inputOf(input, whole, stop.signal), input !== undefined)
     for await (const batch of bodies) {
       open = batch.length
       const put = await client.put(batch.map(body => ({ ...shape, body })))
@@ -59,7 +59,7 @@ export async function putJobs (
     }
   } catch (error) {
     const { text, code } = stop.code === undefined
-      ? describeFailure(error, placeOf(config))
+      ? describeFailure(error, placeOf(session.config))
       : { text: 'stopped', code: stop.code }
     const isRejected = isRejection(error) || (error instanceof RingMQError && !error.canRetry)
     throw new CliError(`${text}; ${describeStored(count, isRejected ? 0 : open)}`, code)
@@ -94,10 +94,11 @@ function show (
   if (!isNew && !json) printNote(`job ${id} already has the idempotency key ${idempotencyKey}; no new job was put`)
 }
 
-function inputOf (path: string | undefined, isWhole: boolean, signal: AbortSignal): AsyncIterable<Buffer> {
-  if (path !== undefined) return createReadStream(path, { highWaterMark: readBytes, signal })
-  if (process.stdin.isTTY) console.error(isWhole ? 'Ctrl-D ends the job' : 'one job per line; Ctrl-D ends')
-  return addAbortSignal(signal, process.stdin)
+function inputOf (file: InputFile | undefined, isWhole: boolean, signal: AbortSignal): AsyncIterable<Buffer> {
+  if (file === undefined && process.stdin.isTTY) {
+    console.error(isWhole ? 'Ctrl-D ends the job' : 'one job per line; Ctrl-D ends')
+  }
+  return readInput(file, signal)
 }
 
 async function wholeOf (input: AsyncIterable<Buffer>, bytesMax: number): Promise<Buffer> {

@@ -19,7 +19,7 @@ const outcomes = { delete: 'deleted', bury: 'buried', release: 'ready', keep: un
 const batchJobsMax = 100
 const newline = Buffer.from('\n')
 
-export const reserveJobs: ClientRun<JobsFlags> = async ({ cluster, config }, flags, tubes) => {
+export const reserveJobs: ClientRun<JobsFlags> = async ({ cluster, lastingCluster, config }, flags, tubes) => {
   checkTubes(tubes)
   const { then = 'delete', waitTimeout, json = false } = flags
   if (!Object.hasOwn(outcomes, then)) reject('--then', then, Object.keys(outcomes).join(', '))
@@ -37,7 +37,7 @@ export const reserveJobs: ClientRun<JobsFlags> = async ({ cluster, config }, fla
 
   const stop = new StopSignal()
   const { signal } = stop
-  const client = new JobClient(cluster)
+  const client = new JobClient(waitMs === 0 ? cluster : lastingCluster())
   let [count, hasCome] = [0, false]
   try {
     while (count < countMax && !signal.aborted) {

@@ -25,10 +25,10 @@ const exitCodes = {
 } as const
 
 /** Throws a CliError if some jobs did not complete successfully. The first of them decides the exit code. */
-export const waitForJobs: ClientRun<JobsFlags> = async ({ cluster, config }, flags, names) => {
+export const waitForJobs: ClientRun<JobsFlags> = async ({ cluster, lastingCluster, config }, flags, names) => {
   const ids = parseJobIds(names)
   const waitMs = flags.waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', flags.waitTimeout)
-  const client = new JobClient(cluster)
+  const client = new JobClient(waitMs === 0 ? cluster : lastingCluster())
   const settled = waitMs === 0 ? [] : await settle(client, ids, waitMs)
   const open = ids.filter((_id, index) => settled[index] === undefined)
   const read = (await client.statuses(open)).values()

@@ -70,6 +70,7 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
       }
       await printer.flush() // Show these messages before waiting for more.
       if (nextOffset > 0 && !isStdoutClosed()) await group?.commit(fetched.partition, nextOffset)
+      if (isStdoutClosed()) stop.abort()
       if (stop.signal.aborted) break
     }
     if (isolation === 'read-committed' && !stop.signal.aborted) heldCount = await countHeld(cluster, name, positions)

@@ -1,6 +1,4 @@
 /** `produce` sends one text N times, or each line of a file or of stdin as a message, byte for byte. */
-import { createReadStream } from 'node:fs'
-import { addAbortSignal } from 'node:stream'
 import { systemClock } from '../../base/clock.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { MessageTooLargeError } from '../../client/errors/message-too-large.ts'
@@ -8,7 +6,7 @@ import { TopicWriter } from '../../client/producer/topic-writer.ts'
 import { settingVariable } from '../../config/config.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode, notFoundError, usageError } from '../failure.ts'
-import { type InputFile, noteEncoding, openFile, readBytes } from '../terminal/input.ts'
+import { type InputFile, noteEncoding, openFile, readInput } from '../terminal/input.ts'
 import { LineSplitter } from '../terminal/lines.ts'
 import { printNote, printResult } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
@@ -51,7 +49,9 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   }
   const startedMs = systemClock.monotonicMs()
   const failure = new AbortController()
-  const writer = await openWriter(cluster, {
+  // With other acks, a retry could store a line twice.
+  const isLasting = !hasText && file?.isPipe !== false && acks === -1
+  const writer = await openWriter(isLasting ? session.lastingCluster() : cluster, {
     topic,
     partition: config.partition < 0 ? undefined : config.partition,
     placeKey: parseKeyHash(flags.keyHash ?? 'murmur2'),
@@ -67,8 +67,8 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
   const stop = new StopSignal()
   try {
     if (hasText) await sendText(isTombstone ? null : Buffer.from(config.message), sender, config.count, stop.signal)
-    else if (file !== undefined) await sendFile(file, sender, config.count, stop.signal)
-    else await sendStdin(writer, sender, config.count, AbortSignal.any([stop.signal, failure.signal]))
+    else if (file?.isPipe === false) await sendFile(file, sender, config.count, stop.signal)
+    else await sendPipe(file, writer, sender, config.count, AbortSignal.any([stop.signal, failure.signal]))
     await writer.flush()
     if (stop.code !== undefined) throw new CliError('stopped', stop.code)
   } catch (error) {
@@ -176,29 +176,30 @@ async function sendText (value: Buffer | null, sender: Sender, count: number, si
 }
 
 async function sendFile (
-  { path, bytes }: InputFile,
+  file: InputFile,
   sender: Sender,
   count: number,
   signal: AbortSignal
 ): Promise<void> {
-  const bar = await showProgress('{bar} {percentage}%  {value}/{total} MiB  {eta_formatted} left', toMib(bytes))
+  const bar = await showProgress('{bar} {percentage}%  {value}/{total} MiB  {eta_formatted} left', toMib(file.bytes))
   try {
-    await sendLines(
-      createReadStream(path, { highWaterMark: readBytes, signal }),
-      sender,
-      count,
-      bytesRead => bar?.update(toMib(bytesRead))
-    )
+    await sendLines(readInput(file, signal), sender, count, bytesRead => bar?.update(toMib(bytesRead)))
   } finally {
     bar?.stop()
   }
 }
 
 /** Throws the signal's reason as soon as it is aborted, because the next line may not come for hours. */
-async function sendStdin (writer: Writer, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
-  if (process.stdin.isTTY) console.error('one message per line; Ctrl-D ends')
+async function sendPipe (
+  file: InputFile | undefined,
+  writer: Writer,
+  sender: Sender,
+  count: number,
+  signal: AbortSignal
+): Promise<void> {
+  if (file === undefined && process.stdin.isTTY) console.error('one message per line; Ctrl-D ends')
   // A user may be typing, so each chunk is sent before the next one is read.
-  await sendLines(addAbortSignal(signal, process.stdin), sender, count, () => {
+  await sendLines(readInput(file, signal), sender, count, () => {
     if (writer instanceof TopicWriter) writer.push()
   }).catch((error: unknown) => {
     signal.throwIfAborted()

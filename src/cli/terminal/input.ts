@@ -1,10 +1,12 @@
 /** Helpers for commands that read a file or stdin line by line. */
-import { statSync } from 'node:fs'
+import { constants, createReadStream, openSync, statSync } from 'node:fs'
+import { Socket } from 'node:net'
+import { addAbortSignal } from 'node:stream'
 import { expandHome } from '../../config/home-path.ts'
 import { markedEncoding } from '../../base/text/text-encoding.ts'
 import { CliError } from '../failure.ts'
 
-export const readBytes = 2 ** 20
+const readBytes = 2 ** 20
 
 /**
  * Warns about input that is not plain UTF-8 with \n line endings. Lines are sent byte for byte, so consumers would see
@@ -45,6 +47,8 @@ function isWindowsText (beginning: Buffer): boolean {
 export interface InputFile {
   readonly path: string
   readonly bytes: number
+  /** Whether it is a pipe, such as `<(tail -f app.log)`, which may stay quiet for hours. */
+  readonly isPipe: boolean
 }
 
 export function openFile (typed: string): InputFile {
@@ -52,8 +56,19 @@ export function openFile (typed: string): InputFile {
   try {
     const status = statSync(path)
     if (status.isDirectory()) throw new Error('it is a folder')
-    return { path, bytes: status.size }
+    return { path, bytes: status.size, isPipe: status.isFIFO() }
   } catch (error) {
     throw new CliError(`cannot read ${path}: ${(error as Error).message}`)
   }
+}
+
+/** Reads a file, or stdin without one, until `signal` is aborted. */
+export function readInput (file: InputFile | undefined, signal: AbortSignal): AsyncIterable<Buffer> {
+  if (file === undefined) return addAbortSignal(signal, process.stdin)
+  // A file's stream cannot end while its read waits. Only Linux is known to report the end of a named pipe to a socket.
+  if (!file.isPipe || process.platform !== 'linux') {
+    return createReadStream(file.path, { highWaterMark: readBytes, signal })
+  }
+  const fd = openSync(file.path, constants.O_RDONLY | constants.O_NONBLOCK)
+  return addAbortSignal(signal, new Socket({ fd, readable: true, writable: false }))
 }
