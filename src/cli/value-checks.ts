@@ -15,9 +15,11 @@ const paths = among('dir out data-dir svg')
 const stores = among('store archive from-backups')
 const names = among('tube group user name client-id transactional-id dead-letter-suffix')
 /** Topics and hosts have a syntax of their own, and keys come from data, so these only cause warnings. */
-const labels = among('topic as hosts subject idempotency-key debounce-id message-group partition-by cancel release')
-/** The commands that store a name. The others accept any, so that a mistake can be found and removed. */
-const storingCommands = among('put set add grant limit pause alter reset-offsets')
+const labels = among(
+  'topic as hosts subject delay-name idempotency-key debounce-id message-group partition-by cancel release'
+)
+/** The commands that create a name. Others accept any, so that what has one can still be managed and removed. */
+const storingCommands = among('put set add grant')
 /** Data, and the flags that an empty value turns off. */
 const mayBeEmpty = among('message body text key comment result error stack progress profile log key-subject')
 /** The values that would select everything, or turn TLS off, if they were empty. */

@@ -100,10 +100,12 @@ export const rows: readonly Row[] = [
   row('delay send orders a --delay 1h --key k --partition 1 --header h=v --priority 1'),
   row('delay send orders a --at 2026-01-01 --cancel gone --partition-by anna'),
   row('delay send orders a --hold 1h --idempotency-key held --replace --release gone --partition-by anna'),
-  ...['ID', byKey].flatMap(
+  row('delay send orders a --delay 1h --delay-name named --key k --replace'),
+  ...['ID', byKey, '--topic orders --delay-name late'].flatMap(
     name => [row(`delay cancel ${name}`, delayed), row(`delay release ${name}`, delayed.replace('--delay', '--hold'))]
   ),
   row('delay reschedule ID --delay 2h', delayed),
+  row('delay reschedule --topic orders --delay-name late --delay 2h', delayed),
   row(`delay reschedule ${byKey} --at 2026-01-01`, delayed),
 
   row(
