@@ -61,7 +61,12 @@ export const batchesStored = {
   timeoutMs: int32(),
   topics: array({
     ...topicName,
-    partitions: array({ index: int32(), records: byteString().nullable(), keyPartitions: int32().or(0).tagged(0) })
+    partitions: array({
+      index: int32(),
+      records: byteString().nullable(),
+      keyPartitions: int32().or(0).tagged(0),
+      partitionCount: int32().or(0).tagged(1)
+    })
   })
 }
 

@@ -73,6 +73,17 @@ t.test('a signal acts only on a message with its key and name that was sent befo
   t.equal(misses, 3)
 })
 
+t.test('a signal spares a message that has arrived after it, whatever its timestamp', async t => {
+  const topic = 'later'
+  await grow(topic, [reminder(topic, 'pin')])
+  for (const key of keys) {
+    await send([cancel(topic, key)])
+    await send([{ ...reminder(topic, key), timestamp: Date.now() - 60_000 }])
+  }
+  await settled(topic)
+  t.equal((await delayed.stats({ topic })).pending, keys.length + 1)
+})
+
 t.test('a signal in a transaction is forwarded at the commit, and never after an abort', async t => {
   const topic = 'transactions'
   await grow(topic, ['aborted', 'committed'].map(key => reminder(topic, key)))

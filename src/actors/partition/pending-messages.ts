@@ -113,8 +113,8 @@ export interface ForwardedSignal {
   readonly target: string
   /** The hash of the record's key, which the target must share. */
   readonly keyHash: number
-  /** When the signal missed, in milliseconds since 1970. It must not act on a message that was sent afterwards. */
-  readonly missedMs: number
+  /** When the signal reached its leader, in milliseconds since 1970. It must not act on a later message. */
+  readonly arrivedMs: number
 }
 export const forwardedMax = 2000
 

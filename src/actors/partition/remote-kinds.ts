@@ -24,7 +24,7 @@ const isForwardedSignal = objectOf<ForwardedSignal>({
   action: integerOf(SignalAction.cancel, SignalAction.release),
   target: (value): value is string => typeof value === 'string' && value !== '',
   keyHash: integerOf(1),
-  missedMs: integerOf(1)
+  arrivedMs: integerOf(1)
 })
 
 export const remotePartitionKinds: RemoteKinds = new Map([

@@ -235,13 +235,11 @@ function namesOf (
     throw usageError(
       `${
         JSON.stringify(wrong)
-      } is not a delayed message id like 4f1c22ab-0-17; for an idempotency key use: --topic NAME --idempotency-key ${
-        shellWord(wrong)
-      }`
+      } is not a delayed message id like 4f1c22ab-0-17; for a name use: --topic NAME --delay-name ${shellWord(wrong)}`
     )
   }
   if (ids.length + keys.length + names.length === 0) {
-    throw usageError('no message named; use its id, or --topic NAME --idempotency-key KEY')
+    throw usageError('no message named; use its id, or --topic NAME --delay-name NAME')
   }
   return [
     ...ids,

@@ -19,7 +19,7 @@ export function addDelayCommands (program: Command): void {
         collect
       )
       .option('--idempotency-key <key>', 'the same, but changes a message only in the partition of this key', collect)
-      .option('--partition-by <text>', 'the text that chose the partition, if it was not the idempotency key')
+      .option('--partition-by <text>', 'look only in the partition that this text has chosen')
   const when = (command: Command): Command =>
     command
       .option('--delay <duration>', 'deliver after a delay such as 90s, 30m or P1D')

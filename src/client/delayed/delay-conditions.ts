@@ -50,7 +50,7 @@ export interface Delay extends Omit<DelayConditions, 'idempotencyKey' | 'delayNa
   readonly value: number | string
   /** Set if the message goes to the partition that it would get without its conditions. */
   readonly keepsPartition?: boolean
-  /** The partition in which the message to replace was found. */
+  /** The partition in which a message with the same name was found. */
   readonly foundIn?: number | undefined
 }
 
@@ -138,7 +138,7 @@ function warnIfOutranked (message: RawMessage, delay: DelayConditions, partition
   const option = name === 'ownId' ? 'an idempotency key' : `the option ${name}`
   const text = outranked === 'key'
     ? `a delayed message with ${option} leaves the partition of its key, and so loses its order with the key's other ` +
-      "messages. Set partitionBy to the key's serialized text everywhere, or use delayName and cancelDelayed"
+      "messages. Set partitionBy to the key's serialized text everywhere, or name messages with delayName"
     : `the ${outranked} of a delayed message with ${option} has no effect, because that chooses the partition`
   warnOnce(text, `${name} ${outranked}`)
 }

@@ -81,7 +81,7 @@ export interface DelayedMessage extends DelayedContent {
   readonly cancels?: string
   /** The idempotency key of the message that this one releases when it is delivered. */
   readonly releases?: string
-  /** Set if a request to cancel, release or replace this message is waiting for an open transaction to end. */
+  /** Set if this message, or a request to cancel, release or replace it, waits for an open transaction to end. */
   readonly awaitsTransaction?: true
   /**
    * The partitions that have a message with this name. It is set if there are several, or if a call by `idempotencyKey`

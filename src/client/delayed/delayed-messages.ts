@@ -14,6 +14,7 @@ import { delayedReschedule } from '../../protocol/apis/delayed-reschedule.ts'
 import { halfCommit } from '../../protocol/apis/half-commit.ts'
 import { halfRollback } from '../../protocol/apis/half-rollback.ts'
 import type { Admission } from '../admission.ts'
+import type { TopicInfo } from '../cluster/cluster.ts'
 import { requestPartition } from '../cluster/partition-request.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { hasTimeToRetry, retrying } from '../deadlines.ts'
@@ -54,6 +55,8 @@ export class DelayedMessages {
   /** Waits for unreachable partitions, whereas `#briefSearch` only reports them. */
   readonly search: NameSearch
   readonly #briefSearch: NameSearch
+  /** The lookups of topics in flight, which all misses share. */
+  readonly #lookups = new Map<string, Promise<TopicInfo[]>>()
   readonly #router: TopicRouter
   readonly #admission: Admission
   readonly #accumulators: Readonly<Record<Action, Accumulators<Target[], readonly PendingEntry[]>>> = {
@@ -140,10 +143,12 @@ export class DelayedMessages {
   /** Whether keys select other partitions now than they do by this cached metadata. */
   async #hasMovedKeys (cached: KnownTopic): Promise<boolean> {
     const { cluster } = this.#router
-    const [topic] = await retrying(
-      cluster.timeoutMs,
-      async inTime => await inTime(cluster.existingTopics([cached.name]))
-    )
+    const { name } = cached
+    if (!this.#lookups.has(name)) {
+      const lookup = retrying(cluster.timeoutMs, async inTime => await inTime(cluster.existingTopics([name])))
+      this.#lookups.set(name, lookup.finally(() => this.#lookups.delete(name)))
+    }
+    const [topic] = await this.#lookups.get(name)!
     if (topic === undefined) return false
     return topic.keyPartitions !== cached.keyPartitions || topic.partitions.length !== cached.partitions.length
   }

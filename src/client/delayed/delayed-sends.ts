@@ -5,16 +5,18 @@
  * leader leaves it out, it is repeated as a request of its own once the message is stored. Calls about one name keep
  * their order, although they take different paths.
  */
+import { systemClock } from '../../base/clock.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
 import { Match, SignalAction } from '../../protocol/domain/conditions.ts'
 import type { Admission } from '../admission.ts'
 import { durationMs } from '../arguments.ts'
+import { hasTimeToRetry } from '../deadlines.ts'
 import type { Delay } from './delay-conditions.ts'
 import type { DelayedMessage, SentDelayed } from './delayed-message.ts'
 import { DelayedWriter } from './delayed-writer.ts'
 import type { ImmediateCondition } from './immediate-condition.ts'
-import { keyPartitionsOf } from './key-routes.ts'
 import { parseMessageId } from './message-id.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { MarkBatch } from '../producer/batch-builder.ts'
@@ -24,6 +26,9 @@ import type { AnyPartitioner } from '../producer/producer-options.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { warnOnce } from '../warnings.ts'
 
+/** The most conditions that are repeated at once. Each takes far more memory than one that waits for its turn. */
+const repeatedMax = 1000
+
 export class DelayedSends {
   readonly #router: TopicRouter
   readonly #admission: Admission
@@ -32,6 +37,7 @@ export class DelayedSends {
   /** For each name, the latest send in flight that has it, and the latest condition in flight that is about it. */
   readonly #named = new Map<string, Promise<unknown>>()
   readonly #conditions = new Map<string, Promise<void>>()
+  readonly #turns = new Semaphore(repeatedMax)
 
   constructor (router: TopicRouter, admission: Admission, partitioner: AnyPartitioner, mark?: MarkBatch) {
     this.#router = router
@@ -39,14 +45,17 @@ export class DelayedSends {
     this.#writer = new DelayedWriter(router, admission, delayedProduce, partitioner, mark)
   }
 
-  /** @param isPart  whether the send belongs to a larger call that is already in flight; see {@link Admission.enter} */
-  async send (message: RawSend, isPart: boolean): Promise<SentMessage> {
+  /**
+   * @param isPart  whether the send belongs to a larger call that is already in flight; see {@link Admission.enter}
+   * @param after   must resolve before the message is sent
+   */
+  async send (message: RawSend, isPart: boolean, after?: Promise<unknown>): Promise<SentMessage> {
     const delay = message[delivery] ?? { header: 'ringmq-delay-ms', value: durationMs(message.delay!)! } as const
     const name = delay.ownId
     const before = name === undefined || this.#conditions.size === 0 ? undefined : this.#conditions.get(name)
-    const stored = before === undefined
+    const stored = before === undefined && after === undefined
       ? this.#writer.putUntraced(message, delay, isPart)
-      : this.#sendAfter(before, copyMessage(message), delay, isPart)
+      : this.#sendAfter([before, after], copyMessage(message), delay, isPart)
     this.#inFlight.add(stored)
     if (name !== undefined) this.#named.set(name, stored)
     try {
@@ -68,14 +77,14 @@ export class DelayedSends {
     this.#inFlight.add(done)
     this.#admission.hold()
     try {
-      const [sent] = await Promise.all([stored, Promise.allSettled([earlierSend, earlierCondition])])
-      const matched = await this.#carryOut(condition, sent, earlierSend !== undefined).catch(error => {
-        const text = `the message is stored, but the delayed message ${target} may still wait: ${error.message}`
-        if (condition.isAnywhere) throw new RingMQError('OUTCOME_UNKNOWN', text, { cause: error })
-        warnOnce(text, 'a condition has failed')
-      })
+      const sent = await stored
+      if (earlierSend === undefined && condition.match === Match.found) return { ...sent, matched: true }
+      await earlierSend?.catch(() => {})
+      const matched = await this.#repeatInTurn(condition, sent, earlierSend !== undefined)
       return matched === undefined ? sent : { ...sent, matched }
     } finally {
+      // A later send waits only for the latest condition, which therefore stands for all.
+      if (earlierCondition !== undefined) await earlierCondition
       if (this.#conditions.get(target) === done) this.#conditions.delete(target)
       this.#inFlight.delete(done)
       resolve()
@@ -87,18 +96,41 @@ export class DelayedSends {
     await Promise.allSettled(this.#inFlight)
   }
 
-  async #sendAfter (before: Promise<void>, message: RawSend, delay: Delay, isPart: boolean): Promise<SentDelayed> {
+  async #sendAfter (before: readonly unknown[], message: RawSend, delay: Delay, isPart: boolean): Promise<SentDelayed> {
     this.#admission.enter(0, isPart)
     try {
-      await before
+      await Promise.all(before)
       return await this.#writer.putUntraced(message, delay, true)
     } finally {
       this.#admission.leave(0)
     }
   }
 
+  async #repeatInTurn (
+    condition: ImmediateCondition,
+    sent: SentMessage,
+    mayHaveOvertaken: boolean
+  ): Promise<boolean | undefined> {
+    const deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
+    await this.#turns.acquire()
+    try {
+      if (!hasTimeToRetry(deadlineMs)) throw new Error('earlier cancellations have used up the timeout')
+      return await this.#repeat(condition, sent, mayHaveOvertaken)
+    } catch (cause) {
+      const text = `the message is stored, but the delayed message ${condition.target} may still wait: ${
+        (cause as Error).message
+      }`
+      if (condition.isAnywhere) throw new RingMQError('OUTCOME_UNKNOWN', text, { cause })
+      // Earlier versions have sent such a message without an error.
+      warnOnce(text, 'a condition has failed')
+      return undefined
+    } finally {
+      this.#turns.release()
+    }
+  }
+
   /** @param mayHaveOvertaken  whether the target may have reached the leader after the condition */
-  async #carryOut (
+  async #repeat (
     { topic: topicName, target: ownId, action, isAnywhere, partitionBy, key, match }: ImmediateCondition,
     sent: SentMessage,
     mayHaveOvertaken: boolean
@@ -108,23 +140,24 @@ export class DelayedSends {
     const verb = action === SignalAction.release ? 'release' : 'cancel'
     const name = { topic: topicName, ownId, partitionBy }
     const isDone = ({ state }: DelayedMessage): boolean => state === (verb === 'cancel' ? 'cancelled' : 'waiting')
-    const tryIn = async (partition: number): Promise<boolean> =>
-      isDone(await messages.requestIn(topic, partition, verb, name))
+    const tryIn = async (partition: number | undefined): Promise<boolean> =>
+      partition !== undefined && isDone(await messages.requestIn(topic, partition, verb, name))
     const ofKey = (count: number): number | undefined => key == null ? undefined : keyPartition(Buffer.from(key), count)
 
-    const reported = match === undefined
-      ? false
-      : await messages.isMatch(topic, sent.partition, match, verb === 'release')
-    const likely = topicName === sent.topic ? sent.partition : ofKey(topic.partitions.length)
+    const reported = match !== undefined && await messages.isMatch(topic, sent.partition, match, verb === 'release')
     const isSettled = match !== undefined && match !== Match.unknown && !mayHaveOvertaken
-    let isFound = (!isSettled && likely !== undefined && await tryIn(likely)) || reported === true
-    const isPinned = topic.keyPartitions !== undefined
-    // After partitions were added, a message that was sent twice may wait in two of them.
-    if (isAnywhere && (!isFound || isPinned)) isFound = isDone(await messages.anywhere(topic, verb, ownId)) || isFound
-    if (!isAnywhere) {
-      isFound ||= isDone(await messages.byKey(topic, verb, name)) ||
-        (isPinned && key != null && await tryIn(ofKey(keyPartitionsOf(topic))!))
+    const likely = isSettled ? undefined : topicName === sent.topic ? sent.partition : ofKey(topic.partitions.length)
+    let isFound: boolean
+    if (isAnywhere) {
+      // The search reports any error that lasts.
+      isFound = await tryIn(likely).catch(() => false) || reported ||
+        isDone(await messages.anywhere(topic, verb, ownId))
+    } else if (partitionBy !== undefined) {
+      isFound = (isSettled && reported) || isDone(await messages.byKey(topic, verb, name))
+    } else {
+      isFound = await tryIn(likely) || reported || isDone(await messages.byKey(topic, verb, name)) ||
+        (topic.keyPartitions !== undefined && await tryIn(ofKey(topic.keyPartitions)))
     }
-    return isFound || (reported === undefined ? undefined : false)
+    return isFound || (reported === undefined ? undefined : reported)
   }
 }

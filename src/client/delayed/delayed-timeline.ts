@@ -64,12 +64,12 @@ export function missText ({ foundIn, unsearched }: DelayedMessage): string {
     return `it waits in partition ${foundIn.join(', ')}, which its idempotency key does not select`
   }
   return unsearched === undefined
-    ? 'an idempotency key finds a message only while it waits; query by message id instead'
+    ? 'a name finds a message only while it waits; query by message id instead'
     : `it may wait in one of the partitions that have not replied: ${unsearched.slice(0, 20).join(', ')}`
 }
 
 const awaitsTransactionText = (topic: string): string =>
-  'a cancel, release or replacement names it, and cannot take effect until an open transaction of ' +
+  'it, or a cancel, release or replacement that names it, cannot take effect until an open transaction of ' +
   `${topic} ends; see: ringmq transactions list`
 
 function conditionsOf ({ afterReleaseMs, priority, cancels, releases }: DelayedMessage): string[] {

@@ -146,11 +146,9 @@ export class DelayedWriter {
         topic = await this.#router.findFor('Write', message.topic, true)
       }
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
-      if (mayWaitElsewhere(topic, delay)) {
-        message = copyMessage(message)
-        const searched = await this.messages.search.findOrFail(topic, delay.ownId!)
-        ;[topic, delay] = [searched.topic, { ...delay, foundIn: searched.found[0] }]
-      }
+      // If the partitions change, such a message must be placed afresh.
+      if (delay.keepsPartition === true) message = copyMessage(message)
+      if (mayWaitElsewhere(topic, delay)) [topic, delay] = await this.#search(topic, delay)
       route = this.#routes.get(topic.name) ?? this.#openRoute(topic)
       placed = route.enter(topic)
         ? this.#add(topic, message, delay)
@@ -162,7 +160,9 @@ export class DelayedWriter {
         } catch (error) {
           deadlineMs ??= systemClock.monotonicMs() + this.#router.cluster.timeoutMs
           if (error !== route.refusal || !hasTimeToRetry(deadlineMs)) throw error
-          placed = await this.#addAgain(route, ordinal, placed, delay)
+          placed = delay.keepsPartition === true
+            ? await this.#addLater(route, ordinal, message, delay)
+            : await this.#addAgain(route, ordinal, placed, delay)
         }
       }
       const result = stored.results?.[placed.index] ?? placed.index
@@ -194,8 +194,18 @@ export class DelayedWriter {
   }
 
   /** This is a separate method because a closure in `putUntraced` would cost every call an allocation. */
-  #addLater (route: KeyRoute, ordinal: number, message: RawMessage, delay: Delay): Promise<Placed> {
-    return route.later(ordinal, topic => this.#add(topic, message, delay))
+  async #addLater (route: KeyRoute, ordinal: number, message: RawMessage, delay: Delay): Promise<Placed> {
+    if (delay.keepsPartition === true) {
+      const current = await this.#router.findFor('Write', message.topic, false)
+      if (mayWaitElsewhere(current, delay)) [, delay] = await this.#search(current, delay)
+    }
+    return await route.later(ordinal, topic => this.#add(topic, message, delay))
+  }
+
+  /** A message must go where its name waits already, to replace that one or be rejected as its duplicate. */
+  async #search (known: KnownTopic, delay: Delay): Promise<[KnownTopic, Delay]> {
+    const { topic, found: [foundIn] } = await this.messages.search.findOrFail(known, delay.ownId!)
+    return [topic, { ...delay, foundIn }]
   }
 
   /** Moves a message out of a refused batch, which holds its only copy. */
@@ -210,6 +220,7 @@ export class DelayedWriter {
   /** Returns the partition that the message's conditions select, whatever the producer's partitioner is. */
   #keyPartition (topic: KnownTopic, delay: Delay): number | undefined {
     const key = partitionKeyOf(delay)
+    if (delay.keepsPartition === true) this.#routes.get(topic.name)!.hasNames = true
     if (key === undefined) return delay.foundIn
     this.#routes.get(topic.name)!.hasKeys = true
     return partitionOfKey(topic, key)
@@ -279,6 +290,7 @@ export class DelayedWriter {
           if (identity.clusterId !== this.#router.cluster.id && id !== topicId) return undefined
           // A batch that may be stored already must stay in its partition, where a duplicate is recognised.
           const keyPartitions = route.hasKeys && attempts === refusals ? route.keyPartitions : 0
+          const partitionCount = route.hasNames && attempts === refusals ? route.partitionCount : 0
           attempts++
           // A recreated topic has seen no batch of this producer, so the sequence restarts at 0.
           if (id !== topicId && sequence.next > 0) {
@@ -294,7 +306,8 @@ export class DelayedWriter {
             index: partition,
             records,
             sharedBytesMax,
-            keyPartitions
+            keyPartitions,
+            partitionCount
           }
           return await this.#store(connection, ready).catch(error => {
             if (!mayBeStored(error)) refusals++

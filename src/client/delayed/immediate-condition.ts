@@ -25,6 +25,8 @@ export interface ImmediateCondition {
   readonly partitionBy?: string | undefined
   /** The key of the message that has the condition. */
   readonly key: Bytes | null | undefined
+  /** Set if the condition must follow a message that is not written yet, and so cannot travel with its own. */
+  waits?: boolean
   /** The message's index in its batch, once the condition is attached to that. */
   index: number
   /** The `Match` that the partition's leader has reported, if it has stored the condition with the message. */

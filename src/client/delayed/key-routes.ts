@@ -8,6 +8,7 @@ import type { TopicInfo } from '../cluster/cluster.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { retryDelayMs } from '../deadlines.ts'
 import type { Delay } from './delay-conditions.ts'
+import type { ImmediateCondition } from './immediate-condition.ts'
 import { sleep } from '../timers.ts'
 
 export const keyPartitionsOf = (topic: TopicInfo): number => topic.keyPartitions ?? topic.partitions.length
@@ -16,9 +17,14 @@ export const keyPartitionsOf = (topic: TopicInfo): number => topic.keyPartitions
 export const partitionOfKey = (topic: TopicInfo, key: string): number =>
   keyPartition(Buffer.from(key), keyPartitionsOf(topic))
 
-/** Whether the message to replace may wait where its key belonged before partitions were added. */
-export const mayWaitElsewhere = (topic: TopicInfo, { replace, keepsPartition }: Delay): boolean =>
-  replace === true && keepsPartition === true && topic.keyPartitions !== undefined
+/** Whether a message with this one's name may wait where its key belonged before partitions were added. */
+export const mayWaitElsewhere = (topic: TopicInfo, { keepsPartition }: Delay): boolean =>
+  keepsPartition === true && topic.keyPartitions !== undefined
+
+/** Whether a condition may act in the partition of its own message, as that is stored. */
+export const actsIn = (condition: ImmediateCondition, topic: TopicInfo, partition: number): boolean =>
+  condition.topic === topic.name && condition.waits !== true &&
+  (condition.partitionBy === undefined || partitionOfKey(topic, condition.partitionBy) === partition)
 
 interface Waiter {
   readonly ordinal: number
@@ -29,8 +35,11 @@ interface Waiter {
 /** The routing of one topic. It exists only while calls use it, and their admission bounds its size. */
 export class KeyRoute {
   keyPartitions: number
+  partitionCount: number
   /** Whether a key has selected the partition of any message. Until then, brokers need not check the number. */
   hasKeys = false
+  /** The same for named messages that follow their keys, and so depend on `partitionCount`. */
+  hasNames = false
   /** A broker's refusal of the number. Later batches must fail with it too, or they could overtake the refused one. */
   refusal: Error | undefined
   readonly #router: TopicRouter
@@ -43,6 +52,7 @@ export class KeyRoute {
 
   constructor (router: TopicRouter, topic: KnownTopic, onIdle: () => void) {
     this.keyPartitions = keyPartitionsOf(topic)
+    this.partitionCount = topic.partitions.length
     this.#router = router
     this.#topic = topic.name
     this.#onIdle = onIdle
@@ -52,7 +62,9 @@ export class KeyRoute {
   enter (topic: KnownTopic): boolean {
     this.#calls++
     if (!this.hasKeys) this.keyPartitions = keyPartitionsOf(topic)
-    return this.#waiters.length === 0 && this.refusal === undefined && keyPartitionsOf(topic) === this.keyPartitions
+    if (!this.hasNames) this.partitionCount = topic.partitions.length
+    return this.#waiters.length === 0 && this.refusal === undefined && keyPartitionsOf(topic) === this.keyPartitions &&
+      topic.partitions.length === this.partitionCount
   }
 
   leave (): void {
@@ -77,6 +89,7 @@ export class KeyRoute {
       if (this.refusal !== undefined && this.#refusals++ > 0) await sleep(retryDelayMs(this.#refusals))
       const topic = await this.#router.findFor('Write', this.#topic, false)
       this.keyPartitions = keyPartitionsOf(topic)
+      this.partitionCount = topic.partitions.length
       this.refusal = undefined
       for (const { resume } of this.#waiters.splice(0).sort((a, b) => a.ordinal - b.ordinal)) resume(topic)
     } catch (error) {

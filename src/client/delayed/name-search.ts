@@ -88,7 +88,13 @@ export class NameSearch {
       for (const { index, errorCode, errorMessage, messages } of response.topics[0]!.partitions) {
         if (index >= topic.partitions.length) hasGrown = errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         else if (errorCode !== ErrorCode.NONE) {
-          failure = topicError(topic.name, errorCode, errorMessage, 'Read or Write', cluster.username)
+          failure = topicError(
+            topic.name,
+            errorCode,
+            errorMessage,
+            this.#isBrief ? 'Read or Write' : 'Write',
+            cluster.username
+          )
         } else {
           done.add(index)
           for (const [at, { state }] of messages.entries()) if (state !== PendingStatus.unknown) found[at]!.push(index)

@@ -5,6 +5,7 @@ import { isError } from '../../base/host/realms.ts'
 import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
 import type { ImmediateCondition } from '../delayed/immediate-condition.ts'
+import { actsIn } from '../delayed/key-routes.ts'
 import { tooLargeFor } from '../errors/message-too-large.ts'
 import { HeaderBlock } from './header-block.ts'
 import type { Accumulator, QueuedBatch } from './accumulator.ts'
@@ -39,7 +40,8 @@ export interface MessageWriterOptions {
   readonly accumulatorOf: (topic: KnownTopic, partition: number) => MessageAccumulator
   /** Whether sends are part of a larger call, and so are allowed during `close`; see {@link Admission.enter}. */
   readonly isPart: boolean
-  readonly sendDelayed: (message: RawSend, isPart: boolean) => Promise<SentMessage>
+  /** @param after  must resolve before the message is sent */
+  readonly sendDelayed: (message: RawSend, isPart: boolean, after?: Promise<unknown>) => Promise<SentMessage>
   /** Carries out what is left of a message's condition, once the message is stored. */
   readonly complete: (condition: ImmediateCondition, stored: Promise<SentMessage>) => Promise<SentMessage>
 }
@@ -156,16 +158,19 @@ export class MessageWriter {
 
   async #sendMixed (messages: readonly RawSend[]): Promise<Array<SentMessage | Error>> {
     const placing = this.#place(messages.filter(({ delay }) => delay === undefined))
-    const kept = Array.isArray(placing) ? messages : messages.map(copyMessage)
-    const placed = Array.isArray(placing) ? placing : await placing
-    const located = locate(placed)
+    const after = Array.isArray(placing) ? undefined : placing
+    const located = (async () => await locate(await placing))()
     let count = 0
-    return await Promise.all(kept.map(async message => {
-      if (message.delay !== undefined) return await this.#options.sendDelayed(message, true).catch(asError)
+    // These calls are made at once, because calls about one name take effect in their order.
+    const sending = messages.map(message => {
+      if (message.delay !== undefined) return this.#options.sendDelayed(message, true, after).catch(asError)
       const index = count++
+      if (message[condition] === undefined) return index
       const stored = located.then(({ results }) => allSent([results[index]!])[0]!)
-      return await (message[condition] ? this.#options.complete(message[condition], stored) : stored).catch(asError)
-    }))
+      return this.#options.complete(message[condition], stored).catch(asError)
+    })
+    const [{ results }, sent] = await Promise.all([located, Promise.all(sending)])
+    return sent.map(result => typeof result === 'number' ? results[result]! : result)
   }
 
   /** Resolves when all messages sent so far have been appended to batches. */
@@ -181,7 +186,7 @@ export class MessageWriter {
     const topic = this.#waiting.size > 0 && this.#waiting.has(message.topic)
       ? undefined
       : this.#router.get(message.topic)
-    if (topic === undefined || this.#isBeyond(message, topic)) return undefined
+    if (topic === undefined || this.#needsLookup(message, topic)) return undefined
     this.#check(message, topic)
     return this.#append(message, topic, this.#choice.chosenByProgram(topic, message), systemClock.wallMs())
   }
@@ -214,7 +219,7 @@ export class MessageWriter {
     let topic: KnownTopic | undefined
     for (const message of messages) {
       if (topic?.name !== message.topic) topic = this.#router.get(message.topic)
-      if (topic === undefined || this.#isBeyond(message, topic)) return undefined
+      if (topic === undefined || this.#needsLookup(message, topic)) return undefined
       topics.push(topic)
     }
     return topics
@@ -229,9 +234,18 @@ export class MessageWriter {
         Array.from(names, async name => [name, await this.#router.findFor('Write', name, true)] as const)
       )
     )
+    // Nothing is sent if a message to cancel is in a misspelt topic.
+    for (const name of new Set(messages.map(message => message[condition]?.topic))) {
+      if (name !== undefined && !names.has(name)) await this.#router.findFor('Write', name, false)
+    }
     const beyond = messages.find(message => this.#isBeyond(message, topics.get(message.topic)!))
     if (beyond !== undefined) throw noSuchPartition(beyond, topics.get(beyond.topic)!.partitions.length)
     return messages.map(({ topic }) => topics.get(topic)!)
+  }
+
+  #needsLookup (message: RawSend, topic: KnownTopic): boolean {
+    return this.#isBeyond(message, topic) ||
+      (message[condition] !== undefined && this.#router.get(message[condition].topic) === undefined)
   }
 
   /** Whether the message names a partition that the topic does not have. */
@@ -271,7 +285,9 @@ export class MessageWriter {
       queued = accumulator.next()
       queued.batch.append(key, value, timestampMs, block)
     }
-    if (message[condition]?.topic === topic.name) queued.batch.attach(message[condition])
+    if (message[condition] !== undefined && actsIn(message[condition], topic, chosen)) {
+      queued.batch.attach(message[condition])
+    }
     return { queued, sent: { topic: topic.name, partition: chosen, offset: queued.batch.count - 1 } }
   }
 }

@@ -27,7 +27,7 @@ import { warnOnce } from '../warnings.ts'
 /**
  * A message for `producer.send`. To forward a consumed message, pass it with another topic. The fields `delayName`,
  * `replace`, `hold` and `priority` need a `delay`, which may be 0. Without one, `partitionBy` only says where `cancel`
- * and `release` look, besides the message's own partition.
+ * and `release` look.
  */
 export interface OutgoingMessage<Key = Bytes, Value = Bytes>
   extends ProduceMessage<Key, Value, HeaderValue>, Omit<DelayConditions, 'ownId'>, CancelOption

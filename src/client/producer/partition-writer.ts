@@ -345,13 +345,10 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
 
   #onResult (batch: OpenBatch, result = noResponse(this.#session.acks)): void {
     const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } = result
-    if (batch.batch.signals !== undefined) {
-      // An earlier attempt, or one without a response, may have stored the signals too.
-      const isUnknown = batch.mayBeStored || this.#session.acks === 0
-      for (const signal of batch.batch.signals) {
-        const match = result.matches?.[signal.index]
-        signal.match = isUnknown && match !== Match.found ? Match.unknown : match
-      }
+    for (const signal of batch.batch.signals ?? []) {
+      const match = result.matches?.[signal.index]
+      // An earlier attempt may have stored the signal too.
+      signal.match = batch.mayBeStored && match !== Match.found ? Match.unknown : match
     }
     // The batch is a retry of one that was stored so long ago that the partition no longer knows its offset.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return this.#onStored(batch, -1)

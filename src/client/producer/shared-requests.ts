@@ -20,12 +20,13 @@
  */
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { AttachedSignal } from '../../protocol/domain/conditions.ts'
+import type { HashedOver } from '../../protocol/domain/key-partitions.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { Connection } from '../cluster/connection.ts'
 import type { RequestSizes } from '../cluster/request-sizes.ts'
 import type { TopicPart } from '../cluster/wire.ts'
 
-export interface ReadyBatch {
+export interface ReadyBatch extends HashedOver {
   /** The topic's name. It is ignored unless `topicId` is the zero UUID. */
   readonly topic: string
   readonly topicId: string
@@ -34,8 +35,6 @@ export interface ReadyBatch {
   readonly records: Uint8Array
   /** The size limit for a request that combines this batch with others. With 0 it is sent alone and at once. */
   readonly sharedBytesMax: number
-  /** The field of this name in DelayedProduce. */
-  readonly keyPartitions?: number
   /** The fields of these names in Produce. */
   readonly signals?: readonly AttachedSignal[] | undefined
   readonly delays?: boolean

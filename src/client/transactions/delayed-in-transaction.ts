@@ -2,20 +2,25 @@
  * Delays, names and cancels messages in a transaction. All of that is written as headers, because only Produce can be
  * part of a transaction.
  */
+import { systemClock } from '../../base/clock.ts'
 import { conditionHeaders, Match } from '../../protocol/domain/conditions.ts'
 import { levelFor } from '../../protocol/domain/versions.ts'
 import type { Admission } from '../admission.ts'
 import { durationMs } from '../arguments.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
-import { retrying } from '../deadlines.ts'
+import { beforeDeadline, retrying } from '../deadlines.ts'
 import { addConditions, type Delay, partitionKeyOf } from '../delayed/delay-conditions.ts'
+import type { DelayedMessage } from '../delayed/delayed-message.ts'
 import { DelayedMessages } from '../delayed/delayed-messages.ts'
 import type { ImmediateCondition } from '../delayed/immediate-condition.ts'
 import { mayWaitElsewhere, partitionOfKey } from '../delayed/key-routes.ts'
 import { RingMQError } from '../errors/error.ts'
 import { copyMessage } from '../producer/copy-message.ts'
 import { delivery, namedTimestamp, type RawSend, type SentMessage } from '../producer/message-to-send.ts'
+import { sleep } from '../timers.ts'
 
+/** How long a committed transaction waits until its partitions have heard of the commit. */
+const visibleMsMax = 3000
 /** Matches the headers that have no effect without a delay. Those that cancel or release a message work without one. */
 const needsDelay = /^ringmq-(deliver|delay(?!-cancel$|-release$))/
 
@@ -27,6 +32,10 @@ export class DelayedInTransaction {
   /** For each topic whose setting was needed, whether it has `ringmq.delay=true`. */
   readonly #hasSetting = new Map<string, Promise<boolean>>()
   readonly #asksForHeaders = new Set<string>()
+  /** The current metadata of the topics with named messages. */
+  readonly #current = new Map<string, Promise<KnownTopic>>()
+  /** For each partition that has a named message or a cancellation, a request about one such name. */
+  readonly #probes = new Map<string, () => Promise<DelayedMessage>>()
   /** The latest operation on each name of each topic. It yields the partition if it leaves a message with that name. */
   readonly #latest = new Map<string, Promise<number | undefined>>()
 
@@ -46,6 +55,11 @@ export class DelayedInTransaction {
   /** Whether the topic's batches must ask the broker to follow their delay headers. */
   asksForHeaders (topic: string): boolean {
     return this.#asksForHeaders.has(topic)
+  }
+
+  /** Whether the transaction has already named or cancelled this message. */
+  hasUsed ({ topic, target }: ImmediateCondition): boolean {
+    return this.#latest.has(`${topic} ${target}`)
   }
 
   /** Whether the transaction may have written records to the topic that consumers never get. */
@@ -75,16 +89,17 @@ export class DelayedInTransaction {
     const { topic: topicName, target: ownId } = condition
     let matched = false
     const done = this.#inOrder(topicName, ownId, async ownPartition => {
-      await stored
+      const sent = await stored
       const topic = await this.#topic(topicName, false)
       matched = condition.match === Match.found || ownPartition !== undefined
-      if (condition.match === Match.found && ownPartition === undefined && topic.keyPartitions === undefined) return
+      if (condition.match !== undefined) this.#probe(topic, sent.partition, ownId)
+      if (condition.match === Match.found && ownPartition === undefined) return
       const { found } = await this.#messages.search.findOrFail(topic, ownId)
       for (const partition of new Set(ownPartition === undefined ? found : [...found, ownPartition])) {
         await this.#useHeaders(topicName)
         await this.#write({ topic: topicName, partition, value: null, headers: { [conditionHeaders.cancel]: ownId } })
         // The stored cancellation holds the message back, so one that still waits now will never be delivered.
-        const { state } = await this.#messages.requestIn(topic, partition, 'query', { topic: topicName, ownId })
+        const { state } = await this.#probe(topic, partition, ownId)()
         matched ||= state === 'waiting' || state === 'held'
       }
     })
@@ -92,20 +107,46 @@ export class DelayedInTransaction {
     return { ...sent, matched }
   }
 
+  /**
+   * Call it after the commit. The partitions learn of that a little later, and until then a call by name would miss the
+   * transaction's messages. It never fails, because the transaction has succeeded.
+   */
+  async untilVisible (): Promise<void> {
+    const deadlineMs = systemClock.monotonicMs() + visibleMsMax
+    const all = Array.from(this.#probes.values(), async probe => {
+      for (let pauseMs = 1; (await probe()).awaitsTransaction === true; pauseMs *= 2) {
+        if (systemClock.monotonicMs() + pauseMs > deadlineMs) return
+        await sleep(pauseMs)
+      }
+    })
+    if (all.length > 0) await beforeDeadline(Promise.allSettled(all), deadlineMs, undefined).catch(() => {})
+  }
+
+  #probe (topic: KnownTopic, partition: number, ownId: string): () => Promise<DelayedMessage> {
+    const probe = () => this.#messages.requestIn(topic, partition, 'query', { topic: topic.name, ownId })
+    this.#probes.set(`${topic.name} ${partition}`, probe)
+    return probe
+  }
+
   async #sendNamed (message: RawSend, delay: Delay): Promise<SentMessage> {
     let sent!: SentMessage
-    await this.#inOrder(message.topic, delay.ownId!, async () => {
-      const topic = await this.#topic(message.topic, true)
+    await this.#inOrder(message.topic, delay.ownId!, async ownPartition => {
+      // A broker does not check by how many partitions a transaction's message was placed.
+      if (!this.#current.has(message.topic)) {
+        this.#current.set(message.topic, this.#router.findFor('Write', message.topic, true))
+      }
+      const topic = await this.#current.get(message.topic)!
       await this.#useHeaders(topic.name)
       const headers = { ...message.headers, [delay.header]: String(delay.value) }
       addConditions({ add: (name, value) => (headers[name] = value) }, delay)
-      const partition = await this.#partitionOf(topic, delay)
+      const partition = ownPartition ?? await this.#partitionOf(topic, delay)
       // The partition of a message with an `offset` would be ignored, because that message is being forwarded.
       const { offset: _offset, ...own } = message as RawSend & { readonly offset?: unknown }
       const placed = partition === undefined
         ? message
         : { ...own, partition, timestamp: namedTimestamp(message, 'key') }
       sent = await this.#write({ ...placed, headers })
+      this.#probe(topic, sent.partition, delay.ownId!)
       return sent.partition
     })
     return { ...sent, offset: -1 }

@@ -10,7 +10,7 @@ import { check, checkTopic } from '../errors/broker-error.ts'
 import { brokerTimeoutMs } from '../deadlines.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { SerialAccumulator, Accumulators } from '../producer/accumulator.ts'
-import type { MessageToSend, RawSend, SentMessage } from '../producer/message-to-send.ts'
+import { condition, type MessageToSend, type RawSend, type SentMessage } from '../producer/message-to-send.ts'
 import { MessageWriter } from '../producer/message-writer.ts'
 import type { GroupMemberName, OffsetToCommit, Transaction } from './transaction.ts'
 import type { BatchSettings } from '../producer/producer-options.ts'
@@ -78,7 +78,7 @@ export class OpenTransaction implements Transaction {
       accumulatorOf,
       isPart: true,
       sendDelayed: message => delayed().send(message),
-      complete: (condition, stored) => delayed().complete(condition, stored)
+      complete: (own, stored) => delayed().complete(own, stored)
     })
     this.#session = session
     this.#identity = identity
@@ -123,6 +123,11 @@ export class OpenTransaction implements Transaction {
     this.#isOver = true
   }
 
+  /** Resolves when calls by name see what the committed transaction has done to delayed messages. */
+  untilVisible (): Promise<void> | undefined {
+    return this.#delayed?.untilVisible()
+  }
+
   /**
    * Determines the outcome of an ended transaction by checking whether a read-committed fetch returns one of its
    * messages. It returns undefined if the outcome cannot be determined.
@@ -146,8 +151,11 @@ export class OpenTransaction implements Transaction {
 
   send (given: MessageToSend<unknown, unknown, HeaderValue>, serializers?: AnySerializers): Promise<SentMessage> {
     return this.#track(async () => {
-      const message = serialized<RawSend>(given, serializers)
-      return await this.#writer.send(checkedInTransaction(message, this.#settings.partitioner))
+      const message = checkedInTransaction(serialized<RawSend>(given, serializers), this.#settings.partitioner)
+      if (message[condition] !== undefined) {
+        message[condition].waits = this.#delayed?.hasUsed(message[condition]) === true
+      }
+      return await this.#writer.send(message)
     })
   }
 

@@ -114,6 +114,7 @@ export class TransactionRunner {
       })
       isCommitting = true
       if (transaction.isBegun) await this.#commit(transaction, identity)
+      await transaction.untilVisible()
       return result
     } catch (error) {
       transaction.fail(error)

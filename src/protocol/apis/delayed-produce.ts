@@ -4,7 +4,8 @@
  * once. The broker responds when the batch is committed.
  *
  * `keyPartitions` says over how many partitions the producer has hashed idempotency keys. If that is neither 0 nor the
- * topic's current number, the batch is refused with INVALID_PARTITIONS.
+ * topic's current number, the batch is refused with INVALID_PARTITIONS. `partitionCount` is checked in the same way
+ * against all partitions, for named messages that follow their keys.
  */
 import { defineApi } from '../api.ts'
 import { batchesResponse, batchesStored } from '../pending-message.ts'

@@ -21,9 +21,15 @@ export function pinnedPartitions ({ config, partitions }: Topic): number {
   return count < partitions.length ? count : 0
 }
 
-/** Whether a producer has hashed keys over another number of partitions than the topic's. It sends 0 for none. */
-export const isHashedOtherwise = (topic: Topic, keyPartitions = 0): boolean =>
-  keyPartitions !== 0 && keyPartitions !== (pinnedPartitions(topic) || topic.partitions.length)
+/** The numbers of partitions by which a producer has placed the messages of a batch. 0 means that it has used none. */
+export interface HashedOver {
+  readonly keyPartitions?: number
+  readonly partitionCount?: number
+}
+
+export const isHashedOtherwise = (topic: Topic, { keyPartitions = 0, partitionCount = 0 }: HashedOver): boolean =>
+  (keyPartitions !== 0 && keyPartitions !== (pinnedPartitions(topic) || topic.partitions.length)) ||
+  (partitionCount !== 0 && partitionCount !== topic.partitions.length)
 
 const pinWarning = (topic: string, count: number): string =>
   `delayed messages with idempotency keys may be waiting in topic ${topic}, so ${keyPartitionsSetting}=${count} ` +

@@ -4,7 +4,8 @@
  * | message | state | columns |
  * |---|---|---|
  * | cancels or releases at once | `signal` | `action`, `target`; the body is empty |
- * | may have to be forwarded | `signal` | also `token`, the hash of its key; `due` is set when it has missed |
+ * | may be forwarded | `signal` | also its key's hash in `token`, its arrival in `due`; a miss sets `attempts` |
+ * | has a name, in a topic that forwards | its own | `token`, its arrival |
  * | cancels or releases when it is delivered | its own | `action`, `target` |
  * | replaces | `signal` | the idempotency key that it will take |
  * | is held | `held` | `due` is the expiry; `afterReleaseMs` |
@@ -27,7 +28,7 @@ import { bodyHeadBytes, finishBody } from './body.ts'
 import type { Columns, EntryWriter } from './entries.ts'
 import type { Header } from './header.ts'
 import { type PendingSlots, SlotState } from './slots.ts'
-import type { Deadline, Due } from './deadlines.ts'
+import { type Deadline, type Due, fixedDeadline } from './deadlines.ts'
 
 /** A request to cancel, release or replace the pending message whose idempotency key is `target`. */
 export interface Signal {
@@ -149,7 +150,7 @@ export function putSignal (
   finishBody(entries.bytes, entries.end, entries.end + bodyHeadBytes, nowMs, 0, 0)
   entries.end += bodyHeadBytes
   entries.put(index, {
-    due: 0,
+    due: keyHash === 0 ? 0 : fixedDeadline(nowMs),
     state: SlotState.signal,
     priority: 0,
     attempts: 0,
@@ -167,7 +168,7 @@ export function keyHashAt (bytes: Uint8Array, keyAt: number): number {
 
 /** Whether the slot is a cancel or release that has missed here, and has yet to be tried in the other partitions. */
 export const isForwarded = (slots: PendingSlots, slot: number): boolean =>
-  slots.state(slot) === SlotState.signal && slots.due(slot) !== 0 && slots.rare(slot).idempotencyKey === ''
+  slots.state(slot) === SlotState.signal && slots.rare(slot).attempts === 1
 
 /** A pending message can ask to cancel or release another one. Returns that request, if this message has one. */
 export function carriedSignalOf ({ optional }: PendingSlots, slot: number): Signal | undefined {

@@ -160,7 +160,9 @@ export class DelayedBatch {
       const bodyEnd = this.#copiedEnd
       finishBody(bytes, body, bodyEnd, recordMs < 0 ? nowMs : recordMs, headers, fields)
       this.#entries.end = bodyEnd
-      this.#put(index, conditions === undefined ? columnsOf(terms) : this.#columnsOf(conditions, nowMs), bodyEnd - body)
+      const columns = conditions === undefined ? columnsOf(terms) : this.#columnsOf(conditions, nowMs)
+      const isDated = forwardsSignals === true && columns.idempotencyKey !== ''
+      this.#put(index, isDated ? { ...columns, token: nowMs } : columns, bodyEnd - body)
     }
     if (at !== payload.length) throw new RecordError('more bytes than records')
     const edited = this.#edited ?? payload

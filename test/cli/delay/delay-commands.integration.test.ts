@@ -124,11 +124,10 @@ t.test('why a message is not there', async t => {
   }
   t.match(
     (await run('why', '--topic', 'orders', '--own-id', 'nobody')).stdout,
-    /^no message of orders with the own id nobody waits\n {2}an idempotency key finds a message only while it waits/
+    /^no message of orders with the own id nobody waits\n {2}a name finds a message only while it waits/
   )
   const name = ['--topic', 'orders', '--idempotency-key', 'nobody']
-  t.match(await run('why', ...name), { code: 0, stdout: /--partition-by/ })
-  t.match(await run('cancel', ...name), { code: exitCode.rejected, stderr: /--partition-by/ })
+  t.match(await run('cancel', ...name), { code: exitCode.rejected, stderr: /no message of orders/ })
 })
 
 t.test('wrong words are explained', async t => {
@@ -157,7 +156,7 @@ t.test('wrong words are explained', async t => {
       /--header: "a" is not allowed; allowed: NAME=VALUE/
     ],
     [['query'], /no message named/],
-    [['query', 'order-17'], /"order-17" is not a delayed message id.*--topic NAME --idempotency-key order-17/],
+    [['query', 'order-17'], /"order-17" is not a delayed message id.*--topic NAME --delay-name order-17/],
     [['cancel', '--own-id', 'x'], /no topic named/],
     [['reschedule', '00000000-0-0'], /either --delay DURATION or --at TIME/],
     [['list', '--topic', 'nowhere'], /there is no topic nowhere/, 4]

@@ -98,10 +98,24 @@ t.test('cancelDelayed reaches any partition and any topic', async t => {
     const sent = await sendEach(topic, key => ({ key: keyOf(key), cancelDelayed: named(reminders, key) }))
     t.strictSame([matches(sent), await pendingIn(reminders)], [all(true), 0])
   }
-  await t.rejects(producer.send({ topic: payments, value: '', cancelDelayed: named('misspelt', '1') }), {
-    code: 'OUTCOME_UNKNOWN',
-    message: /the message is stored, but .* there is no topic misspelt/
+  await t.rejects(producer.send({ topic: payments, value: 'lost', cancelDelayed: named('misspelt', '1') }), {
+    code: 'UNKNOWN_TOPIC_OR_PARTITION'
   })
+  const stored = await Array.fromAsync(client.reader({ topic: payments, until: 'end' }))
+  t.notOk(stored.some(({ value }) => String(value) === 'lost'))
+
+  const other = connect(t, broker)
+  await other.admin().deleteTopic(reminders)
+  await remind(await create(reminders, {}, other.admin(), 2), other.producer())
+  const sent = await sendEach(payments, key => ({ cancelDelayed: named(reminders, key) }))
+  t.strictSame(matches(sent), all(true), 'also after the topic was recreated with fewer partitions')
+
+  await remind(reminders, other.producer())
+  const query = `key=3&cancelDelayed=remind-3&cancelDelayedIn=${reminders}`
+  const response = await fetch(`http://${broker.address}/api/v1/topics/${payments}/messages?${query}`, {
+    method: 'POST'
+  })
+  t.match(await response.json(), { matched: true, partition: sent[3]!.partition })
 })
 
 t.test('cancel and release act without a delay, and leave their message as it was', async t => {
@@ -116,6 +130,37 @@ t.test('cancel and release act without a delay, and leave their message as it wa
     t.strictSame([matches(sent), partitionsOf(sent), await pendingIn(topic)], [all(true), plain, 0])
     const { partition, offset } = sent[0]!
     t.match((await client.reader({ topic }).fetch({ partition, offset })).messages[0], { offset, value: null })
+  }
+})
+
+t.test('partitionBy says whose message is cancelled', async t => {
+  const topic = await create('owners')
+  const [anna, bob] = await producer.sendBatch(
+    ['anna', 'bob'].map(key => ({ topic, key, partitionBy: key, value: '', delay: '1h', idempotencyKey: 'remind' }))
+  )
+  t.match(await producer.send({ topic, key: 'bob', value: '', cancel: 'remind', partitionBy: 'anna' }), {
+    matched: true
+  })
+  t.match(
+    [await delayed.query(anna!.id!), await delayed.query(bob!.id!)],
+    [{ state: 'cancelled' }, { state: 'waiting' }]
+  )
+})
+
+t.test('a producer with outdated metadata cannot leave a second message under a name', async t => {
+  t.capture(process, 'emitWarning')
+  for (const [topic, isPinned] of [['outdated', false], ['outdated-pinned', true]] as const) {
+    await create(topic, {}, admin, 2)
+    const [stale, staleInTransaction] = [connect(t, broker).producer(), connect(t, broker).producer()]
+    for (const by of [stale, staleInTransaction]) await sendEach(topic, () => ({}), by)
+    if (isPinned) await producer.send({ topic, key: '0', value: '', delay: '1h', delayName: 'remind-0' })
+    await admin.addPartitions(topic, 12)
+    const fresh = connect(t, broker).producer()
+    const replacement = (key: string) => ({ ...named(topic, key), key, value: '', delay: '1h', replace: true } as const)
+    for (const by of [fresh, stale, fresh]) await sendEach(topic, replacement, by)
+    await staleInTransaction.transaction(tx => Promise.all(keys.map(key => tx.send(replacement(key)))))
+    await t.rejects(producer.send({ ...replacement('0'), replace: false }), { code: 'DUPLICATE_RESOURCE' })
+    t.equal(await pendingIn(topic), keys.length)
   }
 })
 
@@ -159,6 +204,11 @@ t.test('calls about one name keep their order without being awaited', async t =>
   t.strictSame(matches(sent), keys.flatMap(() => [undefined, true, undefined]))
   const found = await Promise.all(keys.map(key => delayed.query(named(topic, key))))
   t.strictSame(found.map(({ value }) => String(value)), all('second'))
+
+  const [, payment, third] = script('0')
+  const unprepared = connect(t, broker).producer()
+  await Promise.all([unprepared.sendBatch([payment!]), unprepared.send({ ...third!, value: 'third' })])
+  t.equal(String((await delayed.query(named(topic, '0'))).value), 'third')
 })
 
 t.test('close waits for a cancellation in another topic', async t => {
@@ -265,7 +315,7 @@ t.test('a transaction names a message and cancels one in any topic, at its commi
     await inTransaction(key => [{ ...reminder(key), replace: true, value: 'replaced' }])
     t.strictSame(matches(await inTransaction(key => [payment(key, topic)])), all(true))
     t.strictSame(matches(await inTransaction(key => [payment(key, topic)])), all(false))
-    const both = await inTransaction(key => [{ ...reminder(key), key: null }, payment(key, topic)])
+    const both = await inTransaction(key => [{ ...reminder(key), key: key < '5' ? key : null }, payment(key, topic)])
     t.strictSame(matches(both), keys.flatMap(() => [undefined, true]))
     const found = await Promise.all(keys.map(key => delayed.query(named(reminders, key))))
     t.strictSame(found.map(({ state }) => state), all('unknown'))
@@ -280,6 +330,15 @@ t.test('a transaction names a message and cancels one in any topic, at its commi
   await inTransaction(key => [{ topic: reminders, key, value: '', cancel: `remind-${key}` }])
   t.match(warnings().map(({ args }) => args[0]), [/cancel of a message has no effect.* cancelDelayed/])
   t.equal(await pendingIn(reminders), keys.length)
+})
+
+t.test('calls by name see a transaction as soon as it has resolved', async t => {
+  const states = new Set<string>()
+  for (const key of numbers(50)) {
+    await producer.transaction(tx => tx.send({ ...named('later', `now-${key}`), key, value: '', delay: '1h' }))
+    states.add((await delayed.cancel(named('later', `now-${key}`))).state)
+  }
+  t.strictSame(states, new Set(['cancelled']))
 })
 
 t.test('mistakes are refused before anything is sent', async t => {

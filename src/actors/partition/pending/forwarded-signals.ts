@@ -2,13 +2,12 @@
 import { SignalAction } from '../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
-import { baseTimestampOf, batchHeaderBytes } from '../../../protocol/record/record-batch.ts'
+import { batchHeaderBytes } from '../../../protocol/record/record-batch.ts'
 import { RecordParts } from '../../../protocol/record/record-parts.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { keyHashAt } from '../../../storage/pending/conditions.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import {
-  type ForwardedSignal,
   type ForwardedSignals,
   type PendingCommand,
   type PendingMessage,
@@ -19,15 +18,12 @@ import {
 export type Command = Pick<PendingCommand, 'action' | 'messages' | 'withContent'>
 export type CommandDone = (messages: readonly PendingMessage[], out: Outbox) => void
 
-/** A message whose timestamp is further in the future has a wrong one, which says nothing about when it was sent. */
-const aheadMsMax = 1000
 const wanted = { cancel: PendingStatus.cancelled, release: PendingStatus.waiting }
 
 /** @param run  runs a command on this partition's messages */
 export function tryForwarded (
   { signals, replyTo, correlation }: ForwardedSignals,
   { slots }: PendingStore,
-  nowMs: number,
   run: (command: Command, done: CommandDone, out: Outbox) => void,
   out: Outbox
 ): void {
@@ -52,17 +48,19 @@ export function tryForwarded (
       const { content, offset } = found[at]!
       // The signal stays unsettled if the message is in an open transaction, or its key did not fit into this read.
       if (content === undefined) continue
-      if (isTarget(signals[index]!, content, nowMs)) targets.set(index, offset)
-      else results[index] = Tried.missed
+      const { keyHash, arrivedMs } = signals[index]!
+      const slot = slots.find(offset)
+      // A message from before the partitions were added has 0 as the time of its arrival.
+      if (slot !== -1 && slots.rare(slot).token < arrivedMs && keyHashOf(content) === keyHash) {
+        targets.set(index, offset)
+      } else results[index] = Tried.missed
     }
     act('cancel', out, out => act('release', out, respond))
   }, out)
 }
 
-/** Whether the message in this batch has the signal's key, and was not sent after the signal. */
-function isTarget ({ keyHash, missedMs }: ForwardedSignal, batch: Uint8Array, nowMs: number): boolean {
+function keyHashOf (batch: Uint8Array): number {
   const parts = new RecordParts()
   parts.read(batch, batchHeaderBytes)
-  const sentMs = baseTimestampOf(batch, 0)
-  return keyHashAt(batch, parts.keyAt) === keyHash && (sentMs <= missedMs || sentMs > nowMs + aheadMsMax)
+  return keyHashAt(batch, parts.keyAt)
 }

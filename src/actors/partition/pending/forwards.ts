@@ -91,7 +91,7 @@ export class Forwards {
       ...signalOf(slots, slot),
       from,
       keyHash: slots.rare(slot).token,
-      missedMs: slots.due(slot)
+      arrivedMs: slots.due(slot)
     }))
     const correlation = out.ask<ForwardSignals>(leaders, { kind: 'forward-signals', topicId, signals }, replyMs)
     this.#request = { correlation, ids }

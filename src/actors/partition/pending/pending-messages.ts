@@ -12,7 +12,7 @@ import type { AttachedSignal } from '../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import { featureRange, levelFor } from '../../../protocol/domain/versions.ts'
-import { signalOf } from '../../../storage/pending/conditions.ts'
+import { isForwarded, signalOf } from '../../../storage/pending/conditions.ts'
 import type { BatchSignal } from '../../../storage/pending/delayed-batch.ts'
 import { nextDue } from '../../../storage/pending/listing.ts'
 import { SlotState } from '../../../storage/pending/slots.ts'
@@ -463,6 +463,7 @@ export class PendingMessages extends Pending {
       const slot = slots.find(id)
       // A message that replaces another is a signal at first.
       if (slots.state(slot) !== SlotState.waiting && slots.state(slot) !== SlotState.signal) return false
+      if (isForwarded(slots, slot)) return false
       const key = slots.state(slot) === SlotState.signal
         ? signalOf(slots, slot).target
         : slots.rare(slot).idempotencyKey

@@ -147,7 +147,7 @@ export class Queries {
       else if (request.kind === 'count-pending') this.#count(request, store, out)
       else if (request.kind === 'find-pending-keys') this.#findKeys(request, store, out)
       else if (request.kind === 'pending-command') this.#command(request, store, out)
-      else tryForwarded(request, store, nowMs, (...run) => this.#begin(request, store, ...run), out)
+      else tryForwarded(request, store, (...run) => this.#begin(request, store, ...run), out)
     }
     // A leadership transfer blocks appends. Keep the changes queued, because the transfer may fail.
     if (!this.#replica.canAppend) return
@@ -208,6 +208,9 @@ export class Queries {
         return this.#respondOne(open, index, { ...describe(), errorCode, awaitsTransaction: true }, out)
       }
       return this.#signals.wait(key, out => this.#one(open, index, signalsEnd, store, out))
+    }
+    if (ownId !== null && slots.state(slot) === SlotState.open) {
+      return this.#respondOne(open, index, { ...describe(), awaitsTransaction: true }, out)
     }
     if (isGone || action === 'query') return this.#respondOne(open, index, describe(), out)
     // Another change to this message is being written. Wait, because its result decides what this request can do.

@@ -38,11 +38,11 @@ export class SignalStep {
 
   /** Marks a request that has no message to act on for the topic's other partitions. Returns whether it did so. */
   forward (slot: number, action: SignalAction): boolean {
-    const { slots, entries, busy, dueAfter, mayForward } = this.#dependencies
+    const { slots, entries, busy, mayForward } = this.#dependencies
     if (this.#owner !== -1 || action === SignalAction.replace || slots.rare(slot).token === 0) return false
     if (!mayForward) return false
     busy.add(slot)
-    entries.change(slots.id(slot), Changed.due, { due: dueAfter(0).due })
+    entries.change(slots.id(slot), Changed.attempts, { attempts: 1 })
     return true
   }
 

@@ -222,8 +222,7 @@ export class Appends {
     this.#options.maintenance.watchLog(out, now)
     this.#counts.add(recordCount - duplicateCount, batch.length)
 
-    // A reported cancellation must outlast this leader.
-    const acks = inTransaction || (signals !== undefined && append.acks === 1) ? -1 : append.acks
+    const acks = inTransaction ? -1 : append.acks
     const replyOffset = repeated?.original?.baseOffset ?? baseOffset
     if (acks === 0) return this.#respond(out, append.replyTo, append.correlation, ErrorCode.NONE, replyOffset)
     if (delayed?.hasDue === true) {
@@ -235,10 +234,11 @@ export class Appends {
 
   /** Returns the signals if they can be stored with the batch, or an error code if the batch must be rejected. */
   #attachable ({ records, acks }: Append, signals: readonly AttachedSignal[]): typeof signals | ErrorCode | undefined {
-    if (signals.length === 0) return undefined
+    // A reported cancellation must outlast this leader.
+    if (signals.length === 0 || acks !== -1) return undefined
     if (signals.at(-1)!.index > lastOffsetDeltaOf(records, 0)) return ErrorCode.INVALID_REQUEST
     const readiness = this.#options.pending.canAttach(signals.length)
-    if (readiness === 'soon' && acks !== 0) return ErrorCode.LEADER_NOT_AVAILABLE
+    if (readiness === 'soon') return ErrorCode.LEADER_NOT_AVAILABLE
     return readiness === 'now' && !this.#options.limits().compaction.isEnabled ? signals : undefined
   }
 

@@ -151,7 +151,10 @@ function changed (message: DelayedMessage, wanted: DelayedMessage['state']): sch
   if (message.state === wanted) return show(message)
   if (message.state === 'unknown') {
     if (message.foundIn !== undefined) throw notFound(`${missText(message)}; use name: in place of own: to change it`)
-    throw notFound(message.unsearched ? missText(message) : 'there is no such message, or it ended long ago')
+    if (message.id !== null) throw notFound('there is no such message, or it ended long ago')
+    throw notFound(
+      message.unsearched ? missText(message) : 'no message with that name waits where this request has looked'
+    )
   }
   throw conflict(
     'DECIDED_OTHERWISE',

@@ -100,7 +100,8 @@ type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers' | 'schemaIdI
 
 /** Validates a message and returns a function that sends it, so that a batch can be validated before any send. */
 function prepare ({ client }: RouteContext, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {
-  const { partition, timestamp, delay: givenDelay, at, messageGroup, ...conditions } = sending
+  const { partition, timestamp, delay: givenDelay, at, messageGroup, cancelDelayed, cancelDelayedIn, ...conditions } =
+    sending
   const { delayName, ownId, hold, cancel, release } = conditions
   const needsNoTime = (hold ?? cancel ?? release) !== undefined && at === undefined
   const delay = givenDelay ?? (needsNoTime ? 0 : undefined)
@@ -116,6 +117,9 @@ function prepare ({ client }: RouteContext, content: RawMessage, sending: Sendin
   const option = conditionNames.find(name => conditions[name] !== undefined && conditions[name] !== false)
   if (option !== undefined && !isDelayed) throw invalid(`${option} needs delay or at`)
   if (option !== undefined && messageGroup !== undefined) throw invalid(`${option} and messageGroup exclude each other`)
+  if (cancelDelayed === undefined ? cancelDelayedIn !== undefined : isDelayed || messageGroup !== undefined) {
+    throw invalid('cancelDelayedIn needs cancelDelayed, and that needs a message without a delay or messageGroup')
+  }
   const problem = conditionsProblem(conditions, at !== undefined)
   if (problem !== undefined) throw invalid(problem.message)
   const message = { ...content, partition, timestamp }
@@ -125,7 +129,11 @@ function prepare ({ client }: RouteContext, content: RawMessage, sending: Sendin
       const ordered = { orderKey: messageGroup, message: { ...message, delay: delayMs } }
       return sentOf(await client.orderedProducer().sendOrdered(ordered))
     }
-    if (!isDelayed) return sentOf(await client.producer().send(message))
+    if (!isDelayed) {
+      const topic = cancelDelayedIn ?? content.topic
+      const named = cancelDelayed === undefined ? undefined : { topic, delayName: cancelDelayed }
+      return sentOf(await client.producer().send({ ...message, cancelDelayed: named }))
+    }
     const delayed = client.delayedProducer()
     const { id, matched } = at === undefined
       ? await delayed.produceDelayedAfter(message, delay!, conditions)
@@ -134,10 +142,11 @@ function prepare ({ client }: RouteContext, content: RawMessage, sending: Sendin
   }
 }
 
-const sentOf = ({ partition, offset, id }: SentMessage): schemas.Sent => ({
+const sentOf = ({ partition, offset, id, matched }: SentMessage): schemas.Sent => ({
   partition,
   offset: offset < 0 ? null : offset,
-  id: id ?? null
+  id: id ?? null,
+  matched
 })
 
 async function find (

@@ -41,6 +41,8 @@ const sending = {
   hold: v.optional(
     doc(messageDelay, 'Holds the message until its release, at most this long. `delay` counts from then.')
   ),
+  cancelDelayed: v.optional(doc(boundedBytes(255), 'The name of a delayed message to cancel now, in any partition.')),
+  cancelDelayedIn: v.optional(doc(text(1), 'The topic of that message, if it is another.')),
   cancel: v.optional(doc(boundedBytes(255), 'The `ownId` of a message to cancel when this one is delivered.')),
   release: v.optional(doc(boundedBytes(255), 'The `ownId` of a held message to release when this one is delivered.')),
   priority: v.optional(doc(int32(), 'Among due messages, the smallest goes first. The default is 1024.')),
@@ -81,7 +83,7 @@ export const sent = v.object({
   partition: v.number(),
   offset: doc(known, 'Null for a delayed message, which has no offset yet, and for a dropped duplicate.'),
   id: doc(v.nullable(v.string()), 'The id of a delayed message.'),
-  matched: v.optional(doc(v.boolean(), 'Whether `cancel`, `release` or `replace` has found a message, if known.'))
+  matched: v.optional(doc(v.boolean(), 'Whether its cancellation, release or replacement has found a message.'))
 })
 export type Sent = Shape<typeof sent>
 

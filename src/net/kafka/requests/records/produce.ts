@@ -4,7 +4,7 @@ import type { Append, Appended } from '../../../../actors/partition/messages.ts'
 import { AppendProblem, appendErrorCode, appendProblemText } from '../../../../protocol/domain/append-problem.ts'
 import { type AttachedSignal, attachedSignalsMax, SignalAction } from '../../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
-import { isHashedOtherwise } from '../../../../protocol/domain/key-partitions.ts'
+import { type HashedOver, isHashedOtherwise } from '../../../../protocol/domain/key-partitions.ts'
 import { metrics } from '../../../../runtime/metrics/metrics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { delayedProduce } from '../../../../protocol/apis/delayed-produce.ts'
@@ -211,7 +211,7 @@ class ProduceRequest implements Requester {
           this.#context.gateway.release(target.actor, records.length)
           result.errorCode = rejection === ErrorCode.NONE ? ErrorCode.NOT_LEADER_OR_FOLLOWER : rejection
           if (problem !== AppendProblem.none) describeProblem(problem, none, result)
-        } else if (delays && isHashedOtherwise(image!, (partition as { keyPartitions?: number }).keyPartitions)) {
+        } else if (delays && isHashedOtherwise(image!, partition as HashedOver)) {
           this.#context.gateway.release(target.actor, records.length)
           result.errorCode = ErrorCode.INVALID_PARTITIONS
         } else {
