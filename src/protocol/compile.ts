@@ -201,8 +201,8 @@ class WriterSource extends Source {
     if (!this.target.flexible) return []
     if (tagged.length === 0) return ['w.uvarint(0)']
     const isSet = (name: string, field: AnyField): string =>
-      field.type.kind === 'array'
-        ? `(m.${name}?.length > 0)`
+      field.type.kind === 'array' && field.fallback !== null
+        ? `(m.${name} !== undefined && m.${name}.length > 0)`
         : `(m.${name} !== undefined && m.${name} !== ${literal(field.fallback)})`
     return [
       `w.uvarint(${tagged.map(([name, field]) => `(${isSet(name, field)} ? 1 : 0)`).join(' + ')})`,

@@ -117,6 +117,21 @@ const tasks: Record<string, Task> = {
     await tab.audit()
   },
 
+  async 'reads a reminder in the list, finds it by its name, and cancels it' (t, { tab, client }) {
+    const reminder = { topic: 'reminders', key: 'customer-5', value: 'please pay', delayName: 'invoice 5' }
+    const { id } = await client.producer().send({ ...reminder, delay: '1h' })
+    await tab.go('Delayed', 'reminders')
+    await tab.page.getByRole('row', { name: /invoice 5.*customer-5.*please pay/ }).waitFor()
+    await tab.page.getByLabel('Message id or name').fill(reminder.delayName)
+    await tab.control('Show history').click()
+    const drawer = tab.page.getByRole('dialog', { name: 'Delayed message invoice 5' })
+    await tab.control(`Cancel ${id}`, drawer).click()
+    await tab.submit('Cancel message')
+    await drawer.getByText('cancelled', { exact: true }).waitFor()
+    t.has(await client.delayedProducer().query(id!), { state: 'cancelled' })
+    await tab.control('Close').click()
+  },
+
   async 'releases a held message' (t, { tab, client }) {
     const delayed = client.delayedProducer()
     const conditions = { ownId: hostile('order'), hold: '1h', priority: 7 } as const

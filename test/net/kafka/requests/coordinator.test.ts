@@ -375,7 +375,8 @@ t.test('the others send members away, and have no groups', async t => {
         committedLeaderEpoch: -1,
         metadata: '',
         errorCode: NOT_COORDINATOR
-      }))
+      })),
+      expiresAtMs: 0
     }],
     'this version says so of each partition'
   )
