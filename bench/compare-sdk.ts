@@ -7,7 +7,7 @@
  * rounds. That saves starting and warming processes, but such rounds share the luck of their processes.
  *
  * Each program has a broker of its own commit, whose CPU is measured too. The case `puts` has 100 puts in flight, and
- * `tasks` both puts its jobs and runs them.
+ * `tasks` both puts its jobs and runs them. In `delayed`, every second message has an idempotency key.
  */
 import { RingMQ } from '../src/index.ts'
 import { checkOut } from '../test/support/earlier-commit.ts'
@@ -38,6 +38,7 @@ const cases: Record<Work, typeof written> = {
   sendBatch: written,
   // A keyed turn takes several times as long as the others, so fewer of them cover the same time.
   keyed: { ...written, topic: 'keyed', turns: Math.ceil(turns / 5) },
+  delayed: { topic: 'delayed', messages: 4000, turns },
   run: read,
   forEach: read,
   loop: read,

@@ -3,6 +3,7 @@ import t from 'tap'
 import type { PendingCommand } from '../../../../src/actors/partition/messages.ts'
 import { signalLimits } from '../../../../src/actors/partition/pending/signals.ts'
 import { AppendProblem } from '../../../../src/protocol/domain/append-problem.ts'
+import { Match, SignalAction } from '../../../../src/protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
 import { levelFor } from '../../../../src/protocol/domain/versions.ts'
@@ -249,5 +250,60 @@ t.test('bad conditions reject the whole batch', async t => {
     t.match(await cluster.call(leader, append(tooNew)), { problem: AppendProblem.conditionsLevel })
   }
   t.equal(leader.log.logEndOffset, end)
+  await done(cluster)
+})
+
+/** An ordinary message, with a cancellation beside it. */
+const payment = (target: string): object => ({
+  ...append({ value: 'paid' }),
+  signals: [{ index: 0, action: SignalAction.cancel, target }]
+})
+
+t.test('an attached cancellation and its message both outlast a failover, or neither does', async t => {
+  for (const isCommitted of [true, false]) {
+    const { cluster, leader } = await setUp({ initial: [1, 2, 3] })
+    await put(cluster, leader, record('expired', { ms: 60_000, id: 'a' }))
+    await cluster.even()
+    if (isCommitted) t.match(await cluster.call(leader, payment('a')), { matches: [Match.found] })
+    else {
+      cluster.links.lose = ({ kind }) => kind === 'append-entries'
+      cluster.ask(leader, payment('a'))
+      await cluster.run(5)
+    }
+    leader.crash(false)
+    cluster.links.lose = () => false
+    cluster.tellPeers(leader.member, false)
+    const next = await cluster.elected()
+    await cluster.run(61_000)
+    t.same(values(next), [isCommitted ? 'paid' : 'expired'])
+    await done(cluster)
+  }
+})
+
+t.test('the leader says what a cancellation will find, behind writes that are not committed yet', async t => {
+  const { cluster, leader } = await setUp({ initial: [1, 2, 3] })
+  const [due] = await put(cluster, leader, record('due', { ms: 100, id: 'due' }))
+  await cluster.even()
+  const end = leader.log.logEndOffset
+  cluster.links.lose = message => message.kind === 'append-entries' && message.endOffset > end
+  await cluster.run(150)
+  const requests = [
+    payment('due'),
+    payment('a'),
+    append(record('first', { ms: 60_000, id: 'b' })),
+    payment('b'),
+    payment('b'),
+    append(record('second', { ms: 60_000, replace: 'b' })),
+    payment('b')
+  ].map(request => cluster.ask(leader, request))
+  await cluster.run(5)
+  cluster.links.lose = () => false
+  await cluster.run(61_000)
+  t.strictSame(
+    requests.map(correlation => cluster.respond(leader, correlation).matches?.[0]),
+    [due, Match.missed, undefined, Match.found, Match.missed, undefined, Match.found],
+    'it names a message whose delivery is in flight'
+  )
+  t.same(values(leader).filter(value => value !== 'paid'), ['due'])
   await done(cluster)
 })
