@@ -78,13 +78,13 @@ export function groupAsText (
         'running consumers can take five minutes to find new partitions'
     )
   }
+  lines.push(sumAsText(partitions, omitted))
+  if (retries !== undefined) lines.push(retriesAsText(retries))
+  if (gone.length > 0) lines.push(printable(`left out, because they were deleted: ${gone.join(', ')}`))
   for (const [time, same] of Map.groupBy(expiries, ({ expiresAt }) => expiresAt.toISOString())) {
     const topics = same.map(({ topic }) => topic).join(', ')
     lines.push(printable(`the offsets of ${topics} expire at ${time}, unless the group reads there again`))
   }
-  lines.push(sumAsText(partitions, omitted))
-  if (retries !== undefined) lines.push(retriesAsText(retries))
-  if (gone.length > 0) lines.push(printable(`left out, because they were deleted: ${gone.join(', ')}`))
   return lines.join('\n')
 }
 

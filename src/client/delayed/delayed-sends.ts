@@ -14,10 +14,9 @@ import type { Admission } from '../admission.ts'
 import { durationMs } from '../arguments.ts'
 import { hasTimeToRetry } from '../deadlines.ts'
 import type { Delay } from './delay-conditions.ts'
-import type { DelayedMessage, SentDelayed } from './delayed-message.ts'
+import type { DelayedMessage } from './delayed-message.ts'
 import { DelayedWriter } from './delayed-writer.ts'
 import type { ImmediateCondition } from './immediate-condition.ts'
-import { parseMessageId } from './message-id.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { MarkBatch } from '../producer/batch-builder.ts'
 import { copyMessage } from '../producer/copy-message.ts'
@@ -33,9 +32,11 @@ export class DelayedSends {
   readonly #router: TopicRouter
   readonly #admission: Admission
   readonly #writer: DelayedWriter
-  readonly #inFlight = new Set<Promise<unknown>>()
-  /** For each name, the latest send in flight that has it, and the latest condition in flight that is about it. */
-  readonly #named = new Map<string, Promise<unknown>>()
+  /** The calls in flight, each with the name of the message that it sends. */
+  readonly #inFlight = new Map<Promise<unknown>, string | undefined>()
+  /** The latest send in flight for each name. It costs time, so only a producer that has used a condition has it. */
+  #named: Map<string | undefined, Promise<unknown>> | undefined
+  /** The latest condition in flight for each name. */
   readonly #conditions = new Map<string, Promise<void>>()
   readonly #turns = new Semaphore(repeatedMax)
 
@@ -54,27 +55,26 @@ export class DelayedSends {
     const name = delay.ownId
     const before = name === undefined || this.#conditions.size === 0 ? undefined : this.#conditions.get(name)
     const stored = before === undefined && after === undefined
-      ? this.#writer.putUntraced(message, delay, isPart)
+      ? this.#writer.send(message, delay, isPart)
       : this.#sendAfter([before, after], copyMessage(message), delay, isPart)
-    this.#inFlight.add(stored)
-    if (name !== undefined) this.#named.set(name, stored)
+    this.#inFlight.set(stored, name)
+    if (name !== undefined) this.#named?.set(name, stored)
     try {
-      const { id, matched } = await stored
-      const sent = { topic: message.topic, partition: parseMessageId(id)!.partition, offset: -1, id }
-      return matched === undefined ? sent : { ...sent, matched }
+      return await stored
     } finally {
       this.#inFlight.delete(stored)
-      if (name !== undefined && this.#named.get(name) === stored) this.#named.delete(name)
+      if (this.#named?.get(name) === stored) this.#named.delete(name)
     }
   }
 
   /** Resolves when a message is stored and its condition has taken effect. */
   async complete (condition: ImmediateCondition, stored: Promise<SentMessage>): Promise<SentMessage> {
     const { target } = condition
+    this.#named ??= new Map(this.#inFlight.entries().map(([stored, name]) => [name, stored]))
     const [earlierSend, earlierCondition] = [this.#named.get(target), this.#conditions.get(target)]
     const { promise: done, resolve } = Promise.withResolvers<void>()
     this.#conditions.set(target, done)
-    this.#inFlight.add(done)
+    this.#inFlight.set(done, undefined)
     this.#admission.hold()
     try {
       const sent = await stored
@@ -93,14 +93,14 @@ export class DelayedSends {
   }
 
   async flush (): Promise<void> {
-    await Promise.allSettled(this.#inFlight)
+    await Promise.allSettled(this.#inFlight.keys())
   }
 
-  async #sendAfter (before: readonly unknown[], message: RawSend, delay: Delay, isPart: boolean): Promise<SentDelayed> {
+  async #sendAfter (before: readonly unknown[], message: RawSend, delay: Delay, isPart: boolean): Promise<SentMessage> {
     this.#admission.enter(0, isPart)
     try {
       await Promise.all(before)
-      return await this.#writer.putUntraced(message, delay, true)
+      return await this.#writer.send(message, delay, true)
     } finally {
       this.#admission.leave(0)
     }

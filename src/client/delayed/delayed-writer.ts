@@ -25,7 +25,13 @@ import type { SentDelayed } from './delayed-message.ts'
 import { DelayedMessages } from './delayed-messages.ts'
 import { KeyRoute, mayWaitElsewhere, partitionOfKey } from './key-routes.ts'
 import { messageIdPrefix } from './message-id.ts'
-import { delivery, namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
+import {
+  delivery,
+  namedPartition,
+  namedTimestamp,
+  noSuchPartition,
+  type SentMessage
+} from '../producer/message-to-send.ts'
 import { mayBeStored, unconfirmed } from '../producer/open-batch.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { PartitionChoice } from '../producer/partitioner.ts'
@@ -77,6 +83,9 @@ const idempotencyKeysMax = 500
 /** The maximum number of times that a batch is sent. Each resend leaves out one message that the broker rejected. */
 const roundsMax = 2 * idempotencyKeysMax
 
+const asId = (id: string): SentDelayed => ({ id })
+const asMessage = (id: string, topic: string, partition: number): SentMessage => ({ topic, partition, offset: -1, id })
+
 export class DelayedWriter {
   readonly messages: DelayedMessages
   readonly #router: TopicRouter
@@ -119,17 +128,26 @@ export class DelayedWriter {
    * @throws RingMQError
    */
   put (message: RawMessage, delay: Delay, isPart = false): Promise<SentDelayed> {
-    if (!tracesSends()) return this.putUntraced(message, delay, isPart)
+    if (!tracesSends()) return this.#put(message, delay, isPart, asId)
     return traceSend(
       this.#router.cluster,
       [message],
       false,
-      async ([message]) => await this.putUntraced(message!, delay, isPart)
+      async ([message]) => await this.#put(message!, delay, isPart, asId)
     )
   }
 
   /** Like {@link put}, for a caller that has its own tracing span. @param isPart  see {@link Admission.enter} */
-  async putUntraced (message: RawMessage, delay: Delay, isPart: boolean): Promise<SentDelayed> {
+  send (message: RawMessage, delay: Delay, isPart: boolean): Promise<SentMessage> {
+    return this.#put(message, delay, isPart, asMessage)
+  }
+
+  async #put<Result> (
+    message: RawMessage,
+    delay: Delay,
+    isPart: boolean,
+    resultOf: (id: string, topic: string, partition: number) => Result
+  ): Promise<Result> {
     const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
     this.#admission.enter(bytes, isPart)
     const ordinal = this.#count++
@@ -167,16 +185,12 @@ export class DelayedWriter {
       }
       const result = stored.results?.[placed.index] ?? placed.index
       if (typeof result !== 'number') throw result
-      const id = stored.idPrefix + (stored.baseOffset + result)
+      const { partition } = placed.queued.batch
+      const sent = resultOf(stored.idPrefix + (stored.baseOffset + result), topic.name, partition)
       const match = stored.matches?.[result]
-      if (match === undefined) return { id }
-      const matched = await this.messages.isMatch(
-        topic,
-        placed.queued.batch.partition,
-        match,
-        delay.release !== undefined
-      )
-      return matched === undefined ? { id } : { id, matched }
+      if (match === undefined) return sent
+      const matched = await this.messages.isMatch(topic, partition, match, delay.release !== undefined)
+      return matched === undefined ? sent : { ...sent, matched }
     } catch (error) {
       // If the message may have been stored despite the error, `send` reports OUTCOME_UNKNOWN. The other methods throw
       // the underlying error, because their callers expect its code.
@@ -193,7 +207,7 @@ export class DelayedWriter {
     return route
   }
 
-  /** This is a separate method because a closure in `putUntraced` would cost every call an allocation. */
+  /** This is a separate method because a closure in `#put` would cost every call an allocation. */
   async #addLater (route: KeyRoute, ordinal: number, message: RawMessage, delay: Delay): Promise<Placed> {
     if (delay.keepsPartition === true) {
       const current = await this.#router.findFor('Write', message.topic, false)

@@ -47,6 +47,7 @@ export async function partitionRanges (
   const ranges = new Map<PartitionImage, PartitionRange>()
   const read = async (partitions: readonly WantedPartition[], readOffsets: ReadOffsets): Promise<void> => {
     for (let at = 0; at < partitions.length; at += chunk) {
+      if (at > 0) await nextTurn()
       const some = partitions.slice(at, at + chunk)
       const [starts, ends] = await Promise.all([
         readOffsets(some, offsetQuery.earliest),
@@ -57,7 +58,6 @@ export async function partitionRanges (
         const end = ends.get(image)
         if (end !== undefined) ranges.set(image, { start, end })
       }
-      await nextTurn()
     }
   }
   await Promise.all([...Map.groupBy(wanted, partition => imageOf(partition).leader)].map(async ([leader, led]) => {

@@ -57,12 +57,12 @@ const unsafe = [
     `client.${name}<string, Order>({})`,
     `client.${name}<number, Order>({ serializers: { value: write } })`
   ]),
-  ...["cancel: 'a'", 'cancel: maybe', "release: 'a'", "hold: '1h'", 'replace: true', 'priority: 1', "partitionBy: 'a'"]
+  ...["delayName: 'a'", 'delayName: maybe', "hold: '1h'", 'replace: true', 'priority: 1']
     .map(field => `producer.send({ ...message, ${field} })`),
-  "producer.send({ topic: 't', value: anything, cancel: 'a', delay: undefined })",
-  "producer.sendBatch([message, { ...message, delay: 0, cancel: 'a' }, { ...message, cancel: 'b' }])",
-  "producer.sendBatch(['a'].map(cancel => ({ ...message, cancel })))",
-  "client.producer({ serializers: { value: write } }).send({ topic: 't', value: order, cancel: 'a' })",
+  "producer.send({ topic: 't', value: anything, replace: true, delay: undefined })",
+  'producer.sendBatch([message, { ...message, delay: 0, priority: 1 }, { ...message, priority: 2 }])',
+  'producer.sendBatch([1].map(priority => ({ ...message, priority })))',
+  "client.producer({ serializers: { value: write } }).send({ topic: 't', value: order, priority: 1 })",
   "delayed.send({ ...message, cancel: 'a' })"
 ]
 
@@ -102,7 +102,7 @@ const safe = [
   '(tx: mq.Transaction | undefined, more: mq.MessageToSend) => [(tx ?? producer).send(message), (tx ?? producer).send(more)]',
   '(tx: mq.Transaction | undefined) => (tx ?? delayed).send({ ...message, delay: 1 })',
   "producer.send({ ...message, cancel: 'a', delay: new Date() })",
-  ...["idempotencyKey: 'a'", 'cancel: undefined', "cancel: 'a', delay: 0", "cancel: 'a', delay: maybe ? 0 : undefined"]
+  ...["idempotencyKey: 'a'", "cancel: 'a'", 'hold: undefined', 'priority: 1, delay: maybe ? 0 : undefined']
     .flatMap(fields => [`producer.send({ ...message, ${fields} })`, `producer.sendBatch([{ ...message, ${fields} }])`]),
   "producer.send({ ...consumed, topic: 't' })",
   'producer.send(anything)',

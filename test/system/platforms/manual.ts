@@ -18,6 +18,7 @@ export function saveJestFiles (project: Project, change = (code: string) => code
 
 /** Calls the guide's function, and also uses a codec and a schedule. */
 const invocation = `
+await client.admin().ensureTopic({ name: 'orders', config: { 'ringmq.dedup': 'id' } })
 await handler({ id: 17 })
 await client.producer({ compression: 'zstd' }).send({ topic: 'orders', value: 'a lamp' })
 await client.jobs().setSchedule('nightly', { topic: 'reports', body: '' }, { cron: '0 3 * * *' })

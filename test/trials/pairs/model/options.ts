@@ -8,9 +8,14 @@ export function ignoredFields (message: Message): Array<keyof Message> {
   const names: ReadonlyArray<keyof Message> = message.via !== undefined
     ? [...conditions, 'idempotencyKey']
     : message.delay === undefined
-    ? conditions
+    ? conditions.filter(name => !actsWithoutDelay(message, name))
     : []
   return names.filter(name => name in message)
+}
+
+function actsWithoutDelay ({ cancel, release }: Message, name: keyof Message): boolean {
+  const signal = cancel !== undefined ? 'cancel' : release !== undefined ? 'release' : undefined
+  return signal !== undefined && (name === signal || name === 'partitionBy')
 }
 
 export function effective (message: Message): Message {
@@ -24,8 +29,9 @@ export const chooserOf = ({ delay, partitionBy, idempotencyKey, cancel, release 
 
 /** Returns the option that the refusal of a message must name, or undefined if its options fit together. */
 export function refusedField (
-  { idempotencyKey, replace, hold, cancel, release, partitionBy }: Message
+  { delay, idempotencyKey, replace, hold, cancel, release, partitionBy }: Message
 ): string | undefined {
+  if (delay === undefined) return undefined
   if (idempotencyKey === undefined && replace === true) return 'replace'
   if (idempotencyKey === undefined && hold !== undefined) return 'hold'
   if (cancel !== undefined && release !== undefined) return 'release'

@@ -79,8 +79,10 @@ export class TopicModel {
     this.#checkPartition(one)
     this.#accepted.push(one)
     if (send.transaction?.isCommitted === false) one.fate = isAtOnce(one) ? 'unknown' : 'removed'
-    else if (delay === undefined && this.#isDuplicate(one)) one.fate = 'removed'
-    else if (isAtOnce(one)) this.#deliver(one)
+    else if (delay === undefined && this.#isDuplicate(one)) {
+      one.fate = 'removed'
+      this.#signal(one)
+    } else if (isAtOnce(one)) this.#deliver(one)
   }
 
   #cancel ({ idempotencyKey, partitionBy, state, beganMs, endedMs }: Cancel): void {
@@ -122,8 +124,24 @@ export class TopicModel {
   #deliver (one: Accepted): void {
     one.fate = 'stored'
     if (one.send.transaction === undefined) this.#remembered.push(one)
-    const { cancel, release } = one.message
-    const target = this.#waiting(cancel ?? release, one)
+    this.#signal(one)
+  }
+
+  /** Without a delay, a message looks in more than its own partition, where a name can be by chance too. */
+  #namedWithoutDelay ({ send, message: { cancel, release, partitionBy } }: Accepted): Accepted | undefined {
+    const name = cancel ?? release
+    const [first, ...others] = this.#pending.filter(({ message }) =>
+      name !== undefined && message.idempotencyKey === name
+    )
+    if (first === undefined) return undefined
+    const isHere = partitionBy === undefined && first.send.partition === send.partition
+    if (others.length > 0 || !(isHere || chooserOf(first.message) === (partitionBy ?? name))) this.#hasRaced = true
+    return first
+  }
+
+  #signal (one: Accepted): void {
+    const { cancel, release, delay } = one.message
+    const target = delay === undefined ? this.#namedWithoutDelay(one) : this.#waiting(cancel ?? release, one)
     if (target !== undefined && cancel !== undefined) target.fate = 'removed'
     else if (target?.fate === 'held') {
       const delay = target.message.delay!
