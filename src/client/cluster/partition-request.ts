@@ -25,6 +25,7 @@ const features: Readonly<Record<string, OwnFeature>> = { delayedRelease: heldMes
 
 /**
  * Sends a request to the partition's leader, and retries after retriable errors.
+ * @param onRetry  is called before each attempt but the first
  * @returns undefined if the topic was deleted, even if it has been recreated under the same name
  */
 export async function requestPartition<A extends AnyApi> (
@@ -33,10 +34,13 @@ export async function requestPartition<A extends AnyApi> (
   topic: KnownTopic,
   partition: PartitionRequest,
   more: Partial<RequestToWrite<A>> = {},
-  outage?: Outage
+  outage?: Outage,
+  onRetry?: () => void
 ): Promise<PartitionResponse<A> | undefined> {
+  let attempts = 0
   try {
     return await router.requestLeader(topic.name, partition.index, true, async (connection, { id }) => {
+      if (attempts++ > 0) onRetry?.()
       if (id !== topic.id) return undefined
       const request = {
         ...more,

@@ -54,6 +54,8 @@ const targetsMax = 1000
 export class DelayedMessages {
   /** Waits for unreachable partitions, whereas `#briefSearch` only reports them. */
   readonly search: NameSearch
+  /** Counts the changes that were tried again. Each may find nothing only because its first attempt has succeeded. */
+  retriedChanges = 0
   readonly #briefSearch: NameSearch
   /** The lookups of topics in flight, which all misses share. */
   readonly #lookups = new Map<string, Promise<TopicInfo[]>>()
@@ -183,7 +185,10 @@ export class DelayedMessages {
     const { batch, response } = this.#filling(action, topic, partition)
     const index = batch.push(target) - 1
     let entry = (await response)[index]
-    if (entry !== undefined && isRetriable(entry.errorCode)) entry = await this.#retry(action, topic, partition, target)
+    if (entry !== undefined && isRetriable(entry.errorCode)) {
+      if (!isQuery(action) && entry.errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS) this.retriedChanges++
+      entry = await this.#retry(action, topic, partition, target)
+    }
     // This error means that other messages filled the response and left no room for this content, so ask again.
     while (entry?.contentError === ErrorCode.THROTTLING_QUOTA_EXCEEDED && hasTimeToRetry(deadlineMs)) {
       entry = await this.#retry(action, topic, partition, target)
@@ -238,7 +243,8 @@ export class DelayedMessages {
             topic,
             { index: partition, messages },
             more,
-            outage
+            outage,
+            isQuery(action) ? undefined : () => this.retriedChanges++
           )
           return response?.messages ?? []
         }, this.#router.cluster.timeoutMs)

@@ -147,10 +147,12 @@ export class DelayedSends {
     const reported = match !== undefined && await messages.isMatch(topic, sent.partition, match, verb === 'release')
     const isSettled = match !== undefined && match !== Match.unknown && !mayHaveOvertaken
     const likely = isSettled ? undefined : topicName === sent.topic ? sent.partition : ofKey(topic.partitions.length)
+    const { retriedChanges } = messages
+    let isCertain = reported !== undefined
     let isFound: boolean
     if (isAnywhere) {
       // The search reports any error that lasts.
-      isFound = await tryIn(likely).catch(() => false) || reported ||
+      isFound = await tryIn(likely).catch(() => (isCertain = false)) || reported ||
         isDone(await messages.anywhere(topic, verb, ownId))
     } else if (partitionBy !== undefined) {
       isFound = (isSettled && reported) || isDone(await messages.byKey(topic, verb, name))
@@ -158,6 +160,6 @@ export class DelayedSends {
       isFound = await tryIn(likely) || reported || isDone(await messages.byKey(topic, verb, name)) ||
         (topic.keyPartitions !== undefined && await tryIn(ofKey(topic.keyPartitions)))
     }
-    return isFound || (reported === undefined ? undefined : reported)
+    return isFound || (isCertain && messages.retriedChanges === retriedChanges ? false : undefined)
   }
 }

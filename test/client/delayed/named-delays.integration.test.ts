@@ -341,6 +341,19 @@ t.test('calls by name see a transaction as soon as it has resolved', async t => 
   t.strictSame(states, new Set(['cancelled']))
 })
 
+t.test('a cancellation whose response is lost is not reported as a miss', async t => {
+  const { tap, newClient } = await openTapped(t, { threads: 1 })
+  const client = newClient()
+  const [topic, producer] = [await create('reminders', {}, client.admin()), client.producer()]
+  await remind(topic, producer)
+  const pay = async (key: string) =>
+    (await producer.send({ topic: 'payments', key, value: 'paid', cancelDelayed: named(topic, key) })).matched
+  let cancels = 0
+  tap.alter = api => api === 'delayedCancel' && cancels++ === 0 ? 'lose' : undefined
+  t.strictSame([await pay('1'), await pay('2'), await pay('2')], [undefined, true, false])
+  t.equal(await pendingIn(topic, client.delayedProducer()), keys.length - 2)
+})
+
 t.test('mistakes are refused before anything is sent', async t => {
   const message = { topic: 'payments', value: '' }
   for (
