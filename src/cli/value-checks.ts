@@ -20,6 +20,8 @@ const labels = among(
 )
 /** The commands that create a name. Others accept any, so that what has one can still be managed and removed. */
 const storingCommands = among('put set add grant')
+/** These create what they do not find, so they refuse at least a name of nothing but blanks. */
+const configuringCommands = among('limit pause alter reset-offsets')
 /** Data, and the flags that an empty value turns off. */
 const mayBeEmpty = among('message body text key comment result error stack progress profile log key-subject')
 /** The values that would select everything, or turn TLS off, if they were empty. */
@@ -52,7 +54,8 @@ function mistakeIn (command: Command, name: string, text: string): Mistake | und
   const needsValue = paths.has(name) || filters[`${group} ${command.name()}`]?.includes(name) === true
   const isStored = names.has(name) && storingCommands.has(command.name())
   if (text.trim() === '' && (needsValue || !mayBeEmpty.has(name))) {
-    return { cause: 'is empty; is a variable not set?', isCertain: needsValue || (isStored && text !== '') }
+    const mayCreate = isStored || (names.has(name) && configuringCommands.has(command.name()))
+    return { cause: 'is empty; is a variable not set?', isCertain: needsValue || (mayCreate && text !== '') }
   }
   if (paths.has(name) || stores.has(name)) return mistakeInPath(stores.has(name) ? text.trim() : text)
   if (group === 'profile' && name === 'broker') return mistakeInAddresses(text.match(/[^,\s]+/g) ?? [])

@@ -43,6 +43,7 @@ t.test('a path that a benchmark would create is checked too', async t => {
 t.test('a mistaken name is not stored, but can be removed', async t => {
   t.match(await parse('jobs', 'put', 'mail\r', 'a'), { code: 2, stderr: /^ringmq: tube: "mail\\r" ends with/ })
   t.match(await parse('jobs', 'empty', 'mail\r'), { code: 0, stderr: /^warning: tube: / })
+  t.match(await parse('jobs', 'pause', ' '), { code: 2, stderr: /is empty/ })
   t.match(await parse('jobs', 'put', '$mail', 'a'), { code: 0, stderr: /^warning: tube: / })
 })
 

@@ -109,6 +109,8 @@ function isSound (
   if (code !== 0) {
     return isQuoted || isWarned || stderr === right.stderr || (name === '--set' && /unknown|no default/i.test(stderr))
   }
+  // `consume` may have created this group, and it must be possible to delete it.
+  if (line.startsWith('group delete') && name === 'group' && value === ' ') return isWarned
   if (value.trim() === '' && wideWhenEmpty.test(`${line.split(' ')[0]} ${name}`)) return false
   if (isWarned || isAmong(anyText) || (name === '--exclude' && stderr.includes('there is no topic'))) return true
   if (mistake === 'star' && /^(acl|quota) /.test(line)) return true // the documented wildcard
@@ -117,7 +119,8 @@ function isSound (
 
 /** Leaves out ids, times, rates, the widths of tables, and the padding of a value that is repeated. */
 const shapeOf = (text: string): string =>
-  text.replaceAll(/\\u\{[ad]\}/g, '').replaceAll(/[\w.:-]*\d[\w.:-]*( [KM]?i?B)?/g, '0').replaceAll(/[ ─']/g, '')
+  text.replaceAll(/\\u\{[ad]\}/g, '').replaceAll(/[\w.:-]*\d[\w.:-]*( [KM]?i?B)?/g, '0')
+    .replaceAll(/\((in 0|0 ago)\)/g, '').replaceAll(/[ ─']/g, '')
 
 async function openPlace (t: Test) {
   const [folder, home, port, cwd] = [
