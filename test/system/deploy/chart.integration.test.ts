@@ -134,6 +134,39 @@ t.test("an entry of config.listeners changes the chart's listener of that name",
   t.doesNotThrow(() => loadConfig({ file: { name: 'broker.yaml', text } }))
 })
 
+t.test('a key without a value keeps its default', withHelm, async t => {
+  const plain = await install({})
+  const sections = ['config', 'image', 'security', 'jobs', 'rack', 'archive', 'backup', 'restore', 'outside', 'metrics']
+  const emptied = (keys: string[]) => Object.fromEntries(keys.map(key => [key, null]))
+  t.strictSame(await install(emptied([...sections, 'storage', 'replicas', 'clusterDomain'])).then(shown), shown(plain))
+  const defaults = parse(readFileSync(join(chart, 'values.yaml'), 'utf8'))
+  const inner = [...sections.slice(1), 'storage'].map(key => [key, emptied(Object.keys(defaults[key]))])
+  t.strictSame(await install(Object.fromEntries(inner)).then(shown), shown(plain))
+
+  /** The hash of the settings tells an absent value from an empty one. */
+  function shown ({ objects, notes }: typeof plain): string {
+    return JSON.stringify([objects, notes]).replaceAll(/\b[0-9a-f]{10,}\b/g, 'HASH')
+  }
+})
+
+t.test('the probes and Services follow the ports in config', withHelm, async t => {
+  const config = { bind_port: 9192, jobs_port: 11_400, raft_addr: '0.0.0.0:7100' }
+  const { pod, map, all } = await install({ config, security: { mode: 'off' } })
+  const { config: read } = loadConfig({ file: { name: 'broker.yaml', text: map.data['mq-ringmq-0.yaml'] } })
+  const { ports, startupProbe, readinessProbe, livenessProbe } = pod.spec.containers[0]
+  const numbers = Object.fromEntries(ports.map(({ name, containerPort }: any) => [name, containerPort]))
+  t.strictSame(numbers, { kafka: read.bindPort, jobs: read.jobsPort, brokers: 7100 })
+  t.equal(numbers[startupProbe.tcpSocket.port], config.bind_port)
+  t.equal(numbers[readinessProbe.httpGet.port], config.bind_port)
+  t.match(livenessProbe.exec.command.at(-1), `127.0.0.1:${config.bind_port}/health`)
+  for (const address of [read.advertisedRaftAddr, ...read.discoveryEndpoints]) t.match(address, /:7100$/)
+  t.match(all('Service').map(({ spec }) => spec.ports), [
+    [{ port: 9092, targetPort: 'kafka' }, { port: 11_300, targetPort: 'jobs' }],
+    [{ port: config.bind_port }, { port: 7100 }]
+  ])
+  t.match((await install({ config: { bind_port: 0 } })).notes, 'config.bind_port is 0')
+})
+
 t.test('the certificate of the notes covers every name of the Service', withHelm, async t => {
   t.strictSame(/security init security (.*)/.exec((await install({})).notes)![1]!.split(' '), [
     'mq-ringmq.shop.svc.cluster.local',

@@ -1,3 +1,44 @@
+{{/*
+Helm takes a key without a value for the order to remove its default, as when all lines below `config:` are commented
+out. This puts back the defaults that the chart cannot do without. Every template begins with it.
+*/}}
+{{- define "ringmq.fillEmptyValues" -}}
+{{- range $key, $default := dict
+  "replicas" 3
+  "clusterDomain" "cluster.local"
+  "config" (dict "threads" 2)
+  "image" (dict "repository" "ringmq" "pullPolicy" "IfNotPresent")
+  "security" (dict "mode" "on")
+  "outside" (dict "addresses" list "type" "LoadBalancer")
+  "metrics" (dict "enabled" false)
+  "storage" (dict "size" "50Gi")
+}}
+{{- if kindIs "invalid" (index $.Values $key) }}
+{{- $_ := set $.Values $key $default }}
+{{- else if and (kindIs "map" $default) (ne $key "config") }}
+{{- range $inner, $value := $default }}
+{{- if kindIs "invalid" (index $.Values $key $inner) }}
+{{- $_ := set (index $.Values $key) $inner $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The ports in a pod. The Service for clients keeps its own numbers, and finds these by name. */}}
+{{- define "ringmq.kafkaPort" -}}
+{{ .Values.config.bind_port | int | default 9092 }}
+{{- end }}
+
+{{- define "ringmq.brokersPort" -}}
+{{ toString .Values.config.raft_addr | regexFind ":[0-9]+$" | trimPrefix ":" | default 7001 }}
+{{- end }}
+
+{{- define "ringmq.jobsPort" -}}
+{{- $hasListener := and (.Values.jobs).enabled (ne (include "ringmq.securityMode" .) "off") }}
+{{- and (not $hasListener) (int .Values.config.jobs_port) | default 11300 }}
+{{- end }}
+
 {{/* The name of the StatefulSet. Kubernetes appends 11 characters to it for a label of at most 63. */}}
 {{- define "ringmq.name" -}}
 {{- ternary .Release.Name (printf "%s-ringmq" .Release.Name) (contains "ringmq" .Release.Name) | trunc 48 | trimSuffix "-" }}

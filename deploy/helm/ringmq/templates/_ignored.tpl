@@ -55,6 +55,7 @@ affinity: [nodeAffinity, podAffinity, podAntiAffinity]
   "topologySpreadConstraints is not a list" (and .topologySpreadConstraints (not (kindIs "slice" .topologySpreadConstraints)))
   "backup.extraEnv is not a list" (and $backup.extraEnv (not (kindIs "slice" $backup.extraEnv)))
   "config.data_dir is overridden by /data/ringmq, which lies on the volume" .config.data_dir
+  "config.bind_port is 0, but the probes need a fixed port" (eq (toString .config.bind_port) "0")
   "config.rack is overridden by rack.label" (and .config.rack $rack.label)
   "rack.names is overridden by rack.label or config.rack" (and $rack.names (or $rack.label .config.rack))
   "jobs.principal needs jobs.enabled" (and (.jobs).principal (not .jobs.enabled))

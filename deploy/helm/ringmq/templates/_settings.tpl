@@ -19,7 +19,7 @@
 {{- $host = ternary (printf "[%s]" $host) $host (contains ":" $host) }}
 {{- $endpoints := list }}
 {{- range $index := until $replicas }}
-{{- $endpoints = append $endpoints (printf "%s-%d.%s:7001" $name $index $domain) }}
+{{- $endpoints = append $endpoints (printf "%s-%d.%s:%s" $name $index $domain (include "ringmq.brokersPort" $)) }}
 {{- end }}
   {{- range $index := until $replicas }}
   {{- $pod := printf "%s-%d" $name $index }}

@@ -1,3 +1,4 @@
+{{- include "ringmq.fillEmptyValues" . }}
 {{- if (.Values.backup).schedule }}
 {{- $name := include "ringmq.name" . }}
 {{- $backup := .Values.backup }}

@@ -1,3 +1,4 @@
+{{- include "ringmq.fillEmptyValues" . }}
 {{- /*
 Refuses an upgrade whose settings are invalid. It is not enough that the rollout would halt at the last pod, because
 Kubernetes also gives the new settings to any other pod that it has to create again. There is no check while no broker

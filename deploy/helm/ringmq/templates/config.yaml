@@ -1,3 +1,4 @@
+{{- include "ringmq.fillEmptyValues" . }}
 {{- $name := include "ringmq.name" . }}
 {{- $current := include "ringmq.configMap" . }}
 {{- $ignored := include "ringmq.ignored" . }}

@@ -1,3 +1,4 @@
+{{- include "ringmq.fillEmptyValues" . }}
 # A partition with three replicas needs two of them, whatever the number of brokers.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

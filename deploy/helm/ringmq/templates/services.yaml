@@ -1,3 +1,4 @@
+{{- include "ringmq.fillEmptyValues" . }}
 {{- $name := include "ringmq.name" . }}
 # The address for bootstrapping and for the console.
 apiVersion: v1
@@ -24,8 +25,8 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "ringmq.selector" . | nindent 4 }}
   ports:
-    - { name: kafka, port: 9092, targetPort: kafka }
-    - { name: brokers, port: 7001, targetPort: brokers }
+    - { name: kafka, port: {{ include "ringmq.kafkaPort" . }}, targetPort: kafka }
+    - { name: brokers, port: {{ include "ringmq.brokersPort" . }}, targetPort: brokers }
 {{- range $index, $address := .Values.outside.addresses }}
 {{- $port := regexFind ":[0-9]+$" $address | trimPrefix ":" | required (printf "outside.addresses: %s has no port" $address) }}
 ---

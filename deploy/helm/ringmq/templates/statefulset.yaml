@@ -1,3 +1,4 @@
+{{- include "ringmq.fillEmptyValues" . }}
 {{- $name := include "ringmq.name" . }}
 {{- $mode := include "ringmq.securityMode" . }}
 {{- $volume := .Values.volumeName | default "data" | quote }}
@@ -70,10 +71,10 @@ spec:
             {{- end }}
           {{- include "ringmq.variables" . | trim | nindent 10 }}
           ports:
-            - { name: kafka, containerPort: 9092 }
-            - { name: brokers, containerPort: 7001 }
+            - { name: kafka, containerPort: {{ include "ringmq.kafkaPort" . }} }
+            - { name: brokers, containerPort: {{ include "ringmq.brokersPort" . }} }
             {{- if or (.Values.jobs).enabled (ne $mode "on") }}
-            - { name: jobs, containerPort: 11300 }
+            - { name: jobs, containerPort: {{ include "ringmq.jobsPort" . }} }
             {{- end }}
             {{- if .Values.outside.addresses }}
             - { name: outside, containerPort: 19092 }
@@ -98,7 +99,7 @@ spec:
                 - --eval
                 - |
                   setTimeout(() => process.exit(1), 10000)
-                  require('node:http').get('http://127.0.0.1:9092/health', { agent: false }, () => process.exit(0))
+                  require('node:http').get('http://127.0.0.1:{{ include "ringmq.kafkaPort" . }}/health', { agent: false }, () => process.exit(0))
             periodSeconds: 20
             timeoutSeconds: 15
             failureThreshold: 6
