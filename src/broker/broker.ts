@@ -65,6 +65,7 @@ import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from './watchdogs/runtime-events.ts'
 import type { ArchiveThread } from './archive/archive-thread.ts'
+import { SavedFiles } from '../storage/disk/saved-files.ts'
 import type { RecordSecured } from './main/open-directory.ts'
 import type { MainRequest } from './main-request.ts'
 import type { SharedScans } from '../storage/maintenance/shared-scans.ts'
@@ -214,7 +215,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   // Seconds may pass between choosing a free port and listening on it, so the port is held meanwhile.
   const heldPorts = new HeldPorts()
   const mainMetrics = new ThreadCounters(words, 0)
-  const reloadDependencies = { logger: log.logger, metrics: mainMetrics, signal: stopped.signal }
+  const savedFiles = new SavedFiles(config.dataDir, log.logger)
+  const reloadDependencies = { logger: log.logger, metrics: mainMetrics, signal: stopped.signal, savedFiles }
   const securityFiles = watchSecurityFiles(config, reloadDependencies).then(async files => {
     await watchTokenKeys(config, files, words, place, {
       ...reloadDependencies,
@@ -305,6 +307,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       )
     const [{ directory, recordSecured, listeners, membership }, { broker, directoryId, raftAddress }] = await Promise
       .all([place, init])
+    savedFiles.open()
     logInterfaces(await interfaces, log.logger)
     shareSecurityFiles(await securityFiles, await init, runtime)
     let discovery: Discovery
@@ -363,6 +366,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           if (archive?.isEnding) log.logger.warn({}, "the archive's store does not respond; stopping without it")
           await consoleProcess?.close()
           await recording
+          await savedFiles.close()
           await directory?.close(clean)
           const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
           if (clean) log.logger.info({ tookMs }, 'RingMQ has stopped cleanly')
@@ -410,6 +414,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     if (logging.file !== undefined) {
       log.logger.fatal({ reason: (error as Error).message }, 'RingMQ could not start')
     }
+    await savedFiles.close()
     // A failed start must not mark the data folder as cleanly stopped, because the previous run may have crashed.
     await place.then(async ({ directory }) => await directory?.close(false), () => {})
     await log.close()

@@ -1,7 +1,7 @@
 /** The files of a company's CA, made by `openssl`, from the broker's folder to a client's handshake. */
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import tls from 'node:tls'
 import t, { type Test } from 'tap'
@@ -12,6 +12,7 @@ import { listenersOf } from '../../src/config/listeners.ts'
 import { loginOutcomes, metrics } from '../../src/runtime/metrics/metrics.ts'
 import { openClientTls } from '../../src/broker/security/open-tls.ts'
 import { SecurityFilesReloader } from '../../src/broker/credentials/security-files-reloader.ts'
+import { SavedFiles } from '../../src/storage/disk/saved-files.ts'
 import { dayMs } from '../../src/cli/security/authority.ts'
 import { securityOf, type TlsOptions } from '../../src/client/security/security-options.ts'
 import { RingMQ } from '../../src/index.ts'
@@ -42,7 +43,7 @@ const backdated = '-crldays 100 -crl_lastupdate 20200101000000Z'
 type Contents = Record<string, string | Buffer | undefined>
 
 /** Starts the listeners `default` and `web`, which greet every client that they admit. */
-async function setUp (t: Test, contents: Contents = {}) {
+async function setUp (t: Test, contents: Contents = {}, dataDir = 'memory') {
   const folder = await securityFolder(t)
   const write = (changes: Contents): void => {
     for (const [name, content] of Object.entries(changes)) {
@@ -62,7 +63,14 @@ async function setUp (t: Test, contents: Contents = {}) {
   clock.advance(dayMs) // certificates that a test issues later are valid too
   const stop = new AbortController()
   t.teardown(() => stop.abort())
-  const reloader = await SecurityFilesReloader.start(config, { ...dependencies, clock, signal: stop.signal })
+  const savedFiles = new SavedFiles(dataDir, dependencies.logger)
+  const reloader = await SecurityFilesReloader.start(config, {
+    ...dependencies,
+    clock,
+    savedFiles,
+    signal: stop.signal
+  })
+  savedFiles.open()
   const audited: string[] = []
   const front = openClientTls({
     ...dependencies,
@@ -97,6 +105,7 @@ async function setUp (t: Test, contents: Contents = {}) {
     ...dependencies,
     clock,
     audited,
+    savedFiles,
     folder,
     front,
     ports,
@@ -352,6 +361,29 @@ t.test('a list with an earlier date or a lower number takes no revocation back',
   })
   t.match(await change({ 'own.crl': await folder.authority.revocationList([]) }), /^fault: own.crl: .* an older one/)
   t.notOk(await connect(leaked))
+})
+
+t.test('the last good list outlasts a restart, unless it was removed', async t => {
+  const dataDir = await temporaryFolder(t)
+  mkdirSync(join(dataDir, 'meta'))
+  const [older, newest] = [ours.list([], backdated), ours.list([ben])]
+  const damaged = newest.slice(0, 300)
+  const restart = async (list: string | undefined, changes?: Contents) => {
+    const { admits, change, lines, savedFiles } = await setUp(t, { 'crl.pem': list }, dataDir)
+    const [log, status] = [lines.join('\n'), await change(changes)]
+    await savedFiles.close()
+    return { admitted: await admits(anna, ben), status, log }
+  }
+  await t.rejects(restart(damaged), /crl.pem must be PEM/, 'without a copy, a damaged list stops the start')
+  await restart(older, { 'crl.pem': newest })
+  for (let round = 0; round < 2; round++) {
+    t.match(await restart(older), { admitted: [true, false], status: /^fault: .* replaced by an older one/ })
+    t.match(await restart(damaged), { admitted: [true, false], status: /^invalid: crl.pem/, log: /previous content/ })
+  }
+  await t.rejects(setUp(t, { 'crl.pem': damaged, 'ca.pem': ours.cert + sister.cert }, dataDir), /crl.pem must be PEM/)
+  t.match(await restart(damaged, { 'crl.pem': newest }), { admitted: [true, false], status: /^$/ })
+  t.match(await restart(undefined), { admitted: [true, true], log: /"ours" was removed, so its revocations no longer/ })
+  t.match(await restart(older), { admitted: [true, true], status: /^(?!.*older one)/ }, 'the removal is final')
 })
 
 t.test('an intermediate that only clients know is reported while it lacks a list', async t => {

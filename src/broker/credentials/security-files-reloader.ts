@@ -19,6 +19,7 @@ import {
   parseSecrets,
   readFiles
 } from './read-security-files.ts'
+import type { SavedFile, SavedFiles } from '../../storage/disk/saved-files.ts'
 import { identityNames } from './tls-identity.ts'
 import { TlsState } from './tls-state.ts'
 import { isListName } from './tls-trust.ts'
@@ -35,6 +36,8 @@ interface Group {
   readonly includes?: (name: string) => boolean
   /** @throws Error  the files are invalid; nothing was changed */
   readonly apply: (files: Files) => void | Promise<void>
+  /** Returns what to use at the start in place of invalid files. */
+  readonly standIn?: (files: Files) => Files
   /** The files that were last applied. */
   applied?: Files
   /** The problem that was last logged, while it lasts. */
@@ -47,12 +50,14 @@ export interface ReloadDependencies {
   /** Ends the reloading. */
   readonly signal: AbortSignal
   readonly clock?: Clock
+  /** Keeps the revocation lists across a restart. */
+  readonly savedFiles?: SavedFiles
 }
 
 export class SecurityFilesReloader {
   readonly files = new SecurityFiles()
   readonly #dir: string
-  readonly #dependencies: Required<ReloadDependencies>
+  readonly #dependencies: ReloadDependencies & { readonly clock: Clock }
   readonly #groups: Group[] = []
   readonly #tls: TlsState | undefined
   /** The secret files that were readable by everybody at the last check. */
@@ -61,7 +66,7 @@ export class SecurityFilesReloader {
   #findings: readonly string[] = []
   #warnedAtMs = -Infinity
 
-  private constructor (config: BrokerConfig, dependencies: ReloadDependencies) {
+  private constructor (config: BrokerConfig, dependencies: ReloadDependencies, lists: SavedFile<string> | undefined) {
     this.#dir = config.securityDir
     this.#dependencies = { clock: systemClock, ...dependencies }
     const listeners = listenersOf(config).filter(({ tls }) => tls !== 'off')
@@ -70,7 +75,7 @@ export class SecurityFilesReloader {
       for (const prefix of ['', ...listeners.map(({ name }) => `${name}.`)]) {
         this.#groups.push({ names: identityNames(prefix), apply: files => tls.setIdentity(prefix, files) })
       }
-      this.#groups.push({ names: ['ca.pem', 'crl.pem'], includes: isListName, apply: tls.setTrust.bind(tls) })
+      this.#groups.push(trustGroup(tls, lists))
     }
     if (config.securityMode !== 'off') {
       this.#groups.push(
@@ -85,10 +90,11 @@ export class SecurityFilesReloader {
    * @throws Error  a file is missing or invalid
    */
   static async start (config: BrokerConfig, dependencies: ReloadDependencies): Promise<SecurityFilesReloader> {
-    const reloader = new SecurityFilesReloader(config, dependencies)
+    const lists = await dependencies.savedFiles?.load<string>('revocation-lists')
+    const reloader = new SecurityFilesReloader(config, dependencies, lists)
     try {
       if (reloader.#groups.length > 0) await checkFolder(config.securityDir)
-      for (const group of reloader.#groups) await reloader.#apply(group, await reloader.#read(group))
+      for (const group of reloader.#groups) await reloader.#applyFirst(group)
     } catch (error) {
       throw new Error(`security.dir ${config.securityDir}: ${(error as Error).message}`)
     }
@@ -105,14 +111,7 @@ export class SecurityFilesReloader {
         await this.#reload(group)
         group.problem = undefined
       } catch (error) {
-        const { message } = error as Error
-        if (message !== group.problem && !this.#dependencies.signal.aborted) {
-          this.#dependencies.logger.error(
-            { path: this.#dir },
-            `${message}. The broker keeps using the previous content`
-          )
-        }
-        group.problem = message
+        this.#noteProblem(group, error as Error)
       }
     }
     await this.#warnOfModes()
@@ -125,6 +124,27 @@ export class SecurityFilesReloader {
       await realDelay(reloadMs, { signal: this.#dependencies.signal, ref: false })
       await this.reload()
     }
+  }
+
+  async #applyFirst (group: Group): Promise<void> {
+    const files = await this.#read(group)
+    try {
+      await this.#apply(group, files)
+    } catch (error) {
+      const previous = group.standIn?.(files) ?? files
+      if (isSame(previous, files)) throw error
+      await this.#apply(group, previous).catch(() => {
+        throw error
+      })
+      this.#noteProblem(group, error as Error)
+    }
+  }
+
+  #noteProblem (group: Group, { message }: Error): void {
+    if (message !== group.problem && !this.#dependencies.signal.aborted) {
+      this.#dependencies.logger.error({ path: this.#dir }, `${message}. The broker keeps using the previous content`)
+    }
+    group.problem = message
   }
 
   async #reload (group: Group): Promise<void> {
@@ -183,6 +203,26 @@ export class SecurityFilesReloader {
       { path: this.#dir, expires: new Date(expiresAtMs).toISOString() },
       `${file} (${subject}) ${now > expiresAtMs ? 'has expired' : 'expires soon'}; replace it, which needs no restart`
     )
+  }
+}
+
+/** @param copy  keeps the last good revocation lists, and the CAs that they were checked against, in base64 */
+function trustGroup (tls: TlsState, copy: SavedFile<string> | undefined): Group {
+  const saved = new Map(copy?.entries.entries().map(([name, text]) => [name, Buffer.from(text, 'base64')]))
+  const authoritiesIn = (files: Files): Buffer => files.get('ca.pem') ?? Buffer.alloc(0)
+  return {
+    names: ['ca.pem', 'crl.pem'],
+    includes: isListName,
+    apply: async files => {
+      const lists = await tls.setTrust(files, saved)
+      const kept = lists.size === 0 ? lists : new Map(lists).set('ca.pem', authoritiesIn(files))
+      copy?.save(kept.entries().map(([name, bytes]) => [name, bytes.toString('base64')]))
+    },
+    // The saved lists say nothing about a new CA, whose revoked certificates would be admitted.
+    standIn: files =>
+      authoritiesIn(files).equals(authoritiesIn(saved))
+        ? new Map(files.entries().map(([name, bytes]) => [name, saved.get(name) ?? bytes]))
+        : files
   }
 }
 

@@ -9,7 +9,16 @@ import { idsOf, isSameIssuer } from '../../net/tls/x509-fields.ts'
 import type { CertificateSummary, TlsFiles, TlsLockouts } from '../../security/security-files.ts'
 import type { Files } from './read-security-files.ts'
 import { flawOf, type Identity, identityNames, lacksIntermediate, parseIdentity } from './tls-identity.ts'
-import { expiringLists, noCurrentAuthority, parseTrust, reviewTrust, summarizeLists, type Trust } from './tls-trust.ts'
+import {
+  expiringLists,
+  listFilesOf,
+  noCurrentAuthority,
+  parseTrust,
+  resumeTrust,
+  reviewTrust,
+  summarizeLists,
+  type Trust
+} from './tls-trust.ts'
 
 interface Served extends Identity {
   /** The unexpired CA certificates of the chain that the broker served before this one. */
@@ -88,9 +97,14 @@ export class TlsState {
     }
   }
 
-  /** @throws Error  the files are invalid; nothing was changed */
-  async setTrust (files: Files): Promise<void> {
-    const trust = await parseTrust(files, this.#acceptsCertificates, this.#trust)
+  /**
+   * @param saved  the revocation lists that applied before the start
+   * @returns those that apply now
+   * @throws Error  the files are invalid; nothing was changed
+   */
+  async setTrust (files: Files, saved: Files): Promise<Files> {
+    const parsed = await parseTrust(files, this.#acceptsCertificates, this.#trust)
+    const trust = this.#trust === undefined ? await resumeTrust(parsed, saved, this.#warn) : parsed
     const nowMs = this.#clock.wallMs()
     const hasCurrent = ({ authorities }: Trust): boolean => authorities.some(ca => ca.validToDate.getTime() > nowMs)
     if (this.#acceptsCertificates && this.#trust !== undefined && hasCurrent(this.#trust) && !hasCurrent(trust)) {
@@ -98,6 +112,7 @@ export class TlsState {
     }
     this.#trust = trust
     for (const identity of this.#identities.values()) delete identity.isIncomplete
+    return listFilesOf(trust)
   }
 
   get contents (): TlsFiles | undefined {

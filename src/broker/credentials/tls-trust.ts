@@ -12,6 +12,7 @@ const shortLifeMs = 120 * 86_400_000
 
 interface List extends Revocations, Omit<RevocationList, keyof Revocations | 'isSignedBy'> {
   readonly file: string
+  readonly der: Buffer
   /** The CA in `ca.pem` that signed this list, if any. Unverified lists apply too: they can only deny access. */
   readonly signer: X509Certificate | undefined
   /** Whether the revocation list's file is gone. The list still applies, so that revoked clients stay locked out. */
@@ -29,6 +30,42 @@ export const isListName = (name: string): boolean => name === 'crl.pem' || /^[^.
 /** @throws Error  names the file and the remedy */
 export async function parseTrust (files: Files, isNeeded: boolean, previous?: Trust): Promise<Trust> {
   const authorities = files.has('ca.pem') || isNeeded ? certificatesIn(fileIn(files, 'ca.pem')) : []
+  const lists = await listsIn(files, authorities)
+  for (const list of lists) checkSigner(list, lists, authorities)
+  if (previous !== undefined) lists.push(...missingLists(previous, authorities, lists))
+  return trustOf(authorities, lists)
+}
+
+const trustOf = (authorities: Trust['authorities'], lists: readonly List[]): Trust => ({
+  authorities,
+  lists,
+  clients: new ClientTrust({ ca: authorities.map(String), crl: lists })
+})
+
+/** Returns the revocation lists that apply, as files in DER. */
+export const listFilesOf = ({ lists }: Trust): Files =>
+  new Map(
+    Array.from(Map.groupBy(lists, ({ file }) => file), ([file, own]) => [file, Buffer.concat(own.map(l => l.der))])
+  )
+
+/**
+ * Adds the lists that applied before the start, for each CA whose list in the folder is older. The other saved lists
+ * end, because a restart is how an operator confirms that a list was removed on purpose.
+ */
+export async function resumeTrust (trust: Trust, saved: Files, warn: (text: string) => void): Promise<Trust> {
+  const { authorities, lists } = trust
+  const current = listFilesOf(trust)
+  const changed = new Map(saved.entries().filter(([file, bytes]) => current.get(file)?.equals(bytes) !== true))
+  const missing = missingLists({ ...trust, lists: await listsIn(changed, authorities) }, authorities, lists)
+  const setBack = missing.filter(old => lists.some(list => coverTheSame(list, old)))
+  const kept = missing.filter(({ issuer }) => setBack.some(old => isSameIssuer(old.issuer, issuer)))
+  for (const { file, issuer } of missing.filter(old => !kept.includes(old))) {
+    warn(`${file}: the revocation list of "${issuer.name}" was removed, so its revocations no longer apply`)
+  }
+  return kept.length === 0 ? trust : trustOf(authorities, [...lists, ...kept])
+}
+
+async function listsIn (files: Files, authorities: Trust['authorities']): Promise<List[]> {
   const lists: List[] = []
   for (const file of files.keys().filter(isListName)) {
     const damaged = `${file} has a damaged revocation list`
@@ -37,12 +74,10 @@ export async function parseTrust (files: Files, isNeeded: boolean, previous?: Tr
       const signer = authorities.find(ca => isSameName(idsOf(ca).subject, list.issuer) && list.isSignedBy(ca))
       const issuer = signer === undefined ? list.issuer : idsOf(signer).subject
       const serials = await list.serials().catch(() => Promise.reject(new Error(damaged)))
-      lists.push({ ...list, file, issuer, signer, serials })
+      lists.push({ ...list, file, der, issuer, signer, serials })
     }
   }
-  for (const list of lists) checkSigner(list, lists, authorities)
-  if (previous !== undefined) lists.push(...missingLists(previous, authorities, lists))
-  return { authorities, lists, clients: new ClientTrust({ ca: authorities.map(String), crl: lists }) }
+  return lists
 }
 
 /**
@@ -136,7 +171,7 @@ export function reviewTrust ({ lists, clients }: Trust, nowMs: number): { faults
     const { file, issuer, signer, expiresAtMs, isMissing = false } = one
     const list = `${file}: the revocation list of "${issuer.name}"`
     if (isMissing && lists.some(other => other.isMissing !== true && coverTheSame(other, one))) {
-      faults.push(`${list} was replaced by an older one, and applies only until a restart; put the newest list back`)
+      faults.push(`${list} was replaced by an older one, but still applies; put the newest list back`)
     } else if (isMissing) {
       // If no trusted CA signed the missing list, only warn, because the list's CA may have been retired.
       const findings = signer === undefined ? warnings : faults

@@ -1,0 +1,75 @@
+/** The copies that a broker saves for its next start. */
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { silentLogger } from '../../src/base/logging/logger.ts'
+import { savedFileLimits, SavedFiles } from '../../src/storage/disk/saved-files.ts'
+import { startBroker } from '../../src/index.ts'
+import { securityFolder } from '../security/kit.ts'
+import { override } from '../support/override.ts'
+import { until } from '../support/until.ts'
+import { temporaryFolder } from './kit.ts'
+
+t.setTimeout(600_000)
+
+async function setUp (t: Test) {
+  const dataDir = await temporaryFolder(t)
+  mkdirSync(join(dataDir, 'meta'))
+  const warnings: string[] = []
+  const start = async () => {
+    const files = new SavedFiles(dataDir, { ...silentLogger, warn: (_, text) => warnings.push(text) })
+    return { files, ...await files.load<number>('copy') }
+  }
+  return { path: join(dataDir, 'meta', 'copy'), warnings, start }
+}
+
+t.test('nothing is written to a folder that the broker has not locked', async t => {
+  const { path, start } = await setUp(t)
+  const { files, save } = await start()
+  save([['a', 1]])
+  await files.close()
+  t.notOk(existsSync(path))
+})
+
+t.test('a damaged copy is replaced, and a failed write is repeated', async t => {
+  override(t, savedFileLimits, { retryMs: 5 })
+  const { path, warnings, start } = await setUp(t)
+  writeFileSync(path, 'damaged')
+  const { files, entries, save } = await start()
+  t.equal(entries.size, 0)
+  rmSync(path)
+  mkdirSync(path)
+  files.open()
+  save([['a', 1]])
+  await until(() => warnings.length > 1)
+  t.match(warnings.slice(0, 2), [/cannot be read/, /cannot be saved/])
+  rmSync(path, { recursive: true })
+  await until(() => existsSync(path))
+  await files.close()
+  t.same([...(await start()).entries], [['a', 1]])
+})
+
+t.test('a copy that is too large leaves the previous one', async t => {
+  override(t, savedFileLimits, { bytesMax: 20 })
+  const { warnings, start } = await setUp(t)
+  for (const key of ['a', 'a'.repeat(savedFileLimits.bytesMax)]) {
+    const { files, save } = await start()
+    files.open()
+    save([[key, 1]])
+    await files.close()
+  }
+  t.match(warnings, [/too large/])
+  t.same([...(await start()).entries], [['a', 1]])
+})
+
+t.test('a broker starts again although its revocation list has been damaged', async t => {
+  const { paths: { brokerDir }, authority } = await securityFolder(t)
+  const options = { dataDir: await temporaryFolder(t), port: 0, threads: 1, loggingLevel: 'fatal' } as const
+  const run = async (list: string): Promise<void> => {
+    writeFileSync(join(brokerDir, 'crl.pem'), list)
+    await (await startBroker({ ...options, securityMode: 'on', securityDir: brokerDir }, { runsHere: true })).close()
+  }
+  await t.rejects(run(''), /crl.pem must be PEM/)
+  await run(await authority.revocationList([]))
+  await t.resolves(run(''))
+})
