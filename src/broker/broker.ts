@@ -227,8 +227,12 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     return files
   })
   const resolver = new Resolver(systemLookUp(log.logger, stopped.signal), nodeScheduler)
+  const restored = savedFiles.load<readonly string[]>('addresses').then(({ entries, save }) => {
+    resolver.restore(entries)
+    resolver.onChange = () => save(resolver.addresses)
+  })
   const interfaces = chooseInterfaces(config)
-  const place: ReturnType<typeof findPlace> = Promise.all([securityFiles, interfaces]).then(async ([files]) =>
+  const place: ReturnType<typeof findPlace> = Promise.all([securityFiles, interfaces, restored]).then(async ([files]) =>
     await findPlace(config, {
       calls: peerCalls(config, files, mainMetrics, log.logger, resolver.resolve),
       sizing,

@@ -1,4 +1,5 @@
 /** The copies that a broker saves for its next start. */
+import dns from 'node:dns'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -7,6 +8,7 @@ import { savedFileLimits, SavedFiles } from '../../src/storage/disk/saved-files.
 import { startBroker } from '../../src/index.ts'
 import { securityFolder } from '../security/kit.ts'
 import { override } from '../support/override.ts'
+import { freePort } from '../support/ports.ts'
 import { until } from '../support/until.ts'
 import { temporaryFolder } from './kit.ts'
 
@@ -72,4 +74,39 @@ t.test('a broker starts again although its revocation list has been damaged', as
   await t.rejects(run(''), /crl.pem must be PEM/)
   await run(await authority.revocationList([]))
   await t.resolves(run(''))
+})
+
+t.test('brokers that know each other by name form their cluster again while DNS fails', async t => {
+  const [folder, ports] = [await temporaryFolder(t), [await freePort(), await freePort()]]
+  const endpoints = ports.map((port, index) => `b${index}.mq.test:${port}`)
+  const { lookup } = dns
+  let failure: { code: string } | null = null
+  const nameServer = (host: string, options: object, done: (...results: unknown[]) => void): void => {
+    if (host.endsWith('.mq.test')) setImmediate(done, failure, [{ address: '127.0.0.1', family: 4 }])
+    else lookup(host, options, done)
+  }
+  Object.assign(dns, { lookup: nameServer })
+  t.teardown(() => Object.assign(dns, { lookup }))
+  const run = async (): Promise<void> => {
+    const brokers = await Promise.all(ports.map(async (port, index) =>
+      await startBroker({
+        nodeId: `b${index}`,
+        dataDir: join(folder, `b${index}`),
+        port: 0,
+        threads: 1,
+        loggingLevel: 'fatal',
+        raftAddr: `127.0.0.1:${port}`,
+        advertisedRaftAddr: endpoints[index]!,
+        discoveryEndpoints: endpoints
+      })
+    ))
+    try {
+      for (const { address } of brokers) await until(async () => (await fetch(`http://${address}/ready`)).ok)
+    } finally {
+      await Promise.all(brokers.map(async broker => await broker.close()))
+    }
+  }
+  await run()
+  failure = { code: 'EAI_AGAIN' }
+  await t.resolves(run())
 })

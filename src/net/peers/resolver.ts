@@ -10,6 +10,8 @@ import type { ResolveHost } from '../../base/destination.ts'
 import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 
 const namesMax = 1024
+/** How long the addresses from before the start are held back for a lookup, because peers may have moved meanwhile. */
+const restoredWaitMs = 1000
 
 export interface Resolution {
   /** The IP addresses, in the order in which to try them. */
@@ -27,11 +29,26 @@ export class Resolver {
   readonly #lookUp: LookUp
   readonly #scheduler: Scheduler
   readonly #addresses = new Map<string, readonly string[]>()
+  /** The names whose addresses are from before the start. */
+  readonly #restored = new Set<string>()
   readonly #inFlight = new Map<string, Promise<Resolution>>()
 
   constructor (lookUp: LookUp, scheduler: Scheduler) {
     this.#lookUp = lookUp
     this.#scheduler = scheduler
+  }
+
+  /** All known addresses, by host name. */
+  get addresses (): ReadonlyMap<string, readonly string[]> {
+    return this.#addresses
+  }
+
+  /** Takes over the {@link addresses} of the previous run. Call it before the first lookup. */
+  restore (saved: Resolver['addresses']): void {
+    for (const [host, addresses] of saved) {
+      this.#addresses.set(host, addresses)
+      this.#restored.add(host)
+    }
   }
 
   /** Returns the result of the last successful lookup, however old it is. */
@@ -57,18 +74,25 @@ export class Resolver {
    */
   readonly resolve: ResolveHost = async (host, timeoutMs) => {
     const known = this.known(host)
-    const late = Promise.withResolvers<Resolution>()
-    const cancel = known && this.#scheduler.later(timeoutMs / 10, () => late.resolve({}))
-    const { addresses = known, failure } = await Promise.race([this.refresh(host), late.promise])
-    cancel?.()
+    const refreshed = this.refresh(host)
+    const { addresses = known, failure } = await (known ? this.#within(timeoutMs / 10, refreshed) : refreshed)
     if (addresses !== undefined && failure !== 'ENOTFOUND') return addresses
     throw Object.assign(new Error(failure), { code: failure })
   }
 
   /** The {@link LookUp} of a reactor's resolver. It responds at once if that resolver is behind this one. */
   async serve (host: string, known: Resolution['addresses']): Promise<Resolution> {
-    const [addresses, refreshed] = [this.known(host), this.refresh(host)]
+    const refreshed = this.refresh(host)
+    if (this.#restored.has(host)) await this.#within(restoredWaitMs, refreshed)
+    const addresses = this.known(host)
     return addresses === undefined || areSame(addresses, known) ? await refreshed : { addresses }
+  }
+
+  /** Returns an empty resolution if the lookup takes longer than `ms`. */
+  async #within (ms: number, lookup: Promise<Resolution>): Promise<Resolution> {
+    const late = Promise.withResolvers<Resolution>()
+    const cancel = this.#scheduler.later(ms, () => late.resolve({}))
+    return await Promise.race([lookup, late.promise]).finally(cancel)
   }
 
   async #update (host: string): Promise<Resolution> {
@@ -76,6 +100,7 @@ export class Resolver {
     const resolution = await this.#lookUp(host, known).catch((error: Error): Resolution => ({ failure: error.message }))
     this.#inFlight.delete(host)
     if (resolution.addresses === undefined) return resolution
+    this.#restored.delete(host)
     this.#addresses.delete(host)
     this.#addresses.set(host, resolution.addresses)
     if (this.#addresses.size > namesMax) this.#addresses.delete(this.#addresses.keys().next().value!)

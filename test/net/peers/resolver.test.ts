@@ -53,6 +53,17 @@ t.test('threads share one lookup, and a new thread gets the last addresses while
   t.equal(lookups.length, 1)
 })
 
+t.test('a thread gets the addresses from before the start only if the lookup fails or hangs', async t => {
+  const moved = { addresses: ['10.0.0.2'] }
+  for (const resolution of [moved, { failure: 'EAI_AGAIN' }, undefined]) {
+    const { scheduler, resolver, learn } = setUp()
+    resolver.restore(new Map([[host, addresses]]))
+    const served = resolver.serve(host, undefined)
+    await (resolution === undefined ? scheduler.advance(timeoutMs) : learn(resolution))
+    t.same(await served, resolution === moved ? moved : { addresses })
+  }
+})
+
 t.test('a single request prefers fresh addresses, and gets none for a name that is gone', async t => {
   const { resolver, learn } = setUp()
   const resolveBy = async (resolution: Resolution) =>
