@@ -438,6 +438,17 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     this.timeUp()
   }
 
+  /**
+   * KafkaJS, which takes no hints, forgets a broker that closes the connection during a fetch. If that was its only
+   * one, the consumer restarts as a new member, and waits for the old one's session to end. After an empty response it
+   * would fetch again at once, whereas this error makes it ask for metadata, which it retries.
+   */
+  stopWaiting (): void {
+    if (this.#phase !== 'subscribe' || this.#exchange.session.takesHints) return
+    for (const part of this.#parts) if (part.plan === null) part.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+    this.interrupt()
+  }
+
   #enough (): boolean {
     return this.#isUrgent || this.#plannedBytes >= this.#bytesMin
   }
