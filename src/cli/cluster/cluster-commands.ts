@@ -24,8 +24,7 @@ import { printLine, printNote, printResult } from '../terminal/output.ts'
 import { type Coverage, Rebalancer } from '../../client/admin/rebalancer.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
-import { apiVersions } from '../../protocol/apis/api-versions.ts'
-import { formatAddress } from '../../base/address.ts'
+import { failWithOwnView } from './own-view.ts'
 import { reportCoverage, Wait, type WaitFlags } from './wait.ts'
 
 export { defaults } from './defaults-command.ts'
@@ -47,7 +46,7 @@ const joinMsMax = 30_000
 
 export async function showStatus ({ cluster, config }: Session, flags: ClusterFlags): Promise<void> {
   const admin = new ClusterAdmin(cluster)
-  const status = await admin.status().catch(error => failWithUnreachable(cluster, error))
+  const status = await admin.status().catch(error => failWithOwnView(cluster, flags, error))
   const moving = await admin.moving()
   const placed = await admin.placed(moving)
   const placement = await new Rebalancer(cluster, status).placement(placed)
@@ -57,21 +56,6 @@ export async function showStatus ({ cluster, config }: Session, flags: ClusterFl
       ? JSON.stringify({ ...statusAsJson(status, placed, moving, disks), ...placement }, undefined, 2)
       : [statusAsText(status, placed, moving, flags.internal, disks), ...placementLines(placement, config)].join('\n')
   )
-}
-
-/** Without a controller, nobody marks brokers as down. So this tries each of them, and adds the result to the error. */
-async function failWithUnreachable (cluster: Session['cluster'], error: unknown): Promise<never> {
-  if (!(error instanceof BrokerError) || error.code !== 'NOT_CONTROLLER') throw error
-  const brokers = await cluster.brokers().catch(() => [])
-  const results = await Promise.allSettled(brokers.map(({ id }) => cluster.requestSlow(apiVersions, 0, {}, id)))
-  const names = brokers.filter((_, index) => results[index]!.status === 'rejected')
-    .map(broker => `broker ${broker.id} at ${formatAddress(broker)}`)
-  // A broker that was marked as down before the controller was lost is listed only as a replica.
-  const placed = await new ClusterAdmin(cluster).placed([]).catch(() => [])
-  const unlisted = new Set(placed.flatMap(({ replicas }) => replicas)).difference(new Set(brokers.map(({ id }) => id)))
-  if (brokers.length > 0) { for (const id of unlisted) names.push(`broker ${id} (already marked as down)`) }
-  if (names.length === 0) throw error
-  throw new CliError(`${error.message} (${error.code}); cannot reach ${names.join(', ')}`, exitCode.timedOut)
 }
 
 /**

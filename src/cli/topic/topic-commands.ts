@@ -127,8 +127,14 @@ async function policyOf (cluster: Session['cluster'], topic: string): Promise<st
   return settings?.get('cleanup.policy') ?? undefined
 }
 
+function noteDoubt ({ lookups }: Session['cluster']): void {
+  if (!lookups.isInDoubt) return
+  printNote('note: no broker that responds is in touch with a controller, so this is only the last known state')
+}
+
 export async function listTopics ({ config, cluster }: Session, { json, internal }: ClientFlags): Promise<void> {
   const all = (await cluster.topics(null)).sort((a, b) => a.name < b.name ? -1 : 1)
+  noteDoubt(cluster)
   const topics = internal === true ? all : all.filter(topic => !topic.internal)
   const hidden = all.length - topics.length
   const sizes = await partitionSizes(cluster, topics)
@@ -164,6 +170,7 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     requireTopic(config),
     ({ internal, partitions }) => partitions.filter(({ leader }) => leader >= 0 && !internal).map(({ index }) => index)
   )
+  noteDoubt(cluster)
   const settings = await cluster.topicSettings(topic.name).catch(ignoreDenial)
   if (settings === undefined) printNote('note: the settings are left out, because they need DescribeConfigs')
   const isTiered = settings?.some(({ name, value }) => name === tieringSetting && value === 'true') === true

@@ -53,6 +53,8 @@ export class Lookups {
   readonly epochs = new LeaderEpochs()
   /** Whether the last topic that was not found may exist all the same, because no up-to-date broker responded. */
   isAbsenceInDoubt = false
+  /** Whether the last lookup found only brokers that have no controller or are behind it. */
+  isInDoubt = false
   readonly #list: BrokerList
   readonly #pool: Pool
   /** The addresses at which a lookup is overdue. */
@@ -101,6 +103,7 @@ export class Lookups {
     if (absentCount(answer.response) > 0) answer = await this.#confirmAbsence(request, answer)
     const { address, response } = answer
     this.epochs.accept(response)
+    this.isInDoubt = response.isInDoubt
     for (const name of names ?? []) this.#list.noteTopic(name)
     this.#list.replace(response.brokers)
     this.#list.source = address

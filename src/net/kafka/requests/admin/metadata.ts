@@ -183,14 +183,17 @@ function describePartition (
   { api, version, session: { listener } }: Exchange,
   partition: PartitionImage,
   index: number,
-  { metadata }: RequestContext,
+  { metadata, options }: RequestContext,
   threads: ThreadAddresses | undefined
 ): MetadataTopic['partitions'][number] {
   const { term, leader, isr, offline } = partition
   // If the leader's broker is considered down (fenced), report no leader, so that clients wait for the next one.
   const broker = metadata.broker(leader)
-  const isLed = onListener(broker, listener)?.fenced === false
-  const namesListener = broker?.fenced === false && (api.name !== 'metadata' || version >= listenerErrorVersion)
+  // Nobody is fenced without a controller. A leader that is only silent stays, because clients may still reach it.
+  const isUp = broker?.fenced === false &&
+    (metadata.cluster.controller !== noNode || options.outages?.get(broker.member) !== 'absent')
+  const isLed = isUp && onListener(broker, listener) !== undefined
+  const namesListener = isUp && (api.name !== 'metadata' || version >= listenerErrorVersion)
   return {
     errorCode: isLed ? ErrorCode.NONE : namesListener ? ErrorCode.LISTENER_NOT_FOUND : ErrorCode.LEADER_NOT_AVAILABLE,
     index,

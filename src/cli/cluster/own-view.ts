@@ -1,0 +1,46 @@
+/** What `cluster status` finds out by itself while no controller is active, and so nobody marks brokers as down. */
+import { formatAddress } from '../../base/address.ts'
+import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
+import { BrokerError } from '../../client/errors/broker-error.ts'
+import { apiVersions } from '../../protocol/apis/api-versions.ts'
+import type { ClientFlags, Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printJson } from '../terminal/output.ts'
+
+/** The fields of an ordinary status that only a controller knows. */
+const unknown = ['term', 'highWatermark', 'quorum', 'underReplicatedPartitions', 'moving']
+
+/** Tries each broker, and adds the result to the error. With --json, it also prints what it has found. */
+export async function failWithOwnView (
+  cluster: Session['cluster'],
+  flags: ClientFlags,
+  error: unknown
+): Promise<never> {
+  if (!(error instanceof BrokerError) || error.code !== 'NOT_CONTROLLER') throw error
+  const listed = await cluster.brokers().catch(() => [])
+  if (listed.length === 0) throw error
+  const results = await Promise.allSettled(listed.map(({ id }) => cluster.requestSlow(apiVersions, 0, {}, id)))
+  const silent = listed.filter((_, index) => results[index]!.status === 'rejected')
+  const placed = await new ClusterAdmin(cluster).placed([]).catch(() => undefined)
+  // A broker that was marked as down before the controller was lost is listed only as a replica.
+  const down = [...new Set(placed?.flatMap(({ replicas }) => replicas)).difference(new Set(listed.map(({ id }) => id)))]
+  if (flags.json === true) {
+    const responds = (nodeId: number): boolean => listed.some(one => one.id === nodeId && !silent.includes(one))
+    printJson({
+      controller: null,
+      error: { code: error.code, message: error.message },
+      brokers: [
+        ...listed.map(({ id, host, port }) => ({ nodeId: id, host, port, state: responds(id) ? 'up' : 'unreachable' })),
+        ...down.map(nodeId => ({ nodeId, host: null, port: null, state: 'down' }))
+      ].sort((a, b) => a.nodeId - b.nodeId),
+      leaderlessPartitions: placed?.filter(({ leader }) => !responds(leader)).map(one => ({ ...one, leader: -1 })),
+      unknown: placed === undefined ? [...unknown, 'leaderlessPartitions'] : unknown
+    })
+  }
+  const names = [
+    ...silent.map(broker => `broker ${broker.id} at ${formatAddress(broker)}`),
+    ...down.map(id => `broker ${id} (already marked as down)`)
+  ]
+  if (names.length === 0) throw error
+  throw new CliError(`${error.message} (${error.code}); cannot reach ${names.join(', ')}`, exitCode.timedOut)
+}

@@ -1,0 +1,48 @@
+/** What the last of three brokers reports. */
+import t from 'tap'
+import { exitCode } from '../../../src/cli/failure.ts'
+import { RingMQ } from '../../../src/index.ts'
+import { metadata } from '../../../src/protocol/apis/metadata.ts'
+import { openClient } from '../../broker/kit.ts'
+import { Brokers } from '../../support/brokers.ts'
+import { until } from '../../support/until.ts'
+import { runHere } from '../in-process.ts'
+
+t.setTimeout(600_000)
+
+t.test('without a majority, no stopped broker leads, and commands say what is unknown', async t => {
+  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', brokerSessionMs: 60_000 })
+  const last = brokers.running.get(0)!
+  const { nodeId } = (await brokers.status(0)).brokers.find(({ name }) => name === 'b0')!
+  const sdk = new RingMQ({ brokers: last.address, timeoutMs: '1m' })
+  await sdk.admin().ensureTopic({ name: 'orders', partitions: 3, replicas: 1 })
+  await sdk.close()
+  const client = await openClient(t, last)
+  const leaders = async (): Promise<number[]> => {
+    const { topics } = await client.call(metadata, 9, { topics: [{ name: 'orders' }] })
+    return topics[0]!.partitions.map(({ leaderId }) => leaderId).sort((a, b) => a - b)
+  }
+  let before: number[] = []
+  await until(async () => !(before = await leaders()).includes(-1), 'each partition has a leader')
+  const [kept, lost] = [before.filter(id => id === nodeId), before.filter(id => id !== nodeId).map(() => -1)]
+  // After the second stop, no controller is left to fence that broker.
+  await brokers.stop(1)
+  await brokers.stop(2)
+  await until(async () => (await brokers.status(0)).controller === null)
+  await t.resolves(until(async () => (await leaders()).join() === [...lost, ...kept].join()))
+
+  const run = async (line: string) =>
+    await runHere(t, [...line.split(' '), '--broker', last.address, '--timeout', '3s'])
+  let status = { code: 0, stdout: '' }
+  // A stall can use up the short timeout before the broker has responded.
+  await until(async () => (status = await run('cluster status --json')).stdout.includes('"leaderlessPartitions": '))
+  t.equal(status.code, exitCode.timedOut)
+  const view = JSON.parse(status.stdout)
+  t.match(view, { controller: null, error: { code: 'NOT_CONTROLLER' } })
+  t.same(view.brokers.map(({ state }: { state: string }) => state === 'up'), [1, 2, 3].map(id => id === nodeId))
+  t.equal(view.leaderlessPartitions.filter(({ topic }: { topic: string }) => topic === 'orders').length, lost.length)
+  t.ok(view.unknown.includes('quorum'))
+  for (const line of ['topic list', 'topic describe orders']) {
+    await t.resolves(until(async () => (await run(line)).stderr.includes('only the last known state')), line)
+  }
+})
