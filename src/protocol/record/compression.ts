@@ -170,9 +170,18 @@ function unzstd (bytes: Uint8Array, bytesMax: number): Uint8Array {
     }
     parts.push(buffer)
     left -= buffer.length
-    at += engine.bytesWritten
+    at = afterSkippable(bytes, at + engine.bytesWritten)
   } while (isZstdFrame(bytes, at))
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
+}
+
+/** Passes over skippable frames, which zstd and LZ4 define alike: one of 16 magic numbers, a size, and any bytes. */
+function afterSkippable (bytes: Uint8Array, at: number): number {
+  while (at + 8 <= bytes.length && viewOf(bytes).getUint32(at, true) >>> 4 === 0x184d2a5) {
+    at += 8 + viewOf(bytes).getUint32(at + 4, true)
+    if (at > bytes.length) throw new CompressionError('a skippable frame is cut off')
+  }
+  return at
 }
 
 /** Node 22 decodes an incomplete frame without an error. */
@@ -218,13 +227,25 @@ function unsnapBlock (block: Uint8Array, bytesMax: number): Uint8Array {
 
 export const lz4Magic = 0x184d2204
 
-function unlz4 (frame: Uint8Array, bytesMax: number): Uint8Array {
-  expectAtMost(bytesMax, lz4ContentBytes(frame, bytesMax))
-  return loadLz4().decompressFrameSync(bufferOf(frame))
+/**
+ * The library silently stops at the end of a frame, or at an empty block. Later content is rejected rather than read,
+ * because Kafka's Java client could not read a second frame that a broker had accepted.
+ */
+function unlz4 (frames: Uint8Array, bytesMax: number): Uint8Array {
+  let [at, total] = [0, 0]
+  do {
+    const { end, contentBytes } = measureLz4Frame(frames.subarray(at), bytesMax - total)
+    expectAtMost(bytesMax, total += contentBytes)
+    at = afterSkippable(frames, at + end)
+    if (at < frames.length) addWork(partWork.reused)
+  } while (at + 4 <= frames.length && wordAt(viewOf(frames), at, true) === lz4Magic)
+  const content = loadLz4().decompressFrameSync(bufferOf(frames))
+  if (content.length < total) throw new CompressionError('the LZ4 data goes on after its first frame or an empty block')
+  return content
 }
 
 /**
- * Returns the decompressed size of an LZ4 frame. It stops early, with a larger number, once `bytesMax` is exceeded.
+ * Returns the end and the decompressed size of an LZ4 frame. It stops early once the size exceeds `bytesMax`.
  *
  * ```
  *  frame: magic | flags, block size | content size? | dictionary id? | header checksum
@@ -234,7 +255,7 @@ function unlz4 (frame: Uint8Array, bytesMax: number): Uint8Array {
  * ```
  * A match can expand three bytes into hundreds, and the library has no size limit, so the lengths are summed first.
  */
-function lz4ContentBytes (frame: Uint8Array, bytesMax: number): number {
+function measureLz4Frame (frame: Uint8Array, bytesMax: number): { end: number, contentBytes: number } {
   const view = viewOf(frame)
   if (wordAt(view, 0, true) !== lz4Magic) throw new CompressionError('not an LZ4 frame')
   const flags = frame[4] ?? 0
@@ -249,7 +270,7 @@ function lz4ContentBytes (frame: Uint8Array, bytesMax: number): number {
     total += (word & 0x80000000) !== 0 ? end - at - 4 : lz4BlockBytes(frame, at + 4, end, bytesMax)
     at = end + (hasBlockChecksum ? 4 : 0)
   }
-  return total
+  return { end: at + ((flags & 0x04) !== 0 ? 8 : 4), contentBytes: total }
 }
 
 function lz4BlockBytes (frame: Uint8Array, start: number, end: number, bytesMax: number): number {

@@ -62,6 +62,31 @@ t.test('a zstd frame of any shape is read only if it is complete', async t => {
   }
 })
 
+const skippable = Buffer.from('5a2a4d1803000000616263', 'hex')
+
+t.test('zstd frames are read whole, wherever skippable frames lie between them', async t => {
+  const frame = compress(Codec.zstd, text)
+  const read = (...parts: Uint8Array[]) => decompress(Codec.zstd, Buffer.concat(parts), 2 * text.length)
+  const twice = Buffer.concat([text, text])
+  t.ok(twice.equals(read(frame, skippable, frame)))
+  t.ok(twice.equals(read(skippable, frame, skippable, skippable, frame, skippable)))
+  t.throws(() => read(frame, skippable, frame.subarray(0, -1)), CompressionError)
+  t.throws(() => read(frame, skippable.subarray(0, -1)), CompressionError)
+})
+
+t.test('LZ4 content after the first frame or an empty block is rejected, and never dropped', async t => {
+  const { compressFrameSync } = createRequire(import.meta.url)('lz4-napi') as typeof import('lz4-napi')
+  const read = (...parts: Uint8Array[]) => decompress(Codec.lz4, Buffer.concat(parts), 2 * text.length)
+  for (const contentChecksum of [false, true]) {
+    const frame = compressFrameSync(text, { contentChecksum })
+    t.throws(() => read(frame, frame), /goes on after/)
+    t.throws(() => read(frame, skippable, frame), /goes on after/)
+    t.ok(text.equals(read(frame, skippable, compress(Codec.lz4, Buffer.alloc(0)))), 'frames without content')
+  }
+  const frame = compress(Codec.lz4, text)
+  t.throws(() => read(frame.subarray(0, -4), Buffer.of(0, 0, 0, 0x80), frame.subarray(7)), /goes on after/)
+})
+
 t.test('malformed input', t => {
   for (const codec of codecs.filter(codec => codec !== Codec.none)) {
     const packed = Buffer.from(compress(codec, text))
