@@ -8,7 +8,7 @@ import {
   partsOfName
 } from '../../protocol/domain/archive.ts'
 import { getIndex } from '../objects/archive-index.ts'
-import { BackupError, ifDamaged } from '../objects/backup-error.ts'
+import { ifArchived, ifDamaged } from '../objects/backup-error.ts'
 import { getByCrc, sizeOf } from '../objects/objects.ts'
 import type { ListedObject, Store } from '../objects/store.ts'
 import type { ArchiveIo } from './archive-io.ts'
@@ -79,12 +79,12 @@ async function compareExtent (
   const byName = new Map(listed.map(object => [object.name, object]))
   const losses: ArchiveLoss[] = []
   const read = async <Result>(name: string, range: ArchiveExtent | ArchiveChunk, get: () => Promise<Result>) => {
-    const frozen = `${store.url}/${folder}${name} is in a storage class that must be restored before a read`
-    const reading = byName.get(name)?.isArchived === true ? Promise.reject(new BackupError('damaged', frozen)) : get()
-    return await reading.catch(ifDamaged(({ message }) => {
+    const lose = (message: string): undefined => {
       losses.push({ name, index: extent.index, start: range.start, end: range.end, message })
-      return undefined
-    }))
+    }
+    // Only a read tells, because Amazon S3 still lists a restored object with its cold storage class.
+    const frozen = `${store.url}/${folder}${name} is in a storage class that must be restored before a read`
+    return await get().catch(ifArchived(() => lose(frozen))).catch(ifDamaged(({ message }) => lose(message)))
   }
   const index = await read(extent.index, extent, () => getIndex(store, folder, extent.index))
   if (index === undefined) return { row: extent, losses }

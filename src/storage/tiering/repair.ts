@@ -15,7 +15,7 @@ import { baseOffsetOf } from '../../protocol/record/record-batch.ts'
 import { type CutChunk, cutChunk } from '../objects/archive-chunks.ts'
 import { getIndex } from '../objects/archive-index.ts'
 import { readArchiveManifests } from '../objects/archive-manifests.ts'
-import { BackupError, ifDamaged } from '../objects/backup-error.ts'
+import { BackupError, ifDamaged, unlessUnusable } from '../objects/backup-error.ts'
 import { batchesOf, intactStart, type Range } from '../objects/batches.ts'
 import { documentBytes, getObject, getPresent, replaceObject, sha256Of, sizeOf } from '../objects/objects.ts'
 import { compare, type ComparedExtent, listOffsets } from './comparison.ts'
@@ -126,8 +126,8 @@ class ExtentRepair {
     // The first extent's first chunk may begin below it.
     const first = allExtents[0]!.start === extent.start ? 0 : extent.start
     const listed = await listOffsets(this.#io.store, folder, first, extent.end)
-    let candidates: Candidate[] = listed.filter(({ isIndex, isArchived, random, start, end }) =>
-      !isIndex && isArchived !== true && end > extent.start &&
+    let candidates: Candidate[] = listed.filter(({ isIndex, random, start, end }) =>
+      !isIndex && end > extent.start &&
       (random === this.#random || (random !== 'lost' && start < localStart))
     )
     // Each further round follows a damaged chunk, or the uploads that fill the holes.
@@ -182,7 +182,7 @@ class ExtentRepair {
   async #read ({ name }: Candidate) {
     return await getPresent(this.#io.store, this.#request.folder + name).then(batches => {
       return { batches, chunk: describeChunk(name, batches), last: batches.subarray(intactStart(batches).lastAt) }
-    }).catch(ifDamaged(() => undefined))
+    }).catch(unlessUnusable)
   }
 
   /** Yields the committed batches after the extent. It ends at a hole, which may hide a transaction's marker. */

@@ -18,6 +18,7 @@ import { stamp } from '../../../src/protocol/record/record-batch.ts'
 import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { markerBatch } from '../../../src/protocol/record/transaction-marker.ts'
 import { getIndex } from '../../../src/storage/objects/archive-index.ts'
+import { ObjectArchived } from '../../../src/storage/objects/backup-error.ts'
 import { putDocument } from '../../../src/storage/objects/objects.ts'
 import { MemoryStore } from '../../backup/memory-store.ts'
 import { override } from '../../support/override.ts'
@@ -203,6 +204,41 @@ t.test('an index and the chunk with an abort are lost, and the next commit does 
   const [first, second] = [await upload(0, 2), await upload(2, 8)]
   lose(first.row.index, second.names[0]!)
   t.match(await check([first.row, second.row], []), [{ name: second.names[0] }, { name: first.row.index }])
+})
+
+/** Lists all objects with a cold storage class, and refuses to return those that are in the returned set. */
+function moveToGlacier (store: MemoryStore, names: readonly string[]): Set<string> {
+  const [frozen, get, list] = [new Set(names), store.get.bind(store), store.list.bind(store)]
+  store.get = async name => {
+    if (frozen.has(name.slice(folder.length))) throw new ObjectArchived(`${name} is archived`)
+    return await get(name)
+  }
+  store.list = async function* (folder) {
+    for await (const object of list(folder)) yield { ...object, isArchived: true }
+  }
+  return frozen
+}
+
+t.test('objects in a cold storage class count as lost only until they are restored', async t => {
+  const { upload, check, store } = open(t, 'mmmm')
+  const { row: extent, names } = await upload(0, 4)
+  const frozen = moveToGlacier(store, [extent.index, names[1]!])
+  t.match(await check([extent], []), [{ name: extent.index, message: /must be restored/ }])
+  frozen.delete(extent.index)
+  t.match(await check([extent], []), [{ name: names[1], message: /must be restored/ }])
+  frozen.clear()
+  t.same(await check([extent], []), [])
+})
+
+t.test('a lost index is rebuilt from chunks in a cold storage class, once they are restored', async t => {
+  const { upload, check, store, lose, contents } = open(t, 'mmmm')
+  const { row: extent, names } = await upload(0, 4)
+  const [before, frozen] = [contents(), moveToGlacier(store, [names[1]!])]
+  lose(extent.index)
+  t.match(await check([extent], []), [{ start: 2, end: 4, isHole: true }])
+  frozen.clear()
+  t.same(await check([extent], []), [])
+  t.same(contents(), before)
 })
 
 t.test('the store changes what a repair writes', async t => {
