@@ -164,7 +164,8 @@ export function fetchedPartition (
   return {
     topic,
     partition,
-    errorCode,
+    // The log lacks the batch that the client has read last, so the offset no longer means the same place.
+    errorCode: (fetched.divergingEpoch?.endOffset ?? -1) >= 0 ? ErrorCode.OFFSET_OUT_OF_RANGE : errorCode,
     records: records ?? noRecords,
     readableEnd: isolation === 'read-committed' ? lastStableOffset : highWatermark,
     readReplica: fetched.preferredReadReplica

@@ -118,6 +118,7 @@ export class AssignmentOffsets {
   forget (partitions: readonly AssignedPartition[]): void {
     for (const partition of partitions) {
       this.finished.forget(partition)
+      this.#generation.leaderEpochs.forget(partition)
       for (const map of [this.#starts, this.#positions, this.#seeks]) map.delete(partitionName(partition))
     }
   }

@@ -70,7 +70,7 @@ export class GroupMember {
    * @param requireStable  whether to wait for transactional commits in progress
    */
   async offsets (
-    { topicIds }: Generation,
+    { topicIds, leaderEpochs }: Generation,
     partitions: readonly AssignedPartition[],
     requireStable = true
   ): Promise<NextOffset[]> {
@@ -87,10 +87,13 @@ export class GroupMember {
       })
       this.#check(response.errorCode)
       return response.topics.flatMap(({ name: topic, partitions }) =>
-        partitions.flatMap(({ index: partition, committedOffset: offset, metadata, errorCode }) => {
-          this.#check(errorCode, topic)
-          return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
-        })
+        partitions.flatMap(
+          ({ index: partition, committedOffset: offset, committedLeaderEpoch, metadata, errorCode }) => {
+            this.#check(errorCode, topic)
+            leaderEpochs.noteCommitted({ topic, partition, offset }, committedLeaderEpoch)
+            return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
+          }
+        )
       )
     })
   }
@@ -114,8 +117,12 @@ export class GroupMember {
     offsets: readonly NextOffset[],
     ids: TopicIds = generation.topicIds
   ): Promise<void> {
-    const { group: groupId, memberId, instanceId, firstCounts } = generation
-    let topics = byTopic(withFirstCounts(offsets, firstCounts), committedPartition)
+    const { group: groupId, memberId, instanceId, firstCounts, leaderEpochs } = generation
+    const entryOf = (next: NextOffset) => ({
+      ...committedPartition(next),
+      committedLeaderEpoch: leaderEpochs.before(next, next.offset)
+    })
+    let topics = byTopic(withFirstCounts(offsets, firstCounts), entryOf)
       .filter(({ name }) => ids.has(name))
       .map(topic => ({ ...topic, topicId: ids.get(topic.name)! }))
     let attempts = 0

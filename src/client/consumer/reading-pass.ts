@@ -65,7 +65,7 @@ export class ReadingPass {
 
   constructor (dependencies: PassDependencies) {
     const { options: { isolation, onError, control }, handover: { assignment }, turns, until, expired } = dependencies
-    const { generation: { topicIds, lost }, offsets } = assignment
+    const { generation: { topicIds, leaderEpochs: epochs, lost }, offsets } = assignment
     this.#dependencies = dependencies
     // Fetches get their own connections, so that long polls do not block other requests.
     const cluster = this.#cluster = dependencies.cluster.apart(fetchTimeoutMs)
@@ -74,7 +74,8 @@ export class ReadingPass {
     const onRestart = (source: Source, offset: number): Promise<void> | undefined =>
       this.#losses.restart(source, offset)
     const feedOptions = { isolation, onLoss, onShortLog, onRestart, onOutage: onError, topicIds, rack: cluster.rack }
-    const feed = new MessageFeed(cluster, [], { ...feedOptions, clusterId: dependencies.clusterId }, offsets.finished)
+    const { clusterId } = dependencies
+    const feed = new MessageFeed(cluster, [], { ...feedOptions, epochs, clusterId }, offsets.finished)
     const context = {
       signal: AbortSignal.any([until, this.#failed.signal]),
       abandoned: AbortSignal.any([lost, expired])

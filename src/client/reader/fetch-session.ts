@@ -27,11 +27,14 @@ import {
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import { check } from '../errors/broker-error.ts'
+import { noEpoch } from './fetched-epochs.ts'
 
 /** A partition to fetch. The caller passes the same object for as long as it reads the partition. */
 interface Wanted extends AssignedPartition {
   /** The offset to fetch from. It must be known by the time of the fetch. */
   readonly next: number | undefined
+  /** The leader epoch of the batch before `next`. It changes only together with that. */
+  readonly epoch?: number
 }
 
 interface Result<Source> {
@@ -98,7 +101,12 @@ export class FetchSession<Source extends Wanted> {
       sessionEpoch: epoch,
       topics: this.#byTopic(
         isFull ? wanted : changed,
-        ({ partition, next }) => ({ index: partition, fetchOffset: next!, partitionMaxBytes })
+        ({ partition, next, epoch: lastFetchedEpoch = noEpoch }) => ({
+          index: partition,
+          fetchOffset: next!,
+          lastFetchedEpoch,
+          partitionMaxBytes
+        })
       ),
       forgottenTopics: isFull ? [] : this.#byTopic(forgotten, ({ partition }) => partition)
     })

@@ -9,6 +9,7 @@ import {
   BatchFault,
   batchHeaderBytes,
   lastOffsetDeltaOf,
+  leaderEpochOf,
   maxTimestampOf,
   recordCountOf,
   setInt32,
@@ -16,6 +17,7 @@ import {
 } from '../../protocol/record/record-batch.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import { BrokerError } from '../errors/broker-error.ts'
+import { noEpoch } from './fetched-epochs.ts'
 import type { DamagedBatch } from './fetched-messages.ts'
 
 export interface IntactBatches {
@@ -25,6 +27,9 @@ export interface IntactBatches {
   readonly end: number
   /** The highest timestamp in these batches, or -1. */
   readonly newestMs: number
+  /** The leader epoch of the last of these batches, and the offset from which they all have it. */
+  readonly epoch: number
+  readonly epochStart: number
   readonly damage: DamagedBatch | undefined
 }
 
@@ -33,6 +38,8 @@ export function intactBatches (bytes: Uint8Array, offset: number): IntactBatches
   let at = 0
   let end = offset
   let newestMs = -1
+  let epoch = noEpoch
+  let epochStart = offset
   let view: DataView | undefined
   let damage: DamagedBatch | undefined
   while (bytes.length - at >= batchHeaderBytes && batchBytesOf(bytes, at) <= bytes.length - at) {
@@ -44,11 +51,13 @@ export function intactBatches (bytes: Uint8Array, offset: number): IntactBatches
       damage = { first: end, last: end + delta, reason: 'its offset is wrong' }
     }
     if (damage !== undefined) break
+    if (leaderEpochOf(bytes, at) !== epoch) epochStart = base
+    epoch = leaderEpochOf(bytes, at)
     end = Math.max(end, base + delta + 1)
     newestMs = Math.max(newestMs, maxTimestampOf(bytes, at))
     at += batchBytesOf(bytes, at)
   }
-  return { bytes: at === bytes.length ? bytes : bytes.subarray(0, at), end, newestMs, damage }
+  return { bytes: at === bytes.length ? bytes : bytes.subarray(0, at), end, newestMs, epoch, epochStart, damage }
 }
 
 /**

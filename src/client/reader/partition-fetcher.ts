@@ -26,6 +26,7 @@ import { RingMQError } from '../errors/error.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { type DamagedBatch, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
 import { corruptBatch, intactBatches } from './intact-batches.ts'
+import { FetchedEpochs, noEpoch } from './fetched-epochs.ts'
 import { FetchSession } from './fetch-session.ts'
 import { FollowerReads } from './follower-reads.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
@@ -48,6 +49,8 @@ export interface Source extends AssignedPartition {
   position: number | undefined
   /** The offset of the next fetch, or undefined until the start offset is looked up. */
   next: number | undefined
+  /** The leader epoch of the batch before `next`, or `noEpoch`. */
+  epoch: number
   /** See {@link PartitionStart.reached}. It is undefined once it has been checked. */
   reached: number | undefined
   /** The latest loss, until a consumer has got as far again. */
@@ -124,6 +127,8 @@ export interface FetcherOptions {
   readonly topicIds?: TopicIds | undefined
   /** The cluster that the offsets belong to. Another is not read, and causes a fatal {@link ClusterChangedError}. */
   readonly clusterId?: string | null
+  /** Carries the leader epochs from one fetcher to the next. */
+  readonly epochs?: FetchedEpochs
   /** Allows reads from followers in this rack. */
   readonly rack?: string | undefined
 }
@@ -156,6 +161,7 @@ const absencePauseMs = 1000
 export class PartitionFetcher {
   readonly #cluster: Cluster
   readonly #options: FetcherOptions
+  readonly #epochs: FetchedEpochs
   /** The partitions, keyed by `TOPIC/PARTITION`. */
   readonly #sources = new Map<string, Source>()
   readonly #brokers = new Map<number, Broker>()
@@ -180,6 +186,7 @@ export class PartitionFetcher {
   constructor (cluster: Cluster, starts: readonly PartitionStart[], options: FetcherOptions) {
     this.#cluster = cluster
     this.#options = options
+    this.#epochs = options.epochs ?? new FetchedEpochs()
     if (options.rack !== undefined) this.#followers = new FollowerReads(cluster, options.rack, options.isolation)
     this.addAll(starts)
   }
@@ -232,6 +239,7 @@ export class PartitionFetcher {
       end,
       position: from,
       next: from,
+      epoch: from === undefined ? noEpoch : this.#epochs.before(start, from),
       reached,
       loss: undefined,
       isPaused: false,
@@ -585,7 +593,7 @@ export class PartitionFetcher {
       if (!error.canRetry) throw error
       return this.#detach(source, error)
     }
-    const { bytes: intact, end: intactEnd, newestMs, damage } = intactBatches(records, offset)
+    const { bytes: intact, end: intactEnd, newestMs, epoch, epochStart, damage } = intactBatches(records, offset)
     const end = hasEnded ? source.end : intactEnd
     if (damage !== undefined && end < source.end) {
       const dueMs = systemClock.monotonicMs() + this.#cluster.timeoutMs
@@ -601,6 +609,8 @@ export class PartitionFetcher {
     // If the records are a small part of the response, copy them, so a paused partition does not retain all of it.
     const bytes = intact.length < intact.buffer.byteLength / 4 ? Buffer.from(intact) : intact
     source.next = end
+    this.#epochs.noteFetched(source, { epoch, start: epochStart, end: intactEnd })
+    source.epoch = this.#epochs.before(source, end)
     source.newestMs = Math.max(source.newestMs, newestMs)
     source.bytes += bytes.length
     source.broker?.sources.delete(source)
@@ -632,6 +642,8 @@ export class PartitionFetcher {
 
   #skipGap (source: Source, offset: number): void {
     const error = offsetGone(source, offset)
+    this.#epochs.noteLoss(source, offset)
+    source.epoch = noEpoch
     if (this.#options.onLoss === undefined) throw error
     this.#options.onLoss(error, [source])
     source.next = undefined

@@ -14,6 +14,7 @@ import { outlastOutage } from '../consumer/failure-policy.ts'
 import { untilAborted } from '../timers.ts'
 import { messagesIn } from './fetched-messages.ts'
 import { requireIntact } from './intact-batches.ts'
+import { FetchedEpochs } from './fetched-epochs.ts'
 import { findOffsets, type Place } from './find-offsets.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import type { LoopSample } from './loop-backlog.ts'
@@ -52,6 +53,8 @@ export class TopicReading {
   readonly #turns = new EventLoopTurns()
   /** The offset in each partition at which fetching starts when the next MessageFeed is opened. */
   readonly #offsets = new Map<number, number>()
+  /** The leader epochs before these offsets. They are valid only in one topic of one cluster. */
+  #epochs = new FetchedEpochs()
   /** The cluster that these offsets belong to. */
   #clusterId: string | null
   /** For each partition, the later of the time of the last seek and the highest timestamp fetched since. */
@@ -102,6 +105,7 @@ export class TopicReading {
     for (const [partition, offset] of found) {
       this.#offsets.set(partition, offset)
       this.#seenUntilMs.set(partition, systemClock.wallMs())
+      this.#epochs.forget({ topic, partition })
     }
   }
 
@@ -166,6 +170,7 @@ export class TopicReading {
     this.forgetEnds()
     this.#topic = topic
     this.#clusterId = this.#router.cluster.id
+    this.#epochs = new FetchedEpochs()
     const before = new Set(this.#offsets.keys())
     this.#offsets.clear()
     for (const partition of this.#options.partitions ?? topic.partitions.keys()) {
@@ -195,6 +200,7 @@ export class TopicReading {
     this.#closeFeed()
     this.forgetEnds()
     this.#clusterId = id
+    this.#epochs = new FetchedEpochs()
     const moved = found.filter(({ partition, seenMs, offset }) => {
       const hasSought = seenMs !== this.#seenUntilMs.get(partition)
       return !hasSought && offset < this.#offsets.get(partition)!
@@ -220,10 +226,11 @@ export class TopicReading {
     if (this.#open === undefined) {
       const { topic, isolation, onError } = this.#options
       const cluster = this.#router.cluster.apart(fetchTimeoutMs)
+      const origin = { topicIds: idsOf([this.#topic]), clusterId: this.#clusterId, epochs: this.#epochs }
       const feed = new MessageFeed(
         cluster,
         this.#unread(),
-        { isolation, onOutage: onError, rack: cluster.rack, topicIds: idsOf([this.#topic]), clusterId: this.#clusterId }
+        { isolation, onOutage: onError, rack: cluster.rack, ...origin }
       )
       for (const partition of this.#paused) feed.pause({ topic, partition })
       this.#open = { feed, cluster }

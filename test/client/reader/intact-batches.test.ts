@@ -31,7 +31,14 @@ t.test("an early start, Kafka's emptied batch, a gap, a filler and a truncated e
   const emptied = writeHeader(new Uint8Array(batchHeaderBytes), { lastOffsetDelta: 4, count: 0, timestampMs: -1 })
   const whole = Buffer.concat([emptied, batchAt(10), fillerBatch(13, 20, 1)])
   const bytes = Buffer.concat([whole, batchAt(20).subarray(0, -1)])
-  t.strictSame(intactBatches(bytes, 2), { bytes: whole, end: 20, newestMs: -1, damage: undefined })
+  t.strictSame(intactBatches(bytes, 2), {
+    bytes: whole,
+    end: 20,
+    newestMs: -1,
+    epoch: 1,
+    epochStart: 13,
+    damage: undefined
+  })
 })
 
 t.test('among batches that a broker has selected, a truncated one is damaged', async t => {

@@ -9,6 +9,7 @@
 import type { TopicIds } from '../../cluster/topic-ids.ts'
 import { BrokerError } from '../../errors/broker-error.ts'
 import { RingMQError } from '../../errors/error.ts'
+import { FetchedEpochs } from '../../reader/fetched-epochs.ts'
 import type { AssignedPartition } from '../assignment.ts'
 import { partitionName } from '../finished-offsets.ts'
 import { Changes } from './changes.ts'
@@ -49,6 +50,8 @@ export class Generation implements MemberName {
   readonly topicIds = new Map<string, string>()
   /** Each topic's partition count when the group began to read it. Commits store it; see `first-partitions.ts`. */
   readonly firstCounts = new Map<string, number>()
+  /** The leader epochs that fetches and commits name with their offsets. */
+  readonly leaderEpochs = new FetchedEpochs()
   /** Aborted as soon as the member has to rejoin. */
   readonly over: AbortSignal
   /** Aborted when the group has moved on without this member, and so rejects its commits. */

@@ -1,0 +1,99 @@
+/** A partition loses its tail, and producers refill the offsets before its consumers and readers return. */
+import { globSync, readFileSync, rmSync, truncateSync } from 'node:fs'
+import { join } from 'node:path'
+import t, { type Test } from 'tap'
+import { FetchedEpochs, noEpoch } from '../../../src/client/reader/fetched-epochs.ts'
+import type { RingMQ } from '../../../src/index.ts'
+import { openBroker, temporaryFolder } from '../../broker/kit.ts'
+import { freePort } from '../../support/ports.ts'
+import { until } from '../../support/until.ts'
+import { connect, group, numbers } from '../consumer-kit.ts'
+
+t.setTimeout(300_000)
+
+const [kept, lost, refilled] = [numbers(3), numbers(3, 3), numbers(6, 10)]
+
+async function send (client: RingMQ, values: readonly string[]): Promise<void> {
+  await client.producer().sendBatch(values.map(value => ({ topic: 'numbers', value })))
+}
+
+function follow (t: Test, client: RingMQ, name: string) {
+  const [seen, codes] = [[] as string[], [] as string[]]
+  const consumer = client.consumer({ ...group, group: name, onError: (error: any) => codes.push(error.code) })
+  const running = consumer.forEach(({ value }) => {
+    seen.push(String(value))
+  })
+  const close = async () => await Promise.all([consumer.close(), running])
+  t.teardown(close)
+  const reach = async (values: string[]) => await until(() => seen.includes(values.at(-1)!), `${name} has read all`)
+  return { seen, reach, close, losses: () => codes.filter(code => code === 'OFFSET_OUT_OF_RANGE').length }
+}
+
+async function readToEnd (reader: AsyncIterable<{ value: unknown }>): Promise<string[]> {
+  return await Array.fromAsync(reader, ({ value }) => String(value))
+}
+
+t.test('leader epochs reveal a refilled tail, and nothing where the log is whole', async t => {
+  const [dataDir, port] = [await temporaryFolder(t), await freePort()]
+  const first = await openBroker(t, { dataDir, port })
+  const client = connect(t, first)
+  await client.admin().createTopic({ name: 'numbers', partitions: 1 })
+  const folder = join(dataDir, 'topics', `${(await client.admin().getTopicInfo('numbers')).id.replaceAll('-', '')}-0`)
+  const [running, stopped, early] = [
+    follow(t, client, 'running'),
+    follow(t, client, 'stopped'),
+    follow(t, client, 'early')
+  ]
+  await send(client, kept)
+  await early.reach(kept)
+  await early.close()
+  await send(client, lost)
+  await Promise.all([running.reach(lost), stopped.reach(lost)])
+  await stopped.close()
+  const reader = client.reader({ topic: 'numbers', until: 'end', onError () {} })
+  t.same(await readToEnd(reader), [...kept, ...lost])
+  await first.close()
+
+  const segment = join(folder, globSync('*.log', { cwd: folder })[0]!)
+  const bytes = readFileSync(segment)
+  let lastAt = 0
+  for (let at = 0; at < bytes.length; at += 12 + bytes.readInt32BE(at + 8)) lastAt = at
+  truncateSync(segment, lastAt)
+  rmSync(join(folder, 'checkpoint'))
+  // The clients do not know this port, so they cannot see the log while it is short.
+  const hidden = await openBroker(t, { dataDir })
+  await send(connect(t, hidden), refilled)
+  await hidden.close()
+  await openBroker(t, { dataDir, port })
+
+  const [successor, unharmed] = [follow(t, client, 'stopped'), follow(t, client, 'early')]
+  await Promise.all([running, successor, unharmed].map(async ({ reach }) => await reach(refilled)))
+  t.same(running.seen.slice(-refilled.length), refilled, 'a running consumer skips nothing')
+  t.ok(running.losses() > 0)
+  t.same(successor.seen, [...kept, ...refilled], 'nor does one that starts from a commit')
+  t.equal(successor.losses(), 1)
+  t.same(unharmed.seen, refilled, 'a commit before the lost messages stays valid')
+  t.equal(unharmed.losses(), 0)
+  await t.rejects(readToEnd(reader), { code: 'OFFSET_OUT_OF_RANGE' })
+})
+
+t.test('an epoch that the broker has rejected is not named again at the same offset', async t => {
+  const [epochs, partition] = [new FetchedEpochs(), { topic: 'numbers', partition: 0 }]
+  const damaged = { epoch: 99, start: 3, end: 6 }
+  epochs.noteFetched(partition, damaged)
+  t.same([3, 4, 6, 7].map(offset => epochs.before(partition, offset)), [noEpoch, 99, 99, noEpoch])
+  epochs.noteLoss(partition, 6)
+  epochs.noteFetched(partition, damaged)
+  t.equal(epochs.before(partition, 6), noEpoch)
+})
+
+t.test('a committed epoch counts unless it is 0, or the loss has already been found', async t => {
+  const [epochs, next] = [new FetchedEpochs(), { topic: 'numbers', partition: 0, offset: 6 }]
+  epochs.noteCommitted(next, 0)
+  t.equal(epochs.before(next, 6), noEpoch)
+  epochs.noteCommitted(next, 2)
+  t.equal(epochs.before(next, 6), 2)
+  epochs.noteLoss(next, 9)
+  epochs.noteCommitted(next, 2)
+  t.equal(epochs.before(next, 6), noEpoch)
+})
