@@ -192,6 +192,8 @@ export const levelFor = {
   duplicateBrokers: 17,
   /** Jobs and share states store counts of postponements, and share states the dates of waits. */
   postponements: 17,
+  /** The archive has a counter of each partition's uploads, which tells a lost upload from an old copy of the store. */
+  uploadCounter: 18,
   /** After partitions were added, a cancel or release that finds no message goes on to the other partitions. */
   forwardedSignals: 18,
   /** A Produce request can ask that its delay headers act. Earlier versions would deliver such messages at once. */

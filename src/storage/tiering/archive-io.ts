@@ -19,7 +19,7 @@ export interface ArchiveIo {
   /** Without it, an upload stores one chunk after the other. */
   readonly window?: UploadWindow
   /**
-   * Rejects if the store may be an old copy, because it has neither the last extent nor any upload that reaches `end`.
+   * Rejects if the store may be an old copy, because neither its objects nor its counter of uploads reach `end`.
    */
   readonly checkLatest?: ((folder: string, extent: ArchiveExtent, end: number) => Promise<void>) | undefined
 }

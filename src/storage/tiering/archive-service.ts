@@ -4,6 +4,7 @@
  * An operation on a folder cannot be aborted, and keeps Node.js from exiting. If one still hangs four seconds after the
  * broker has stopped, `ringmq broker` ends itself with SIGKILL.
  */
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { checkExistence } from './comparison.ts'
 import { StorePointer } from './store-pointer.ts'
 import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'
@@ -16,6 +17,7 @@ import { check } from './repair.ts'
 import type { ArchiveJob, ArchiveOutcome, ArchiveRequests, ArchiveResults, Sharers } from './requests.ts'
 import { Slots } from './slots.ts'
 import { download } from './download.ts'
+import { countUpload } from './upload-counter.ts'
 import { UploadWindow } from './upload-window.ts'
 import { upload } from './upload.ts'
 
@@ -77,7 +79,16 @@ type Jobs = {
 }
 
 const jobs: Jobs = {
-  upload: { work: upload, holdsChunks: true, checks: 'around' },
+  upload: {
+    work: async (io, request) => {
+      const result = await upload(io, request)
+      const counts = (io.sharers?.featureLevel ?? 0) >= levelFor.uploadCounter
+      if (counts && result.row !== undefined) await countUpload(io.store, request.folder, result.row.end)
+      return result
+    },
+    holdsChunks: true,
+    checks: 'around'
+  },
   check: { work: check, holdsChunks: true, checks: 'around' },
   remove: { work: remove, checks: 'around' },
   note: { work: noteGeneration, checks: 'around' },

@@ -13,6 +13,7 @@ import type { StorePointer } from './store-pointer.ts'
 import { ArchiveError } from './archive-io.ts'
 import type { Sharers } from './requests.ts'
 import { brokersElsewhere, hasEndOf } from './store-copies.ts'
+import { hasCounted } from './upload-counter.ts'
 
 /** All brokers learn of the first tiered topic at once, so the first check waits for the others. Tests lower this. */
 export const markerLimits = { pauses: 20, pauseMs: 500 }
@@ -72,10 +73,11 @@ export class Markers {
     this.doubtsWrites = false
   }
 
-  /** Refuses a store that lacks a partition's last upload, unless the operator has created the marker. */
+  /** Refuses a store that has never had a partition's last upload, unless the operator has created the marker. */
   async checkLatest (sharers: Sharers, partitionFolder: string, extent: ArchiveExtent, end: number): Promise<void> {
     const store = this.#store
     if (await hasEndOf(store, partitionFolder, extent.index, end)) return
+    if (await hasCounted(store, partitionFolder, end)) return
     if (!content.equals(await store.get(folder + sharers.self) ?? content)) return
     throw new ArchiveError(
       'missing',
