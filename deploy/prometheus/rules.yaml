@@ -198,8 +198,9 @@ groups:
           severity: critical
         annotations:
           summary: The archive has uploads that the cluster's logs lack, so the brokers remove none of their objects
-          description: Stop any copy of this cluster that uses the same store. If there is none, as after you have put back an
-            older data folder, run "ringmq archive resume".
+          description: Stop any copy of this cluster that uses the same store. If you have put back an older data folder or
+            removed that of a partition, take the history back with "ringmq backup replay --archive". Then run "ringmq
+            archive resume".
       - alert: RingMQBackupOld
         expr: time() - max by (job) (ringmq_last_backup_timestamp_seconds > 0) > 172800
         for: 1m

@@ -303,8 +303,9 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     ArchiveRemovalSuspended: {
       ...ofArchive('copied'),
       condition: "The archive has uploads that the cluster's logs lack, so the brokers remove none of their objects",
-      remedy: 'Stop any copy of this cluster that uses the same store. If there is none, as after you have put back ' +
-        'an older data folder, run "ringmq archive resume".',
+      remedy: 'Stop any copy of this cluster that uses the same store. If you have put back an older data ' +
+        'folder or removed that of a partition, take the history back with "ringmq backup replay --archive". Then ' +
+        'run "ringmq archive resume".',
       forMs: 0,
       summary: broker => `Broker ${broker} has suspended removal, because a copy of the cluster may use its archive`
     },

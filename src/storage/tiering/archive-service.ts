@@ -7,6 +7,7 @@
 import { levelFor } from '../../protocol/domain/versions.ts'
 import { checkExistence } from './comparison.ts'
 import { StorePointer } from './store-pointer.ts'
+import { protectForgotten } from './forgotten-history.ts'
 import { GuardedStore, type GuardedStoreOptions } from './guarded-store.ts'
 import { getIndex } from '../objects/archive-index.ts'
 import { ArchiveError, archiveLimits, failureOf, type ArchiveIo } from './archive-io.ts'
@@ -81,10 +82,11 @@ type Jobs = {
 const jobs: Jobs = {
   upload: {
     work: async (io, request) => {
+      const hasSuspended = request.isFirst === true && await protectForgotten(io, request)
       const result = await upload(io, request)
       const counts = (io.sharers?.featureLevel ?? 0) >= levelFor.uploadCounter
       if (counts && result.row !== undefined) await countUpload(io.store, request.folder, result.row.end)
-      return result
+      return { ...result, hasSuspended }
     },
     holdsChunks: true,
     checks: 'around'

@@ -99,7 +99,8 @@ function checkSuspension ({ store }: Io, { suspended: [partition] }: EndMarks): 
   throw new ArchiveError(
     'copied',
     `removal is suspended, because ${store.url}/${partition} has held uploads beyond the end of its log; ` +
-      'stop any copy of this cluster that uses the same store, and then run "ringmq archive resume"'
+      'stop any copy of this cluster that uses the same store, take back any history that you need with ' +
+      '"ringmq backup replay --archive", and then run "ringmq archive resume"'
   )
 }
 

@@ -88,6 +88,8 @@ export interface ArchiveRequests {
     readonly extended: ArchiveExtent | undefined
     /** The last committed extent, if the store has yet to show that it is no older copy. */
     readonly latest?: ArchiveExtent | undefined
+    /** Whether the log has never had an extent in this folder, so that any objects there may be another log's. */
+    readonly isFirst?: boolean
     /** The extent ends when its batches span more time than this, because they can only expire together. */
     readonly spanMs: number
     readonly wallMs: number
@@ -114,7 +116,12 @@ export interface ArchiveRequests {
 
 export interface ArchiveResults {
   /** The extent may end early. It is undefined if the segments hold only hidden batches from the start on. */
-  readonly upload: { readonly row: ArchiveExtent | undefined, readonly bytes: number }
+  readonly upload: {
+    readonly row: ArchiveExtent | undefined
+    readonly bytes: number
+    /** Whether the upload has found another log's objects, and has suspended removal. */
+    readonly hasSuspended?: boolean
+  }
   readonly index: readonly ArchiveChunk[]
   readonly existence: ArchiveLoss | null
   /** `losses` has a list for each of the request's extents, as far as there was time. */

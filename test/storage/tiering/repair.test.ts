@@ -1,6 +1,7 @@
 /** The sequences of events in which a repair could store wrong messages, or miss a copy that exists. */
 import t, { type Test } from 'tap'
 import { archiveLimits } from '../../../src/storage/tiering/archive-io.ts'
+import { protectForgotten } from '../../../src/storage/tiering/forgotten-history.ts'
 import { Markers } from '../../../src/storage/tiering/markers.ts'
 import { check } from '../../../src/storage/tiering/repair.ts'
 import type { ArchiveRequests } from '../../../src/storage/tiering/requests.ts'
@@ -68,6 +69,12 @@ function open (t: Test, log: string, aborted: readonly AbortedRange[] = []) {
       const request = { folder, directory, segments, start: start as Offset, extended, spanMs: Infinity, wallMs: 99 }
       const extent = (await upload(io, request)).row!
       return { row: extent, names: (await chunksOf(extent)).map(({ name }) => name) }
+    },
+    /** Returns whether a first upload from `start` on suspends removal. */
+    isForgotten: async (start: number) => {
+      const segments = [await write(start, log.length)]
+      const request = { folder, directory, segments, start: start as Offset, extended: undefined, spanMs: 0, wallMs: 0 }
+      return await protectForgotten(io, request)
     },
     /** Checks the extents on a replica whose segments begin at `bases`, and returns the losses that remain. */
     check: async (allExtents: ArchiveExtent[], bases: number[], more: Partial<ArchiveRequests['check']> = {}) => {
@@ -239,6 +246,23 @@ t.test('a lost index is rebuilt from chunks in a cold storage class, once they a
   frozen.clear()
   t.same(await check([extent], []), [])
   t.same(contents(), before)
+})
+
+t.test("a first upload meets the leftovers of an interrupted one, which are the log's own", async t => {
+  const { upload, flip, isForgotten } = open(t, '-mm-mmm')
+  t.notOk(await isForgotten(0), 'an empty folder')
+  const { names } = await upload(0, 6)
+  t.notOk(await isForgotten(0))
+  t.notOk(await isForgotten(2), 'retention has moved the start into a chunk')
+  flip(names[0]!)
+  t.notOk(await isForgotten(1), 'a leftover is damaged')
+})
+
+t.test("a first upload meets another log's messages of the same offsets and sizes", async t => {
+  const { upload, store, isForgotten } = open(t, 'mmmmmm')
+  await upload(0, 4, undefined, 'uuuu')
+  t.ok(await isForgotten(0))
+  t.ok(store.objects.has(`notes/${folder}foreign-4.mark`))
 })
 
 t.test('the store changes what a repair writes', async t => {

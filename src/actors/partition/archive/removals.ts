@@ -12,7 +12,9 @@ export const removalTiming = { returnedMs: 86_400_000 } // shorter in simulation
 interface Progress {
   readonly folder: string
   readonly term: number
-  readonly timer: GraceTimer
+  /** The log's end when this replica began to lead. No earlier leader has uploaded beyond it. */
+  readonly firstEnd: number
+  timer: GraceTimer
   /** The end of the latest removal, and the uploads that have ended below it. */
   end: number
   late: { readonly from: number } | undefined
@@ -21,6 +23,8 @@ interface Progress {
 }
 
 export class Removals extends JobSlot<'remove'> {
+  /** How far this replica has tried to upload. */
+  uploadEnd = 0
   readonly #dependencies: ArchiveDependencies
   readonly #run: RunArchiveJob
   /** Each generation and term gets a new object, so that a job of the previous one changes nothing. */
@@ -40,6 +44,16 @@ export class Removals extends JobSlot<'remove'> {
 
   get #hasRules (): boolean {
     return this.#dependencies.deletions.namesReasons
+  }
+
+  /** How far this log's objects can reach. Its present end would hide another log's once producers have passed them. */
+  #ownEnd ({ firstEnd }: Progress): number {
+    return Math.min(this.#dependencies.replica.log.logEndOffset, Math.max(firstEnd, this.uploadEnd))
+  }
+
+  /** Makes a removal due, so that it reports a suspension. */
+  lookAgain (): void {
+    if (this.#progress !== undefined) this.#progress.timer = new GraceTimer()
   }
 
   /** The start may have passed some or all of an upload meanwhile, after the last removal. */
@@ -63,7 +77,8 @@ export class Removals extends JobSlot<'remove'> {
     if (!this.#leads) return this.rest()
     const { term } = replica
     if (folder !== this.#progress?.folder || term !== this.#progress.term) {
-      this.#progress = { folder, term, timer: new GraceTimer(), end: 0, late: undefined, doubt: undefined }
+      const firstEnd = replica.log.logEndOffset
+      this.#progress = { folder, term, firstEnd, timer: new GraceTimer(), end: 0, late: undefined, doubt: undefined }
     }
     const progress = this.#progress
     const { timer, late, doubt } = progress
@@ -74,7 +89,7 @@ export class Removals extends JobSlot<'remove'> {
     // A grace cannot be counted without manifests.
     if (!this.#hasRules && (end === 0 || grace.setMs > 0)) return this.rest()
     if (doubt !== undefined && !replica.isAlone && replica.confirmedRound < doubt.round) return
-    const log = { end: replica.log.logEndOffset, foreignEnd: doubt?.foreignEnd, lateFrom: late?.from }
+    const log = { end: this.#ownEnd(progress), foreignEnd: doubt?.foreignEnd, lateFrom: late?.from }
     const facts: RemovalFacts = { ends, grace, ...removalTiming, wallMs: wallMs(now), seen: timer.seen(now), log }
     progress.end = end
     progress.doubt = undefined
@@ -88,7 +103,7 @@ export class Removals extends JobSlot<'remove'> {
   #doubt (progress: Progress, storeEnd: number, out: Outbox): void {
     const { replica } = this.#dependencies
     if (!this.#leads || replica.term !== progress.term) return
-    const foreignEnd = storeEnd > replica.log.logEndOffset ? storeEnd : 0
+    const foreignEnd = storeEnd > this.#ownEnd(progress) ? storeEnd : 0
     progress.doubt = { foreignEnd, round: replica.isAlone ? 0 : replica.readIndex(out) }
     out.timer<ArchiveDone>(retryBackoff.pauseMsMin, { kind: 'archive-done', resume: () => {} })
   }
