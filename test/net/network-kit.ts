@@ -16,7 +16,7 @@ import {
 } from '../../src/actors/controller/messages.ts'
 import type { ActorId, NodeId, Term, ThreadIndex } from '../../src/base/ids.ts'
 import { createMetrics, ThreadCounters } from '../../src/runtime/metrics/metrics.ts'
-import { silentLogger } from '../../src/base/logging/logger.ts'
+import { type Logger, silentLogger } from '../../src/base/logging/logger.ts'
 import type { FetchReader } from '../../src/net/kafka/fetch-reader.ts'
 import { Listener } from '../../src/net/listener.ts'
 import { Gateway } from '../../src/net/gateway/gateway.ts'
@@ -131,6 +131,7 @@ export class NetworkKit {
     security?: Pick<ReactorSecurity, 'openRights' | 'secure'>
     listener?: ListenerConfig
     memory?: MemoryBudget
+    logger?: Logger
   }): Promise<NetworkKit> {
     const kit = new NetworkKit()
     await kit.#open(options)
@@ -203,7 +204,7 @@ export class NetworkKit {
         reader: { ...noReader, readOrLend: reader?.read ?? noReader.read, ...reader },
         http: { serve: connection => connection.destroy('http') },
         metrics: this.metrics,
-        logger: silentLogger
+        logger: options.logger ?? silentLogger
       })
       gateway.attach(kafka)
       this.#servers.push(kafka)

@@ -8,6 +8,7 @@
  * Frames are handled in place. When a handler returns, it must be done with the frame's bytes, or have handed them to
  * an actor that copies what it keeps.
  */
+import type { TopicResult } from '../../actors/controller/messages.ts'
 import { formatAddress } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
 import type { ListenerConfig } from '../../config/listeners.ts'
@@ -332,6 +333,16 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       { topic, remote: session.connection.remote, clientId: session.clientId },
       "a client fetches an internal topic and gets no records, because they do not have Kafka's format; " +
         'use OffsetFetch to read the offsets of groups'
+    )
+  }
+
+  noteRefusedCreation (session: Session, { name, errorCode, errorMessage }: TopicResult): void {
+    // Clients choose the names, so a limit for each topic would not bound the lines.
+    this.#warnings.warn(
+      `refused creation ${errorCode}`,
+      this.gateway.now,
+      { topic: name, reason: errorMessage, remote: session.connection.remote, clientId: session.clientId },
+      'cannot create a topic automatically'
     )
   }
 }

@@ -1,4 +1,4 @@
-import type { FeatureRange } from '../../actors/controller/messages.ts'
+import type { FeatureRange, TopicResult } from '../../actors/controller/messages.ts'
 import type { SecurityMode } from '../../config/listeners.ts'
 import type { ActorId, MemberId, TopicId } from '../../base/ids.ts'
 import type { SharedLevel } from '../../base/logging/shared-level.ts'
@@ -88,6 +88,8 @@ export interface RequestContext {
   countError(errorCode: number): void
   /** Logs that a client tried to read an internal topic. The fetch response has no field to say why it is empty. */
   noteInternalFetch(session: Session, topic: string): void
+  /** Logs why a topic was not created automatically. The Metadata response has no field for the reason. */
+  noteRefusedCreation(session: Session, refusal: TopicResult): void
 }
 
 /** Handles a request of one API. Returns false to be offered the request again later. */

@@ -2,6 +2,7 @@
 import t from 'tap'
 import type { RawClient } from '../../../support/raw-client.ts'
 import type { Message } from '../../../../src/base/effect.ts'
+import { silentLogger } from '../../../../src/base/logging/logger.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { featureRange } from '../../../../src/protocol/domain/versions.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
@@ -275,6 +276,21 @@ t.test('Metadata: a slow automatic creation gives an error that clients retry', 
     (await client.call(metadata, 6, { topics: results })).topics.map(({ errorCode }) => errorCode)
   t.same(await codes(), [LEADER_NOT_AVAILABLE, LEADER_NOT_AVAILABLE, LEADER_NOT_AVAILABLE, POLICY_VIOLATION])
   t.same(await codes(), results.map(() => LEADER_NOT_AVAILABLE))
+})
+
+t.test('Metadata: the reason for a refused creation is logged, but not for each name', async t => {
+  const { INVALID_PARTITIONS, TOPIC_ALREADY_EXISTS } = ErrorCode
+  const results = [TOPIC_ALREADY_EXISTS, INVALID_PARTITIONS, INVALID_PARTITIONS]
+    .map((errorCode, i) => ({ name: `new-${i}`, errorCode, errorMessage: `reason ${i}`, partitions: -1 }))
+  const lines: object[] = []
+  const kit = await NetworkKit.open(t, {
+    network: { autoCreateTopics: true },
+    logger: Object.assign(Object.create(silentLogger), { warn: (fields: object) => lines.push(fields) }),
+    controller: ({ replyTo, correlation }, out) =>
+      out.tell(replyTo, { kind: 'topics-created', correlation, results } as Message)
+  })
+  await (await kit.connect(t)).call(metadata, 6, { topics: results })
+  t.match(lines, [{ topic: 'new-1', reason: 'reason 1' }])
 })
 
 t.test("Metadata: an automatic creation resets librdkafka's leader epochs of that topic", async t => {

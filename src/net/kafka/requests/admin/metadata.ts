@@ -74,10 +74,13 @@ export const handleMetadata: Handler<'metadata'> = (exchange, requested, context
     const errors = new Map<string | null | undefined, number>(
       missing.map(name => [name, ErrorCode.LEADER_NOT_AVAILABLE])
     )
-    for (const { name, errorCode } of results) {
-      if (!mayYetAppear.has(errorCode)) errors.set(name, errorCode)
-      // After a timeout, the topic may be in the metadata but still lack leaders.
-      else if (errorCode !== ErrorCode.REQUEST_TIMED_OUT && context.metadata.byName(name) !== undefined) {
+    for (const result of results) {
+      const { name, errorCode } = result
+      if (!mayYetAppear.has(errorCode)) {
+        errors.set(name, errorCode)
+        context.noteRefusedCreation(exchange.session, result)
+      } else if (errorCode !== ErrorCode.REQUEST_TIMED_OUT && context.metadata.byName(name) !== undefined) {
+        // After a timeout, the topic may be in the metadata but still lack leaders.
         errors.delete(name)
       }
     }
