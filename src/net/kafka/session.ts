@@ -100,6 +100,8 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** Tracks which thread would serve this connection best. Undefined if it cannot move to another thread. */
   affinity: Affinity | undefined
   fetchSession: FetchSession | undefined
+  /** The partition that the last fetch left without records for lack of memory. The next one reads it first. */
+  starvedPartition: { readonly topic: string, readonly index: number } | undefined
   shareSession: ShareSession | undefined
   redirectedFetches = new RedirectedFetches()
   clientId: string | null = null

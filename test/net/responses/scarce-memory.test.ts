@@ -134,3 +134,51 @@ t.test("beanstalkd's peeks of large jobs wait", async t => {
   fill(-1)
   t.match(await found, /^FOUND 1 100000/)
 })
+
+t.test('small batches do not starve a partition with large ones', async t => {
+  override(t, responseLimits, { checkMs: 600_000 })
+  const [small, large] = [1000, 900_000]
+  const cases = [[small, large], [large, small]].flatMap(sizes => [-1, 0].map(epoch => ({ sizes, epoch })))
+  for (const { sizes, epoch } of cases) {
+    await t.test(`${sizes.join(' before ')} bytes, ${epoch === 0 ? 'with' : 'without'} a session`, async t => {
+      const budget = new MemoryKit()
+      budget.measure(448 * mib)
+      const kit = await NetworkKit.open(t, {
+        memory: budget.memory,
+        partitions: 2,
+        // Each partition is asked for the offset that equals its index.
+        react: (message, out) => fetched(message, out, { highWatermark: 9, plan: { bytes: sizes[message.offset] } }),
+        reader: {
+          read: (_directory, { bytes }, bytesMax, isFirst, done) =>
+            done(
+              undefined,
+              isFirst || bytes <= bytesMax ? { bytes: new Uint8Array(bytes), release: () => {} } : undefined
+            )
+        }
+      })
+      const { responses } = kit.kafka.gateway
+      const client = await kit.connect(t)
+      const usedBytes = responses.allowedBytes
+      const partitions = sizes.map((_, index) => ({ index, fetchOffset: index, partitionMaxBytes: mib }))
+      const received: number[] = []
+      let sessionId = 0
+      for (let round = 0; round < 2 * sizes.length; round++) {
+        responses.add(Lane.newcomer, usedBytes)
+        responses.add(Lane.unproven, usedBytes)
+        const more = { topics: [{ name: topic, partitions }], sessionId, sessionEpoch: epoch === 0 ? round : -1 }
+        let isAnswered = false
+        const answer = client.call(apis.fetch, 11, fetchOf(0, more)).finally(() => (isAnswered = true))
+        await until(() => isAnswered || responses.large.isAwaited)
+        responses.add(Lane.newcomer, -usedBytes)
+        responses.add(Lane.unproven, -usedBytes)
+        const response = await answer
+        sessionId = response.sessionId
+        received.push(
+          ...response.topics[0]!.partitions.map(({ records }) => records!.length).filter(bytes => bytes > 0)
+        )
+        if (epoch === -1) t.same(response.topics[0]!.partitions.map(({ index }) => index), [0, 1], 'the order stays')
+      }
+      t.same(received, [...sizes, ...sizes])
+    })
+  }
+})

@@ -28,8 +28,8 @@ import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { fetch } from '../../../../protocol/apis/fetch.ts'
 import type { Reply, TimerId, Undeliverable } from '../../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../../gateway/metadata-cache.ts'
-import type { Exchange, Polled, Work } from '../../session.ts'
-import type { FetchPart } from '../../fetch-part.ts'
+import type { Exchange, Polled, Session, Work } from '../../session.ts'
+import type { FetchPart, FetchTopic } from '../../fetch-part.ts'
 import {
   entryBytes,
   type FetchMode,
@@ -75,6 +75,7 @@ const debuggingReplicaId = -2
 const noBytes = new Uint8Array(0)
 const none: readonly never[] = []
 
+const keyOf = ({ name, topicId }: FetchTopic): string => name || topicId
 const isDownloading = (part: FetchPart): boolean => part.isDownloading
 const hasResult = (part: FetchPart): boolean => part.plan !== null || part.isUrgent
 /** An archived partition offers nothing for later, because only being asked keeps its downloads going. */
@@ -157,6 +158,8 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
   #copiedBytes = 0
   /** The bytes of the response's size limit that are not assigned to a partition yet. */
   #bytesLeft = 0
+  /** The index of the partition at which the reads begin. The response keeps the order of `#parts`. */
+  #start = 0
   /** The first partition with data. It gets at least one batch, however large. */
   #first: FetchPart | undefined
   #hasRecords = false
@@ -475,7 +478,13 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
       return this.#end()
     }
     this.#bytesLeft = this.#bytesMax
-    for (let i = 0; i < this.#parts.length; i++) this.#readPart(i)
+    const { starvedPartition: starved } = this.#exchange.session
+    if (starved !== undefined) {
+      const isStarved = ({ topic, index }: FetchPart): boolean =>
+        index === starved.index && keyOf(topic) === starved.topic
+      this.#start = Math.max(0, this.#parts.findIndex(isStarved))
+    }
+    for (let i = 0; i < this.#parts.length; i++) this.#readPart((this.#start + i) % this.#parts.length)
     this.#settle()
   }
 
@@ -573,6 +582,7 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     for (const part of this.#parts) this.#session.markDue(part)
     this.#parts = this.#session.due
     this.#first = undefined
+    this.#start = 0
     this.#bytesMin = 1
     this.#waitMs = downloadWaitMsMax
     this.#subscribeFor(leftMs)
@@ -605,8 +615,24 @@ class FetchRequest implements Requester, SessionFetch, TimeWaiter, Work {
     this.#settle()
   }
 
+  /**
+   * Returns the next partition in the order of the reads that has records, but got none while memory was scarce. A
+   * large batch is read only as the first, so small ones that always come before it would otherwise starve it.
+   */
+  #findStarved (): Session['starvedPartition'] {
+    if (this.#hasTurn === undefined) return undefined
+    const parts = this.#parts
+    const first = this.#first === undefined ? 0 : parts.indexOf(this.#first)
+    for (let i = 1; i <= parts.length; i++) {
+      const { plan, lease, errorCode, topic, index } = parts[(first + i) % parts.length]!
+      if (plan !== null && lease === undefined && errorCode === ErrorCode.NONE) return { topic: keyOf(topic), index }
+    }
+    return undefined
+  }
+
   #settle (): void {
     if (--this.#open > 0 || this.#waitForTurn() || this.#waitForDownload()) return
+    this.#exchange.session.starvedPartition = this.#findStarved()
     const topics: Array<{ name: string, topicId: string, partitions: PartitionResponse[] }> = []
     let hints: LeaderHints | undefined
     for (const part of this.#parts) {
