@@ -173,7 +173,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const refusal = permissionProblem(wanted.dataDir)
   if (refusal !== undefined) throw new Error(refusal)
   const isGiven = (name: keyof typeof wanted): boolean => hooks.sources?.has(name) ?? settings[name] !== undefined
-  const machine = thisMachine()
+  const machine = thisMachine(undefined, wanted.memoryLimitBytes)
   const sizing = sizeBroker(wanted, isGiven, machine)
   const memoryBoard = createMemoryBoard(sizing, machine)
   const { config, threads, resourceLimits, memoryBytes } = sizing

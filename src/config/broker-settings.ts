@@ -216,6 +216,12 @@ export const settings = {
     'Total memory for data that is read from disk for clients. ' +
       'The default rises to 16 MiB per thread, up to an eighth of the memory'
   ),
+  memoryLimitBytes: setting(
+    'memory_limit',
+    -1,
+    orUnlimited(size(64 * 2 ** 20, 2 ** 40)),
+    'A memory limit that the broker keeps within, unless it finds a lower one'
+  ),
   memoryReserveBytes: setting(
     'memory_reserve',
     '256MiB',

@@ -9,7 +9,7 @@ import { brokerConfig } from '../../src/config/config.ts'
 import { MemoryBoard } from '../../src/runtime/memory-board.ts'
 import { startRingmq } from '../support/programs/subjects.ts'
 import { eventually } from '../support/until.ts'
-import { temporaryFolder } from './kit.ts'
+import { metricsText, openBroker, temporaryFolder } from './kit.ts'
 
 const mib = 2 ** 20
 
@@ -50,6 +50,11 @@ t.test('a reserve takes at most half, and a soft limit is no limit', async t => 
   }
   t.equal(budgetOf('hard'), 128 * mib / 2)
   t.ok(budgetOf('soft') > 128 * mib)
+})
+
+t.test('a broker takes its limit from memory_limit', async t => {
+  const broker = await openBroker(t, { memoryLimitBytes: '400MiB' })
+  t.match(await metricsText(broker), `\nringmq_memory_limit_bytes ${400 * mib}\n`)
 })
 
 t.test('embedded brokers share a quarter of the limit', async t => {

@@ -87,6 +87,14 @@ t.test('absent and soft limits are recognised', async t => {
   t.notOk(isSoft('4:memory:/a\n', { 'memory/a/memory.limit_in_bytes': '4096\n' }))
 })
 
+t.test('memory_limit counts as a hard limit, unless a lower one is found', async t => {
+  for (const found of [0, 256 * mib, 2 ** 64]) {
+    t.match(thisMachine(found, 256 * mib), { memoryBytes: 256 * mib, limit: 'hard' })
+  }
+  t.equal(thisMachine(123 * mib, 256 * mib).memoryBytes, 123 * mib)
+  t.throws(() => brokerConfig({ memoryLimitBytes: '512' }), /memory_limit.*from 64MiB/, 'a forgotten unit is rejected')
+})
+
 t.test('one of 64 threads can carry a load by itself', async t => {
   t.same(diskQuotas(64, 64), diskQuotas(16, 2))
   t.equal(keptOpenMax(64, 200_000), keptOpenMax(2, 200_000))

@@ -28,7 +28,13 @@ const brinkBytesOf = (reserveBytes: number): number => Math.min(128 * 2 ** 20, r
 
 export function createMemoryBoard ({ config, threads }: Sizing, { limit, memoryBytes }: Machine): MemoryBoard {
   // A process may exceed a soft limit, so that is no reason to refuse anything.
-  const limitBytes = limit === 'soft' ? Math.min(hardMemoryLimit(), totalmem() || Infinity) : memoryBytes
+  const limitBytes = limit === 'soft'
+    ? Math.min(
+      hardMemoryLimit(),
+      config.memoryLimitBytes > 0 ? config.memoryLimitBytes : Infinity,
+      totalmem() || Infinity
+    )
+    : memoryBytes
   const board = MemoryBoard.create(threads, limitBytes)
   board.publishBytes('budget', Math.max(board.bytes('limit') / 2, board.bytes('limit') - config.memoryReserveBytes))
   if (memoryBytes <= smallMemoryBytes) board.publishBytes('early', memoryBytes / 2)
@@ -75,7 +81,7 @@ export function watchMemory (
 ): () => void {
   const counters = allCounters[0]!
   const [limitBytes, budgetBytes] = [board.bytes('limit'), board.bytes('budget')]
-  const [ownBytes, readKernel] = [watchOwnMemory(), watchKernelMemory(limitBytes)]
+  const [ownBytes, readKernel] = [watchOwnMemory(), watchKernelMemory(limitBytes < (totalmem() || Infinity))]
   const judge = new MemoryJudge(board)
   const bytesOf = (use: MemoryUse): number => totalOf(allCounters, metrics.memoryUseBytes, memoryUses.indexOf(use))
   const setUse = (use: MemoryUse, bytes: number): void =>

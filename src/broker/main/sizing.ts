@@ -46,11 +46,17 @@ export interface Sizing {
   readonly warning: string | undefined
 }
 
-/** @param limitBytes the process's memory limit; if there is none, Node reports 0 or a number near 2^63 or 2^64 */
-export function thisMachine (limitBytes = memoryLimit()): Machine {
+/**
+ * @param limitBytes the process's memory limit; if there is none, Node reports 0 or a number near 2^63 or 2^64
+ * @param givenBytes the setting `memory_limit`, which counts as a hard limit unless it is -1
+ */
+export function thisMachine (limitBytes = memoryLimit(), givenBytes = -1): Machine {
   const cores = usableCores()
   // `totalmem` returns 0 if the system hides the machine's memory size. Treat that as unlimited.
   const totalBytes = totalmem() || Number.MAX_SAFE_INTEGER
+  if (givenBytes > 0 && givenBytes <= Math.min(limitBytes || Infinity, totalBytes)) {
+    return { cores, memoryBytes: givenBytes, limit: 'hard' }
+  }
   if (limitBytes === 0 || limitBytes > totalBytes) return { cores, memoryBytes: totalBytes, limit: 'none' }
   return { cores, memoryBytes: limitBytes, limit: isSoftMemoryLimit(limitBytes) ? 'soft' : 'hard' }
 }

@@ -47,13 +47,13 @@ import type { MovedScrub, Scans } from '../../storage/maintenance/scans.ts'
 import { ShareSupport, type ShareSupportOptions } from './share-support.ts'
 import { jobHeapBytes } from '../reactor/thread-budgets.ts'
 import { StateMemory, type StateMemoryOptions } from '../../actors/common/state-memory.ts'
-import { memoryLimit } from '../../runtime/linux/memory-limits.ts'
 
 /** A partition with more unflushed bytes rejects appends. This is several times one thread's limit in flight. */
 const pendingBytesMax = 64 * 1024 * 1024
 /** The most bytes of produced batches, per thread, that may wait for a reply from their transaction coordinator. */
 const joinBytesMax = 4 * 1024 * 1024
-export const jobLimits = jobLimitsOf(jobHeapBytes(heapBytesMax(), memoryLimit())) // lower in simulations
+/** The limits of a broker without a size of memory, such as a simulated one. Simulations lower them. */
+export const jobLimits = jobLimitsOf(heapBytesMax())
 
 interface Handover extends PartitionHandover {
   readonly ofThread: { readonly scrub: MovedScrub | undefined, readonly hadScheduler: boolean }
@@ -364,7 +364,9 @@ const sharedByPartitions = (
   isDateEstimated: clock.isEstimate,
   clockJump: clock.unconfirmedJump,
   pendingBytesMax,
-  jobLimits,
+  jobLimits: context.init.memoryBytes === undefined
+    ? jobLimits
+    : jobLimitsOf(jobHeapBytes(heapBytesMax(), context.init.memoryBytes)),
   budget: memory,
   replayMemory: memory,
   tableMemory,

@@ -13,16 +13,30 @@ export const isSoftMemoryLimit = (bytes: number, read = readText): boolean =>
   readLimits(read, 'high', 'soft_limit_in_bytes').includes(bytes) && bytes < hardMemoryLimit(read)
 
 /** Returns the lowest limit at which the kernel kills, or Infinity. */
-export const hardMemoryLimit = (read = readText): number => Math.min(...readLimits(read, 'max', 'limit_in_bytes'))
+export function hardMemoryLimit (read = readText): number {
+  const { folders, isVersion1 } = memoryGroups(read)
+  // Only version 1 tells the limits of ancestors that a container cannot see, such as that of a task in Amazon's ECS.
+  const stat = isVersion1 ? folders.reduceRight((text, folder) => text || read(`${folder}/memory.stat`), '') : ''
+  const inherited = Number(/^hierarchical_memory_limit (\d+)/m.exec(stat)?.[1]) || Infinity
+  return Math.min(inherited, ...readLimits(read, 'max', 'limit_in_bytes'))
+}
 
-/** Reads a limit of each cgroup from the root, where a container sees its own, down to that of the process. */
-function readLimits (read: typeof readText, version2Name: string, version1Name: string): number[] {
+/** Returns the folder of each cgroup from the root, where a container sees its own, down to that of the process. */
+function memoryGroups (read: typeof readText): { folders: string[], isVersion1: boolean } {
   const groups = read('/proc/self/cgroup')
   const version1 = /^\d+:memory:(.*)$/m.exec(groups)?.[1]
-  const [root, name] = version1 === undefined ? ['', version2Name] : ['/memory', version1Name]
+  const root = version1 === undefined ? '/sys/fs/cgroup' : '/sys/fs/cgroup/memory'
   const path = (version1 ?? /^0::(.*)$/m.exec(groups)?.[1] ?? '').split('/')
-  return path.map((_, depth) => `/sys/fs/cgroup${root}${path.slice(0, depth + 1).join('/')}/memory.${name}`)
-    .map(file => Number.parseInt(read(file)) || Infinity)
+  return {
+    folders: path.map((_, depth) => root + path.slice(0, depth + 1).join('/')),
+    isVersion1: version1 !== undefined
+  }
+}
+
+function readLimits (read: typeof readText, version2Name: string, version1Name: string): number[] {
+  const { folders, isVersion1 } = memoryGroups(read)
+  const name = isVersion1 ? version1Name : version2Name
+  return folders.map(folder => Number.parseInt(read(`${folder}/memory.${name}`)) || Infinity)
 }
 
 export function readText (path: string): string {

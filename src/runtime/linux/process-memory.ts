@@ -1,6 +1,6 @@
 /** Reads the memory that the kernel cannot reclaim, and for which it would therefore kill the process. */
 import { residentBytes } from '../metrics/resident-memory.ts'
-import { hardMemoryLimit, readText } from './memory-limits.ts'
+import { readText } from './memory-limits.ts'
 
 /** The kernel's structures for one socket, without its buffers. */
 const socketBytes = 4096
@@ -19,16 +19,16 @@ export function watchOwnMemory (read = readText): () => number {
 }
 
 /**
- * Returns a function that reads what the kernel charges to the process's cgroup, if that has version 2 and is bound by
- * this limit. Version 1 limits socket buffers separately, and does not tell the kernel's other memory from its caches,
- * so that is estimated.
+ * Returns a function that reads what the kernel charges to the process's cgroup, if that has version 2 and the process
+ * has a limit. Version 1 limits socket buffers separately, and does not tell the kernel's other memory from its
+ * caches, so that is estimated.
  */
 export function watchKernelMemory (
-  limitBytes: number,
+  isLimited: boolean,
   read = readText
 ): (connections?: number) => { sockets: number, other: number } {
   const folder = `/sys/fs/cgroup${/^0::(.*)$/m.exec(read('/proc/self/cgroup'))?.[1] ?? ''}`
-  if (read(`${folder}/memory.max`) === '' || hardMemoryLimit(read) !== limitBytes) {
+  if (!isLimited || read(`${folder}/memory.max`) === '') {
     return (connections = 0) => {
       const pageTableBytes = 1024 * field(read('/proc/self/status'), 'VmPTE')
       return { sockets: 0, other: connections * socketBytes + pageTableBytes }

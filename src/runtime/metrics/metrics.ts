@@ -511,7 +511,10 @@ const byName = {
   tokenKeyFailures: counter('oauth_key_failures_total', "Failed attempts to load the token issuer's keys"),
   auditLost: counter('audit_lost_total', 'Events missing from the audit log, because of a flood or a failed write'),
 
-  memoryLimitBytes: gauge('memory_limit_bytes', "The hard memory limit of the process, or else the machine's memory"),
+  memoryLimitBytes: gauge(
+    'memory_limit_bytes',
+    "The hard memory limit or `memory_limit`, or else the machine's memory"
+  ),
   memoryBudgetBytes: gauge('memory_budget_bytes', 'The memory limit less `memory_reserve`'),
   memoryUsedBytes: gauge('memory_used_bytes', 'Memory of the broker and its console; 0 for an embedded broker'),
   memoryUseBytes: declare('gauge', 'memory_use_bytes', 'Estimated memory, by its use', memoryUses.length, {

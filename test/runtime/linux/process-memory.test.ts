@@ -19,14 +19,14 @@ t.test('only anonymous memory counts, and a failed reading repeats the last one'
   t.equal(measure(), 40 * 1024)
 })
 
-t.test("the kernel's memory counts only if a cgroup sets the limit", async t => {
-  t.same(watchKernelMemory(4096, read)(), { sockets: 50, other: 1 + 2 + 4 })
-  t.same(watchKernelMemory(8192, read)(), { sockets: 0, other: 0 })
+t.test("the kernel's memory counts only if the process has a limit", async t => {
+  t.same(watchKernelMemory(true, read)(), { sockets: 50, other: 1 + 2 + 4 })
+  t.same(watchKernelMemory(false, read)(), { sockets: 0, other: 0 })
 })
 
 t.test('without such a cgroup, the page tables of the process count', async t => {
   const read = (path: string): string => path === '/proc/self/status' ? 'VmPTE:\t  7 kB\n' : ''
-  t.same(watchKernelMemory(4096, read)(), { sockets: 0, other: 7 * 1024 })
+  t.same(watchKernelMemory(true, read)(), { sockets: 0, other: 7 * 1024 })
 })
 
 t.test('the hard limit is found', async t => {
@@ -49,7 +49,7 @@ t.test("a slice's limit binds its service", async t => {
   for (const reported of [0, 8192, 2 ** 64]) t.equal(memoryLimit(read, reported), 4096, `Node.js reports ${reported}`)
   t.equal(memoryLimit(read, 2048), 2048, 'a lower limit of the service prevails')
   t.notOk(isSoftMemoryLimit(4096, read), 'an equal soft limit does not hide it')
-  t.equal(watchKernelMemory(4096, read)().sockets, 50, "only the service's sockets count")
+  t.equal(watchKernelMemory(true, read)().sockets, 50, "only the service's sockets count")
 })
 
 t.test("an ancestor's limit is found in version 1", async t => {
@@ -58,5 +58,13 @@ t.test("an ancestor's limit is found in version 1", async t => {
     'memory/outer/ringmq/memory.limit_in_bytes': '9223372036854771712\n'
   })
   t.equal(memoryLimit(read, 2 ** 64), 4096)
-  t.equal(watchKernelMemory(4096, read)(2).other, 2 * 4096, "the kernel's memory is estimated")
+  t.equal(watchKernelMemory(true, read)(2).other, 2 * 4096, "the kernel's memory is estimated")
+})
+
+t.test('version 1 tells the limit of a parent that the container cannot see', async t => {
+  const read = readerOf('4:memory:/ecs/task/container\n', {
+    'memory/memory.limit_in_bytes': '9223372036854771712\n',
+    'memory/memory.stat': 'cache 1\nhierarchical_memory_limit 4096\nhierarchical_memsw_limit 8192\n'
+  })
+  t.equal(memoryLimit(read, 0), 4096)
 })
