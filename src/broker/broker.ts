@@ -45,6 +45,7 @@ import { systemLookUp } from '../net/peers/system-lookup.ts'
 import { nodeScheduler } from '../runtime/actors/scheduler.ts'
 import { batchedSendsProblem } from './reactor/batched-sends.ts'
 import { createShares } from '../base/fair-share.ts'
+import { watchBounds } from './main/memory-bounds.ts'
 import { createMemoryBoard, shareHostMemory, watchMemory } from './main/memory-watchdog.ts'
 import { meshSizesFor } from '../runtime/rings/ring-mesh.ts'
 import { createLoadBoard } from '../runtime/threads/load-board.ts'
@@ -175,7 +176,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const isGiven = (name: keyof typeof wanted): boolean => hooks.sources?.has(name) ?? settings[name] !== undefined
   const machine = thisMachine(undefined, wanted.memoryLimitBytes)
   const sizing = sizeBroker(wanted, isGiven, machine)
-  const memoryBoard = createMemoryBoard(sizing, machine)
+  const readBounds = watchBounds(sizing, machine)
+  const memoryBoard = createMemoryBoard(sizing.threads, readBounds())
   const { config, threads, resourceLimits, memoryBytes } = sizing
   const clock = openClock(clockOption, config)
   const logging = { ...loggerOptions(config), sharedLevel: createSharedLevel(config.loggingLevel) }
@@ -288,7 +290,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     return await (scans ??= new SharedScans(config.dataDir, threads, flags)).run(request)
   }
   const endMemory = hooks.ownsProcess === true
-    ? watchMemory(memoryBoard, { allCounters: countersByThread(words), logger: log.logger, consoleProcess })
+    ? watchMemory(memoryBoard, { allCounters: countersByThread(words), logger: log.logger, readBounds, consoleProcess })
     : shareHostMemory(memoryBoard, mainMetrics)
   try {
     const local = inMemory || hooks.runsHere === true ? await startHere(await init, clock) : undefined

@@ -25,7 +25,9 @@ const facts = {
   /** With less than this left, threads collect at once and take hardly any input. */
   brink: 10,
   /** Whether the broker was at the brink a moment ago. */
-  recovering: 11
+  recovering: 11,
+  /** The memory from which the broker's capacity for replicas follows. */
+  planned: 12
 } as const
 /** `live` is the size of a thread's heap and buffers, and `collections` the latest request that it has fulfilled. */
 const cells = { allocated: 0, expected: 1, ticket: 2, live: 3, heapPercent: 4, collections: 5, writing: 6 } as const

@@ -107,6 +107,11 @@ export class MemoryBudget {
     return this.#board.bytes('limit')
   }
 
+  /** The memory that a broker which started now would plan with. */
+  get plannedBytes (): number {
+    return this.#board.bytes('planned')
+  }
+
   /** What the latest measurement leaves of the limit, including the reserve. */
   get leftBytes (): number {
     return this.#board.leftBytes

@@ -35,9 +35,6 @@ export class MemoryJudge {
   /** Whether the threads have been asked for a collection that has not ended. */
   isCollecting = false
   readonly #board: MemoryBoard
-  readonly #budgetBytes: number
-  readonly #reserveBytes: number
-  readonly #recoveredBytes: number
   /** The lowest values since the latest collection began. */
   #least = this.reading
   #collectedMs = -Infinity
@@ -48,9 +45,18 @@ export class MemoryJudge {
 
   constructor (board: MemoryBoard) {
     this.#board = board
-    this.#budgetBytes = board.bytes('budget')
-    this.#reserveBytes = board.bytes('limit') - this.#budgetBytes
-    this.#recoveredBytes = this.#budgetBytes - this.#reserveBytes / 4
+  }
+
+  get #budgetBytes (): number {
+    return this.#board.bytes('budget')
+  }
+
+  get #reserveBytes (): number {
+    return this.#board.bytes('limit') - this.#budgetBytes
+  }
+
+  get #recoveredBytes (): number {
+    return this.#budgetBytes - this.#reserveBytes / 4
   }
 
   /** @param socketBytes  the part of `usedBytes` that is in the kernel's socket buffers */

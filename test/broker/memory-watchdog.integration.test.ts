@@ -1,12 +1,16 @@
 /** The memory budget of whole brokers, with an injected measurement. */
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import t from 'tap'
 import { createMetrics, ThreadCounters } from '../../src/runtime/metrics/metrics.ts'
-import { createMemoryBoard, shareHostMemory } from '../../src/broker/main/memory-watchdog.ts'
+import { watchBounds } from '../../src/broker/main/memory-bounds.ts'
+import { shareHostMemory } from '../../src/broker/main/memory-watchdog.ts'
 import { sizeBroker } from '../../src/broker/main/sizing.ts'
 import { brokerConfig } from '../../src/config/config.ts'
 import { MemoryBoard } from '../../src/runtime/memory-board.ts'
+import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
+import { createTopics } from '../../src/protocol/apis/create-topics.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { startRingmq } from '../support/programs/subjects.ts'
 import { eventually } from '../support/until.ts'
 import { metricsText, openBroker, temporaryFolder } from './kit.ts'
@@ -42,11 +46,51 @@ t.test('a full broker says so, stays ready, and recovers', async t => {
   t.notMatch(await page('health'), /memoryFull/)
 })
 
+t.test('a running broker follows the files of its cgroup', async t => {
+  const root = await temporaryFolder(t)
+  const write = (path: string, text: string): void => {
+    mkdirSync(dirname(join(root, path)), { recursive: true })
+    writeFileSync(join(root, 'next'), text)
+    renameSync(join(root, 'next'), join(root, path))
+  }
+  const limit = (name: string, mebibytes: number): void =>
+    write(`sys/fs/cgroup/slice/memory.${name}`, `${mebibytes * mib}\n`)
+  write('proc/self/cgroup', '0::/slice/unit\n')
+  write('proc/self/status', `RssAnon: ${1024 * 500} kB\n`)
+  limit('max', 1024)
+  const broker = await startRingmq({
+    flush: 'os',
+    threads: 1,
+    dataDir: join(root, 'data'),
+    env: { NODE_OPTIONS: `-r ${JSON.stringify(join(import.meta.dirname, 'imitated-files.cjs'))}`, IMITATED_ROOT: root }
+  })
+  await using stack = new AsyncDisposableStack()
+  stack.defer(async () => await broker.stop())
+  const address = `127.0.0.1:${broker.port}`
+  const shows = async (pattern: RegExp) => await eventually(t, () => metricsText({ address }), pattern)
+  const budget = (mebibytes: number): RegExp => new RegExp(`^ringmq_memory_budget_bytes ${mebibytes * mib}$`, 'm')
+  const [full, room] = [/^ringmq_memory_fullness [12]/m, /^ringmq_memory_fullness 0/m]
+  await shows(budget(1024 - 128))
+
+  limit('max', 512)
+  await shows(budget(512 - 96))
+  await shows(full)
+  const client = await RawClient.connect(address)
+  stack.defer(() => client.close())
+  const topics = [{ name: 'wide', numPartitions: 4000, replicationFactor: 1, assignments: [], configs: [] }]
+  const validate = async () =>
+    (await client.call(createTopics, 5, { topics, timeoutMs: 5000, validateOnly: true })).topics[0]
+  await eventually(t, validate, { errorCode: ErrorCode.INVALID_PARTITIONS, errorMessage: /its memory of 512 MiB/ })
+
+  limit('max', 1024)
+  await shows(room)
+})
+
 t.test('a reserve takes at most half, and a soft limit is no limit', async t => {
   const budgetOf = (limit: 'soft' | 'hard'): number => {
     const machine = { cores: 1, memoryBytes: 128 * mib, limit }
     const sizing = sizeBroker(brokerConfig({ memoryReserveBytes: 128 * mib }), () => true, machine)
-    return createMemoryBoard(sizing, machine).bytes('budget')
+    return watchBounds(sizing, machine)().budgetBytes
   }
   t.equal(budgetOf('hard'), 128 * mib / 2)
   t.ok(budgetOf('soft') > 128 * mib)

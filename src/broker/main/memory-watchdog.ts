@@ -1,5 +1,5 @@
 /** The main thread's part of the memory budget: it measures the process, and tells the threads and the operator. */
-import { totalmem } from 'node:os'
+import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '../../base/clock.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -7,18 +7,18 @@ import { largestUses, type MemoryUse, memoryUses } from '../../runtime/metrics/m
 import { type ThreadCounters, metrics, totalOf } from '../../runtime/metrics/metrics.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { anonymousBytes, watchKernelMemory, watchOwnMemory } from '../../runtime/linux/process-memory.ts'
-import { hardMemoryLimit } from '../../runtime/linux/memory-limits.ts'
 import type { ConsoleProcess } from '../../net/http/console/console-process.ts'
 import { MemoryBoard } from '../../runtime/memory-board.ts'
 import { judgeLimits, MemoryJudge } from '../../runtime/memory-judge.ts'
 import { favourMemory, limitGarbage, restrainEngine } from '../../runtime/threads/start-garbage.ts'
 import { smallMemoryBytes } from '../reactor/thread-budgets.ts'
-import type { Machine, Sizing } from './sizing.ts'
+import type { MemoryBounds } from './memory-bounds.ts'
 
 const periodMsMin = 50
-/** Heaps have their own limit, so the measurements are rare only while all of them are nearly empty. */
-const periodMsMax = (heapPercent: number): number => heapPercent < 10 ? 5000 : 1000
-const kernelEveryMs = 1000
+/** Heaps have their own limit, and the process's limit may be lowered at any time. */
+const periodMsMax = 1000
+/** The kernel's limits and accounts are read this often. It is below the longest period, as timers may fire early. */
+const kernelEveryMs = 900
 /** Memory counts as short for this long after the brink, or all the waiting clients would be let in at once. */
 const recoveryMs = 30_000
 /** The next measurement comes before memory that grows this fast could need attention. */
@@ -26,19 +26,17 @@ const growthBytesPerMs = 2 * 2 ** 20
 /** The brink lies within the reserve, or clients would be slowed for good before the broker refuses anything. */
 const brinkBytesOf = (reserveBytes: number): number => Math.min(128 * 2 ** 20, reserveBytes * 5 / 8)
 
-export function createMemoryBoard ({ config, threads }: Sizing, { limit, memoryBytes }: Machine): MemoryBoard {
-  // A process may exceed a soft limit, so that is no reason to refuse anything.
-  const limitBytes = limit === 'soft'
-    ? Math.min(
-      hardMemoryLimit(),
-      config.memoryLimitBytes > 0 ? config.memoryLimitBytes : Infinity,
-      totalmem() || Infinity
-    )
-    : memoryBytes
-  const board = MemoryBoard.create(threads, limitBytes)
-  board.publishBytes('budget', Math.max(board.bytes('limit') / 2, board.bytes('limit') - config.memoryReserveBytes))
-  if (memoryBytes <= smallMemoryBytes) board.publishBytes('early', memoryBytes / 2)
+export function createMemoryBoard (threads: number, bounds: MemoryBounds): MemoryBoard {
+  const board = MemoryBoard.create(threads)
+  publishBounds(board, bounds)
   return board
+}
+
+function publishBounds (board: MemoryBoard, { limitBytes, budgetBytes, plannedBytes }: MemoryBounds): void {
+  board.publishBytes('limit', limitBytes)
+  board.publishBytes('budget', budgetBytes)
+  board.publishBytes('planned', plannedBytes)
+  board.publishBytes('early', plannedBytes <= smallMemoryBytes ? plannedBytes / 2 : Infinity)
 }
 
 const embedded = new Map<MemoryBoard, ThreadCounters>()
@@ -71,17 +69,17 @@ interface WatchdogDependencies {
   /** The main thread's counters come first. */
   readonly allCounters: readonly ThreadCounters[]
   readonly logger: Logger
+  readonly readBounds: () => MemoryBounds
   readonly consoleProcess: Pick<ConsoleProcess, 'pid' | 'evict'> | undefined
 }
 
 /** @returns a function that ends the measurements */
 export function watchMemory (
   board: MemoryBoard,
-  { allCounters, logger, consoleProcess }: WatchdogDependencies
+  { allCounters, logger, readBounds, consoleProcess }: WatchdogDependencies
 ): () => void {
   const counters = allCounters[0]!
-  const [limitBytes, budgetBytes] = [board.bytes('limit'), board.bytes('budget')]
-  const [ownBytes, readKernel] = [watchOwnMemory(), watchKernelMemory(limitBytes < (totalmem() || Infinity))]
+  const ownBytes = watchOwnMemory()
   const judge = new MemoryJudge(board)
   const bytesOf = (use: MemoryUse): number => totalOf(allCounters, metrics.memoryUseBytes, memoryUses.indexOf(use))
   const setUse = (use: MemoryUse, bytes: number): void =>
@@ -92,11 +90,35 @@ export function watchMemory (
   let brinkMs = -Infinity
   let isRestrained = false
   let timer: NodeJS.Timeout
-  board.publishBytes('brink', brinkBytesOf(limitBytes - budgetBytes))
+  let bounds = readBounds()
+  let readKernel: ReturnType<typeof watchKernelMemory>
+
+  function applyBounds (): void {
+    publishBounds(board, bounds)
+    board.publishBytes('brink', brinkBytesOf(bounds.limitBytes - bounds.budgetBytes))
+    showLimits(board, counters)
+    readKernel = watchKernelMemory(bounds.isLimited)
+  }
+
+  function followBounds (): void {
+    const before = bounds
+    bounds = readBounds()
+    if (isDeepStrictEqual(bounds, before)) return
+    // With more memory, the waiting clients need not be held back any longer.
+    if (bounds.limitBytes > before.limitBytes) brinkMs = -Infinity
+    applyBounds()
+    logger.info(
+      { limit: formatBytes(bounds.limitBytes), budget: formatBytes(bounds.budgetBytes) },
+      'the memory limit has changed; the budget follows it, but threads, caches and heaps only at a restart'
+    )
+  }
 
   function measure (): void {
     const nowMs = systemClock.monotonicMs()
-    if (nowMs - kernel.atMs >= kernelEveryMs) kernel = { ...readKernel(connections()), atMs: nowMs }
+    if (nowMs - kernel.atMs >= kernelEveryMs) {
+      followBounds()
+      kernel = { ...readKernel(connections()), atMs: nowMs }
+    }
     const consoleBytes = consoleProcess?.pid === undefined ? 0 : anonymousBytes(consoleProcess.pid)
     board.publishBytes('outside', consoleBytes + kernel.sockets + kernel.other)
     const usedBytes = ownBytes() + board.bytes('outside')
@@ -117,8 +139,8 @@ export function watchMemory (
     const isBusy = judge.isCollecting || judge.fullness !== fullness || usedBytes > board.bytes('early') ||
       judge.reading.heapPercent > judgeLimits.heap.watched
     if (isBusy) board.ring()
-    const calmMs = isBusy ? 0 : (Math.min(board.bytes('early'), budgetBytes) - usedBytes) / growthBytesPerMs
-    const delayMs = Math.min(periodMsMax(judge.reading.heapPercent), Math.floor(calmMs))
+    const calmMs = isBusy ? 0 : (Math.min(board.bytes('early'), bounds.budgetBytes) - usedBytes) / growthBytesPerMs
+    const delayMs = Math.min(periodMsMax, Math.floor(calmMs))
     timer = realTimers.setTimeout(measure, Math.max(periodMsMin, delayMs)).unref()
   }
 
@@ -132,13 +154,13 @@ export function watchMemory (
     )
     counters.set(metrics.memoryUsedBytes, usedBytes)
     counters.set(metrics.memoryFullness, board.fact('fullness'))
-    const share = (keptBytes - bytesOf('caches')) / budgetBytes
+    const share = (keptBytes - bytesOf('caches')) / bounds.budgetBytes
     counters.set(metrics.memoryFillRatio, Math.max(share, heapPercent / judgeLimits.heap.full))
   }
 
   function logChange (): void {
     const { fullness, reading: { usedBytes, heapPercent } } = judge
-    const fields = { used: formatBytes(usedBytes), limit: formatBytes(limitBytes), heapPercent }
+    const fields = { used: formatBytes(usedBytes), limit: formatBytes(bounds.limitBytes), heapPercent }
     if (fullness === 'room') return logger.info(fields, 'the broker has enough memory again')
     logger.warn(
       { ...fields, largest: largestUses(bytesOf) },
@@ -147,7 +169,7 @@ export function watchMemory (
     )
   }
 
-  showLimits(board, counters)
+  applyBounds()
   measure()
   return () => realTimers.clearTimeout(timer)
 }

@@ -39,6 +39,8 @@ export interface Sizing {
   readonly defaults: BrokerConfig
   readonly threads: number
   readonly memoryBytes: number
+  /** Returns the reserve for a size of memory. Unlike the other defaults, it follows a limit that changes. */
+  readonly reserveOf: (memoryBytes: number) => number
   readonly resourceLimits: { readonly maxOldGenerationSizeMb: number, readonly maxYoungGenerationSizeMb: number }
   /** Says how the number of threads was chosen. */
   readonly explanation: string
@@ -78,6 +80,7 @@ export function sizeBroker (wanted: BrokerConfig, isGiven: (name: SettingName) =
     defaults: { ...usual, ...fitted },
     threads,
     memoryBytes,
+    reserveOf: bytes => (isGiven('memoryReserveBytes') ? config : fitCaches(usual, threads, bytes)).memoryReserveBytes!,
     resourceLimits: { maxOldGenerationSizeMb: Math.floor(heapBytes / mib), maxYoungGenerationSizeMb },
     explanation: `using ${counted(threads, 'thread')}, ${reason}`,
     warning: shortage(config, threads, isGiven, machine) ?? oddReserve(config, machine)

@@ -131,7 +131,14 @@ export async function openController (
   const allCounters = countersByThread(init.metrics)
   const total = (metric: Metric): number => totalOf(allCounters, metric)
   const capacity = descriptors &&
-    (() => capacityOf({ ...init, descriptors, connections: total(metrics.connections), heapBytes: heapBytesMax() }))
+    (() =>
+      capacityOf({
+        ...init,
+        ...init.ownsProcess === true && { memoryBytes: io.memory.plannedBytes },
+        descriptors,
+        connections: total(metrics.connections),
+        heapBytes: heapBytesMax()
+      }))
   const replica = replicas.make(metadataGroupKey, log, state, { logLoss: await markers.read(), markers })
   limits.surveyBroker = report => {
     const { state: metadata } = entries.machine

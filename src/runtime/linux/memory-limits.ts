@@ -12,6 +12,9 @@ export const memoryLimit = (read = readText, reportedBytes = process.constrained
 export const isSoftMemoryLimit = (bytes: number, read = readText): boolean =>
   readLimits(read, 'high', 'soft_limit_in_bytes').includes(bytes) && bytes < hardMemoryLimit(read)
 
+/** Returns the lowest limit that the process may exceed, or Infinity. */
+export const softMemoryLimit = (read = readText): number => Math.min(...readLimits(read, 'high', 'soft_limit_in_bytes'))
+
 /** Returns the lowest limit at which the kernel kills, or Infinity. */
 export function hardMemoryLimit (read = readText): number {
   const { folders, isVersion1 } = memoryGroups(read)
@@ -39,9 +42,19 @@ function readLimits (read: typeof readText, version2Name: string, version1Name: 
   return folders.map(folder => Number.parseInt(read(`${folder}/memory.${name}`)) || Infinity)
 }
 
-export function readText (path: string): string {
+/** Returns '' for a file that is absent or forbidden, but throws if a passing shortage prevents the read. */
+export function readOrThrow (path: string): string {
   try {
     return readFileSync(path, 'latin1')
+  } catch (error) {
+    if (['EMFILE', 'ENFILE', 'ENOMEM'].includes((error as NodeJS.ErrnoException).code!)) throw error
+    return ''
+  }
+}
+
+export function readText (path: string): string {
+  try {
+    return readOrThrow(path)
   } catch {
     return ''
   }
