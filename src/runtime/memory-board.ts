@@ -20,7 +20,7 @@ const facts = {
   collections: 6,
   tickets: 7,
   bell: 8,
-  /** The part of the use that is outside the process: the console's, and the kernel's. */
+  /** The part of the use that is outside the process: the console's, the kernel's, and what is in swap. */
   outside: 9,
   /** With less than this left, threads collect at once and take hardly any input. */
   brink: 10,

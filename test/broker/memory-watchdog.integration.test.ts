@@ -1,5 +1,5 @@
 /** The memory budget of whole brokers, with an injected measurement. */
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
 import { createMetrics, ThreadCounters } from '../../src/runtime/metrics/metrics.ts'
@@ -84,9 +84,19 @@ t.test('a running broker follows the files of its cgroup', async t => {
 
   limit('max', 1024)
   await shows(room)
+
+  limit('high', 560)
+  await shows(budget(560 - 32))
+  await eventually(t, () => readFileSync(join(root, 'data.log'), 'utf8'), 'nears memory.high')
+  await shows(room)
+  write('proc/self/status', `RssAnon: ${1024 * 500} kB\nVmSwap: ${1024 * 59} kB\n`)
+  await shows(full)
+  await shows(new RegExp(`^ringmq_memory_limit_bytes ${1024 * mib}$`, 'm'))
+  limit('high', 800)
+  await shows(room)
 })
 
-t.test('a reserve takes at most half, and a soft limit is no limit', async t => {
+t.test('a reserve takes at most half, and none is taken from a soft limit', async t => {
   const budgetOf = (limit: 'soft' | 'hard'): number => {
     const machine = { cores: 1, memoryBytes: 128 * mib, limit }
     const sizing = sizeBroker(brokerConfig({ memoryReserveBytes: 128 * mib }), () => true, machine)

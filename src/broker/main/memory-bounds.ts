@@ -1,15 +1,31 @@
 /** Derives the memory budget from the limits of the process, which `docker update` or a pod's resize can change. */
 import { totalmem } from 'node:os'
-import { hardMemoryLimit, readOrThrow, readText, softMemoryLimit } from '../../runtime/linux/memory-limits.ts'
+import {
+  hardMemoryLimit,
+  readOrThrow,
+  readText,
+  softMemoryLimit,
+  throttlingLimit
+} from '../../runtime/linux/memory-limits.ts'
 import type { Machine, Sizing } from './sizing.ts'
+
+/**
+ * The budget ends just below a throttling limit, because a full reserve would refuse backlogs that fit. The margin
+ * leaves room for the program's code, which the kernel would otherwise drop and read again all the time.
+ */
+const marginOf = (ceilingBytes: number): number => Math.max(32 * 2 ** 20, ceilingBytes / 32)
 
 export interface MemoryBounds {
   /** The lowest hard limit, or else the machine's memory. */
   readonly limitBytes: number
+  /** The use at which the kernel kills the process, or all but stops it. A throttling limit lowers it. */
+  readonly ceilingBytes: number
   readonly budgetBytes: number
   /** The memory that a broker which started now would plan with. A soft limit lowers it. */
   readonly plannedBytes: number
   readonly isLimited: boolean
+  /** Whether memory that was swapped out counts as used. */
+  readonly countsSwap: boolean
 }
 
 /** Returns a function that reads the current bounds, or repeats the last ones if no file descriptor is free. */
@@ -23,8 +39,15 @@ export function watchBounds ({ config, reserveOf }: Sizing, machine: Machine, re
   function boundsOf (read: typeof readText): MemoryBounds {
     const limitBytes = Math.min(fixedBytes, hardMemoryLimit(read))
     const plannedBytes = Math.min(limitBytes, machine.limit === 'soft' ? softMemoryLimit(read) : Infinity)
-    const budgetBytes = Math.max(limitBytes / 2, limitBytes - reserveOf(plannedBytes))
-    return { limitBytes, budgetBytes, plannedBytes, isLimited: limitBytes < totalBytes }
+    const reserveBytes = reserveOf(plannedBytes)
+    const { highBytes, swapBytes } = throttlingLimit(read)
+    const ceilingBytes = reserveBytes === 0 ? limitBytes : Math.min(limitBytes, highBytes + swapBytes)
+    const marginBytes = Math.min(reserveBytes, marginOf(ceilingBytes))
+    const budgetBytes = Math.max(ceilingBytes / 2, Math.min(limitBytes - reserveBytes, ceilingBytes - marginBytes))
+    const isLimited = ceilingBytes < totalBytes
+    // Where `memory.high` moves a backlog into ample swap, the hard limit is never reached, however large that backlog.
+    const countsSwap = isLimited && (ceilingBytes < limitBytes || highBytes >= limitBytes)
+    return { limitBytes, ceilingBytes, budgetBytes, plannedBytes, isLimited, countsSwap }
   }
 
   let last = boundsOf(readText)

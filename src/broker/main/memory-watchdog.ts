@@ -6,7 +6,7 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { largestUses, type MemoryUse, memoryUses } from '../../runtime/metrics/memory-uses.ts'
 import { type ThreadCounters, metrics, totalOf } from '../../runtime/metrics/metrics.ts'
 import { formatBytes } from '../../base/text/units.ts'
-import { anonymousBytes, watchKernelMemory, watchOwnMemory } from '../../runtime/linux/process-memory.ts'
+import { anonymousBytes, swappedBytes, watchKernelMemory, watchOwnMemory } from '../../runtime/linux/process-memory.ts'
 import type { ConsoleProcess } from '../../net/http/console/console-process.ts'
 import { MemoryBoard } from '../../runtime/memory-board.ts'
 import { judgeLimits, MemoryJudge } from '../../runtime/memory-judge.ts'
@@ -28,15 +28,17 @@ const brinkBytesOf = (reserveBytes: number): number => Math.min(128 * 2 ** 20, r
 
 export function createMemoryBoard (threads: number, bounds: MemoryBounds): MemoryBoard {
   const board = MemoryBoard.create(threads)
-  publishBounds(board, bounds)
+  // A throttling limit matters only once the process is measured, which an embedded broker is not.
+  publishBounds(board, { ...bounds, ceilingBytes: bounds.limitBytes })
   return board
 }
 
-function publishBounds (board: MemoryBoard, { limitBytes, budgetBytes, plannedBytes }: MemoryBounds): void {
-  board.publishBytes('limit', limitBytes)
+function publishBounds (board: MemoryBoard, { ceilingBytes, budgetBytes, plannedBytes }: MemoryBounds): void {
+  board.publishBytes('limit', ceilingBytes)
   board.publishBytes('budget', budgetBytes)
   board.publishBytes('planned', plannedBytes)
-  board.publishBytes('early', plannedBytes <= smallMemoryBytes ? plannedBytes / 2 : Infinity)
+  const leastBytes = Math.min(plannedBytes, ceilingBytes)
+  board.publishBytes('early', leastBytes <= smallMemoryBytes ? leastBytes / 2 : Infinity)
 }
 
 const embedded = new Map<MemoryBoard, ThreadCounters>()
@@ -60,8 +62,8 @@ export function shareHostMemory (board: MemoryBoard, counters: ThreadCounters): 
   }
 }
 
-function showLimits (board: MemoryBoard, counters: ThreadCounters): void {
-  counters.set(metrics.memoryLimitBytes, board.bytes('limit'))
+function showLimits (board: MemoryBoard, counters: ThreadCounters, limitBytes = board.bytes('limit')): void {
+  counters.set(metrics.memoryLimitBytes, limitBytes)
   counters.set(metrics.memoryBudgetBytes, board.bytes('budget'))
 }
 
@@ -90,13 +92,18 @@ export function watchMemory (
   let brinkMs = -Infinity
   let isRestrained = false
   let timer: NodeJS.Timeout
+  /** Whether the warning of a throttling limit is still to come. */
+  let willWarn = false
   let bounds = readBounds()
   let readKernel: ReturnType<typeof watchKernelMemory>
 
+  const boundsFields = () => ({ limit: formatBytes(bounds.ceilingBytes), budget: formatBytes(bounds.budgetBytes) })
+
   function applyBounds (): void {
     publishBounds(board, bounds)
-    board.publishBytes('brink', brinkBytesOf(bounds.limitBytes - bounds.budgetBytes))
-    showLimits(board, counters)
+    board.publishBytes('brink', brinkBytesOf(bounds.ceilingBytes - bounds.budgetBytes))
+    showLimits(board, counters, bounds.limitBytes)
+    willWarn = bounds.ceilingBytes < bounds.limitBytes
     readKernel = watchKernelMemory(bounds.isLimited)
   }
 
@@ -105,10 +112,10 @@ export function watchMemory (
     bounds = readBounds()
     if (isDeepStrictEqual(bounds, before)) return
     // With more memory, the waiting clients need not be held back any longer.
-    if (bounds.limitBytes > before.limitBytes) brinkMs = -Infinity
+    if (bounds.ceilingBytes > before.ceilingBytes) brinkMs = -Infinity
     applyBounds()
     logger.info(
-      { limit: formatBytes(bounds.limitBytes), budget: formatBytes(bounds.budgetBytes) },
+      boundsFields(),
       'the memory limit has changed; the budget follows it, but threads, caches and heaps only at a restart'
     )
   }
@@ -120,7 +127,10 @@ export function watchMemory (
       kernel = { ...readKernel(connections()), atMs: nowMs }
     }
     const consoleBytes = consoleProcess?.pid === undefined ? 0 : anonymousBytes(consoleProcess.pid)
-    board.publishBytes('outside', consoleBytes + kernel.sockets + kernel.other)
+    board.publishBytes(
+      'outside',
+      consoleBytes + kernel.sockets + kernel.other + (bounds.countsSwap ? swappedBytes() : 0)
+    )
     const usedBytes = ownBytes() + board.bytes('outside')
     const { fullness, isCollecting } = judge
     judge.observe(nowMs, usedBytes, kernel.sockets)
@@ -134,6 +144,7 @@ export function watchMemory (
     board.publish('recovering', Number(isRecovering))
     if (board.leftBytes < board.bytes('brink') * 3 / 4) consoleProcess?.evict()
     show(consoleBytes)
+    if (willWarn && usedBytes > judgeLimits.nearShare * bounds.budgetBytes) warnOfThrottling()
     if (judge.fullness !== fullness) logChange()
 
     const isBusy = judge.isCollecting || judge.fullness !== fullness || usedBytes > board.bytes('early') ||
@@ -158,9 +169,18 @@ export function watchMemory (
     counters.set(metrics.memoryFillRatio, Math.max(share, heapPercent / judgeLimits.heap.full))
   }
 
+  function warnOfThrottling (): void {
+    willWarn = false
+    logger.warn(
+      { used: formatBytes(judge.reading.usedBytes), ...boundsFields() },
+      'the broker nears memory.high (MemoryHigh), where the kernel would stall it, and will refuse new state ' +
+        'just before; raise that limit, or set memory_limit to it for a full reserve'
+    )
+  }
+
   function logChange (): void {
     const { fullness, reading: { usedBytes, heapPercent } } = judge
-    const fields = { used: formatBytes(usedBytes), limit: formatBytes(bounds.limitBytes), heapPercent }
+    const fields = { used: formatBytes(usedBytes), limit: formatBytes(bounds.ceilingBytes), heapPercent }
     if (fullness === 'room') return logger.info(fields, 'the broker has enough memory again')
     logger.warn(
       { ...fields, largest: largestUses(bytesOf) },

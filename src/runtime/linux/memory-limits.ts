@@ -20,8 +20,20 @@ export function hardMemoryLimit (read = readText): number {
   const { folders, isVersion1 } = memoryGroups(read)
   // Only version 1 tells the limits of ancestors that a container cannot see, such as that of a task in Amazon's ECS.
   const stat = isVersion1 ? folders.reduceRight((text, folder) => text || read(`${folder}/memory.stat`), '') : ''
-  const inherited = Number(/^hierarchical_memory_limit (\d+)/m.exec(stat)?.[1]) || Infinity
+  const inherited = field(stat, 'hierarchical_memory_limit') || Infinity
   return Math.min(inherited, ...readLimits(read, 'max', 'limit_in_bytes'))
+}
+
+/**
+ * Returns the lowest `memory.high`, and how much the process can swap out when it gets there. Beyond their sum, the
+ * kernel all but stops it. The soft limit of version 1 throttles nothing. See the kernel's "Control Group v2".
+ */
+export function throttlingLimit (read = readText): { highBytes: number, swapBytes: number } {
+  const highBytes = Math.min(...readLimits(read, 'high'))
+  // With a swappiness of 0, the kernel swaps only when the whole machine is short of memory.
+  if (highBytes === Infinity || read('/proc/sys/vm/swappiness').trim() === '0') return { highBytes, swapBytes: 0 }
+  const machineBytes = 1024 * field(read('/proc/meminfo'), 'SwapTotal')
+  return { highBytes, swapBytes: Math.min(machineBytes, ...readLimits(read, 'swap.max')) }
 }
 
 /** Returns the folder of each cgroup from the root, where a container sees its own, down to that of the process. */
@@ -36,11 +48,18 @@ function memoryGroups (read: typeof readText): { folders: string[], isVersion1: 
   }
 }
 
-function readLimits (read: typeof readText, version2Name: string, version1Name: string): number[] {
+function readLimits (read: typeof readText, version2Name: string, version1Name?: string): number[] {
   const { folders, isVersion1 } = memoryGroups(read)
   const name = isVersion1 ? version1Name : version2Name
-  return folders.map(folder => Number.parseInt(read(`${folder}/memory.${name}`)) || Infinity)
+  if (name === undefined) return []
+  return folders.map(folder => Number.parseInt(read(`${folder}/memory.${name}`)))
+    // Of these limits, only that of swap can be 0 for a process that runs.
+    .map(bytes => bytes > 0 || (bytes === 0 && name === 'swap.max') ? bytes : Infinity)
 }
+
+/** Returns the number in the line that begins with `name`, or 0. */
+export const field = (text: string, name: string): number =>
+  Number(new RegExp(`^${name}:?\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
 
 /** Returns '' for a file that is absent or forbidden, but throws if a passing shortage prevents the read. */
 export function readOrThrow (path: string): string {

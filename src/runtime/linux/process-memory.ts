@@ -1,16 +1,15 @@
 /** Reads the memory that the kernel cannot reclaim, and for which it would therefore kill the process. */
 import { residentBytes } from '../metrics/resident-memory.ts'
-import { readText } from './memory-limits.ts'
+import { field, readText } from './memory-limits.ts'
 
 /** The kernel's structures for one socket, without its buffers. */
 const socketBytes = 4096
 
-const field = (text: string, name: string): number =>
-  Number(new RegExp(`^${name}:?\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
-
 /** Returns 0 if the process has ended, if no file descriptor is free, or outside Linux. */
 export const anonymousBytes = (pid: number | 'self', read = readText): number =>
   1024 * field(read(`/proc/${pid}/status`), 'RssAnon')
+
+export const swappedBytes = (): number => 1024 * field(readText('/proc/self/status'), 'VmSwap')
 
 /** Returns a function that measures this process. Outside Linux, all of its resident memory counts. */
 export function watchOwnMemory (read = readText): () => number {

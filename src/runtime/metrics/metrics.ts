@@ -515,7 +515,10 @@ const byName = {
     'memory_limit_bytes',
     "The hard memory limit or `memory_limit`, or else the machine's memory"
   ),
-  memoryBudgetBytes: gauge('memory_budget_bytes', 'The memory limit less `memory_reserve`'),
+  memoryBudgetBytes: gauge(
+    'memory_budget_bytes',
+    'The memory limit less `memory_reserve`, or just below `memory.high`'
+  ),
   memoryUsedBytes: gauge('memory_used_bytes', 'Memory of the broker and its console; 0 for an embedded broker'),
   memoryUseBytes: declare('gauge', 'memory_use_bytes', 'Estimated memory, by its use', memoryUses.length, {
     label: { name: 'use', values: memoryUses }
