@@ -85,6 +85,8 @@ export interface FetchedPartition {
   readonly readableEnd: number
   /** The follower to which the leader redirects the client, or -1. */
   readonly readReplica: number
+  /** If the log contradicts the fetch's leader epoch, the end of the last epoch that both may share. Otherwise -1. */
+  readonly sharedEnd: number
 }
 
 export interface FetchLimits {
@@ -161,13 +163,15 @@ export function fetchedPartition (
       'the broker is not RingMQ: its fetch response includes aborted messages, which this client cannot filter'
     )
   }
+  const sharedEnd = fetched.divergingEpoch?.endOffset ?? -1
   return {
     topic,
     partition,
     // The log lacks the batch that the client has read last, so the offset no longer means the same place.
-    errorCode: (fetched.divergingEpoch?.endOffset ?? -1) >= 0 ? ErrorCode.OFFSET_OUT_OF_RANGE : errorCode,
+    errorCode: sharedEnd >= 0 ? ErrorCode.OFFSET_OUT_OF_RANGE : errorCode,
     records: records ?? noRecords,
     readableEnd: isolation === 'read-committed' ? lastStableOffset : highWatermark,
-    readReplica: fetched.preferredReadReplica
+    readReplica: fetched.preferredReadReplica,
+    sharedEnd
   }
 }

@@ -44,6 +44,12 @@ export class FetchedEpochs {
     this.#committed.set(partitionName(next), range)
   }
 
+  /** Forgets the epoch of a commit. Returns false if the epoch in use comes from a fetched batch instead. */
+  dropCommitted (partition: AssignedPartition): boolean {
+    const name = partitionName(partition)
+    return !this.#fetched.has(name) && this.#committed.delete(name)
+  }
+
   /** Notes that the broker has rejected a fetch from this offset. Later offsets may now belong to other batches. */
   noteLoss (partition: AssignedPartition, offset: number): void {
     const name = partitionName(partition)

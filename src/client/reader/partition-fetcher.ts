@@ -579,12 +579,12 @@ export class PartitionFetcher {
 
   #take (
     source: Source,
-    { errorCode, records, readableEnd }: FetchedPartition,
+    { errorCode, records, readableEnd, sharedEnd }: FetchedPartition,
     sentAtMs: number,
     hasEnded: boolean
   ): void {
     const offset = source.next!
-    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#skipGap(source, offset)
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#handleRejection(source, offset, sharedEnd)
     if (errorCode !== ErrorCode.NONE) {
       const reason = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
         ? unreadable(source, offset, source.broker?.node)
@@ -638,6 +638,16 @@ export class PartitionFetcher {
     const error = corruptBatch(source, damage)
     this.fail(error)
     throw error
+  }
+
+  /**
+   * Another client may have committed the epoch of a leader that wrote nothing, or one from another cluster. So unless
+   * a committed epoch ends before the offset, the fetch is repeated without it.
+   */
+  #handleRejection (source: Source, offset: number, sharedEnd: number): void {
+    const isTruncated = sharedEnd >= 0 && sharedEnd < offset
+    if (!isTruncated && source.epoch !== noEpoch && this.#epochs.dropCommitted(source)) source.epoch = noEpoch
+    else this.#skipGap(source, offset)
   }
 
   #skipGap (source: Source, offset: number): void {

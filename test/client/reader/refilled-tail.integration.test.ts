@@ -4,7 +4,9 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { FetchedEpochs, noEpoch } from '../../../src/client/reader/fetched-epochs.ts'
 import type { RingMQ } from '../../../src/index.ts'
-import { openBroker, temporaryFolder } from '../../broker/kit.ts'
+import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
+import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
+import { fromCoordinator } from '../../broker/retries.ts'
 import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { connect, group, numbers } from '../consumer-kit.ts'
@@ -75,6 +77,44 @@ t.test('leader epochs reveal a refilled tail, and nothing where the log is whole
   t.same(unharmed.seen, refilled, 'a commit before the lost messages stays valid')
   t.equal(unharmed.losses(), 0)
   await t.rejects(readToEnd(reader), { code: 'OFFSET_OUT_OF_RANGE' })
+  await running.close()
+})
+
+t.test("another client's commit with an idle leader's or another cluster's epoch is no loss", async t => {
+  const dataDir = await temporaryFolder(t)
+  const first = await openBroker(t, { dataDir })
+  const writer = connect(t, first)
+  await writer.admin().createTopic({ name: 'numbers', partitions: 1 })
+  await send(writer, kept)
+  await send(writer, lost)
+  // The first group sets up the coordinator.
+  const earlier = follow(t, writer, 'earlier')
+  await earlier.reach(lost)
+  await earlier.close()
+  await writer.close()
+  await first.close()
+
+  const idle = await openBroker(t, { dataDir })
+  const [client, raw] = [connect(t, idle), await openClient(t, idle)]
+  await readToEnd(client.reader({ topic: 'numbers', until: 'end' }))
+  const { leaderEpoch } = (await client.admin().getTopicInfo('numbers')).partitions[0]!
+  const epochs = { idle: leaderEpoch, copied: 99 }
+  for (const [groupId, committedLeaderEpoch] of Object.entries(epochs)) {
+    const partitions = [{ index: 0, committedOffset: kept.length, committedLeaderEpoch, committedMetadata: '' }]
+    const request = { groupId, memberId: '', topics: [{ name: 'numbers', partitions }] }
+    await fromCoordinator(async () => (await raw.call(offsetCommit, 8, request)).topics[0]!.partitions[0]!)
+  }
+  await client.close()
+  await idle.close()
+
+  const last = connect(t, await openBroker(t, { dataDir }))
+  for (const name of Object.keys(epochs)) {
+    const consumer = follow(t, last, name)
+    await consumer.reach(lost)
+    await consumer.close()
+    t.same(consumer.seen, lost, name)
+    t.equal(consumer.losses(), 0)
+  }
 })
 
 t.test('an epoch that the broker has rejected is not named again at the same offset', async t => {
