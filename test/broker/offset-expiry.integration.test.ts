@@ -63,12 +63,15 @@ t.test('the time counts from the last commit, or from when the last member left'
 })
 
 t.test('the command and the HTTP API show the time', async t => {
-  const describe = async (...args: string[]): Promise<string> =>
-    (await runHere(t, ['group', 'describe', ...args, '--broker', broker.address])).stdout
+  const describe = async (...args: string[]) =>
+    await runHere(t, ['group', 'describe', ...args, '--broker', broker.address])
   const expiresAt = new Date(startMs + retentionMs).toISOString()
-  t.match(await describe('memberless'), `the offsets of orders expire at ${expiresAt}`)
-  t.strictSame(JSON.parse(await describe('memberless', '--json'))[0].expiries, [{ topic: 'orders', expiresAt }])
-  t.notMatch(await describe('running', 'shared'), 'expire')
+  t.match((await describe('memberless')).stderr, `the offsets of orders expire at ${expiresAt}`)
+  t.strictSame(JSON.parse((await describe('memberless', '--json')).stdout)[0].expiries, [{
+    topic: 'orders',
+    expiresAt
+  }])
+  t.notMatch((await describe('running', 'shared')).stderr, 'expire')
   const { expiries } = await okOf(apiOf(broker.address))('GET /groups/moved-classic')
   t.strictSame(expiries, [{ topic: 'orders', expiresAtMs: startMs + retentionMs }])
 })

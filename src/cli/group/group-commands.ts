@@ -9,7 +9,7 @@ import { readRetries } from '../../client/admin/group-retries.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { CliError, exitCode, noSuchPartition, notFoundError, usageError } from '../failure.ts'
 import { reject } from '../terminal/times.ts'
-import { changesAsText, groupAsJson, groupAsText, groupsAsJson, groupsAsText } from './group-view.ts'
+import { changesAsText, expiryNotes, groupAsJson, groupAsText, groupsAsJson, groupsAsText } from './group-view.ts'
 import { planReset, type ResetPartition, resetPartitionsOf, type Target } from '../../client/admin/offset-reset.ts'
 import { parseTarget, parseTopic, type TargetFlags, type TopicChoice } from './offset-reset.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
@@ -71,8 +71,9 @@ export async function describeGroups (
   if (json === true) {
     return printJson(shown.map(({ group, lag, retries, expiries }) => groupAsJson(group, lag, retries, expiries)))
   }
-  console.log(shown.map(({ group, lag, retries, expiries }) => groupAsText(group, lag, retries, expiries)).join('\n\n'))
-  for (const { group: { id, type, members = [] }, lag } of shown) {
+  console.log(shown.map(({ group, lag, retries }) => groupAsText(group, lag, retries)).join('\n\n'))
+  for (const { group: { id, type, members = [] }, lag, expiries } of shown) {
+    for (const note of expiryNotes(id, expiries)) printNote(note)
     if (type !== 'share' || members.length === 0 || !lag.partitions.some(({ lag }) => (lag ?? 0) > 0)) continue
     printNote(`see which keys hold up messages: ${commandLine(`group keys ${shellWord(id)}`, session.config)}`)
   }

@@ -33,8 +33,7 @@ export const groupsAsJson = (groups: readonly GroupSummary[]): object =>
 export function groupAsText (
   { id, state, type, assignor, coordinator, members }: Group,
   { partitions, gone, omitted }: GroupLag,
-  retries?: RetryInfo,
-  expiries: readonly OffsetExpiry[] = []
+  retries?: RetryInfo
 ): string {
   const owners = ownersOf(type, members)
   const count = members === undefined ? 'members unknown' : plural(members.length, 'member')
@@ -81,11 +80,14 @@ export function groupAsText (
   lines.push(sumAsText(partitions, omitted))
   if (retries !== undefined) lines.push(retriesAsText(retries))
   if (gone.length > 0) lines.push(printable(`left out, because they were deleted: ${gone.join(', ')}`))
-  for (const [time, same] of Map.groupBy(expiries, ({ expiresAt }) => expiresAt.toISOString())) {
-    const topics = same.map(({ topic }) => topic).join(', ')
-    lines.push(printable(`the offsets of ${topics} expire at ${time}, unless the group reads there again`))
-  }
   return lines.join('\n')
+}
+
+export function expiryNotes (group: string, expiries: readonly OffsetExpiry[]): string[] {
+  return Array.from(Map.groupBy(expiries, ({ expiresAt }) => expiresAt.toISOString()), ([time, same]) => {
+    const topics = same.map(({ topic }) => topic).join(', ')
+    return `note: the offsets of ${topics} expire at ${time}, unless ${group} reads there again`
+  })
 }
 
 function sumAsText (partitions: readonly PartitionLag[], omitted: number): string {
