@@ -339,7 +339,8 @@ export const trials: Readonly<Record<string, Program>> = {
       '--moves',
       '--threads',
       '--archive',
-      '--mistakes'
+      '--mistakes',
+      '--damage'
     ],
     short: '--seeds 1'
   },

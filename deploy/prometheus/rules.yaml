@@ -109,6 +109,24 @@ groups:
         annotations:
           summary: A partition is not served, because its log is damaged
           description: The broker's log names the partition. Delete nothing, and follow docs/operations/damaged-data.md.
+      - alert: RingMQDamageFound
+        expr: (increase(ringmq_damaged_segments_total[80s]) or idelta(ringmq_damaged_segments_total[5m])) > 0 or
+          (ringmq_damaged_segments_total > 0 unless ringmq_damaged_segments_total offset 80s) and on (job, instance)
+          (ringmq_build_info offset 80s or process_uptime_seconds < 80)
+        labels:
+          severity: warning
+        annotations:
+          summary: A broker has just found a damaged segment file
+          description: Check the disk and the kernel's log. The broker repairs the file itself, if another replica is intact.
+      - alert: RingMQDamageNotRepaired
+        expr: ringmq_unrepaired_segments > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A damaged segment file is not repaired, so consumers may be stuck at it
+          description: The broker's log names the partition, and what the repair lacks. Start any broker that is down. If no copy
+            is intact, delete nothing, and follow docs/operations/damaged-data.md#if-no-copy-is-intact.
       - alert: RingMQDiskFull
         expr: ringmq_disk_used_ratio > 0.9
         for: 1m

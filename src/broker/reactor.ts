@@ -214,8 +214,7 @@ class Reactor {
       share: () => this.#metrics.at(metrics.logBytes) / Math.max(1, this.#total(metrics.logBytes)),
       wallMs: () => clock.wallMs(),
       every: io.every,
-      logger: this.#logger,
-      onDamage: () => this.#report.segmentDamaged()
+      logger: this.#logger
     })
     this.#cleaners = new CleanerQueue({
       io,

@@ -37,6 +37,17 @@ t.test('seeds with a tiered topic violate nothing, and give the same run each ti
   t.same(['uploads', 'local-deletions', 'cold-reads'].filter(name => !counts.has(name)), [])
 })
 
+t.test('seeds with flipped bits violate nothing, and give the same run each time', async t => {
+  let repairs = 0
+  for (let seed = firstSeed; seed < firstSeed + 20; seed++) {
+    const { outcome, error } = await runSeed(seed, { damage: true })
+    t.same(error === undefined ? [] : failureLines(seed, error, ' --damage'), [])
+    repairs += outcome?.counts.get('repairs') ?? 0
+    if (seed === firstSeed) t.equal((await runSeed(seed, { damage: true })).outcome?.digest, outcome?.digest)
+  }
+  t.ok(repairs > 0)
+})
+
 t.test('seeds with an operator who errs violate nothing, and give the same run each time', async t => {
   for (let seed = firstSeed; seed < firstSeed + 8; seed++) {
     const { outcome, error } = await runSeed(seed, { mistakes: true })

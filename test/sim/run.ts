@@ -3,7 +3,7 @@
  *
  * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME] [--scenario NAME]
  * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves |
- * --threads | --archive | --mistakes]`
+ * --threads | --archive | --mistakes | --damage]`
  */
 import { parseArgs } from 'node:util'
 import { mutationOf } from './mutations/all.ts'
@@ -24,6 +24,7 @@ const { values } = parseArgs({
     backups: { type: 'boolean', default: false },
     clocks: { type: 'boolean', default: false },
     compaction: { type: 'boolean', default: false },
+    damage: { type: 'boolean', default: false },
     endless: { type: 'boolean', default: false },
     groups: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },

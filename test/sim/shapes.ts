@@ -3,6 +3,7 @@ import { archiveShapeOf } from './archive/archive-shape.ts'
 import { mistakesShapeOf } from './archive/mistakes-shape.ts'
 import { backupShapeOf } from './backups/backup-shape.ts'
 import { compactedShapeOf } from './compaction-shape.ts'
+import { damageShapeOf } from './damage/damage-shape.ts'
 import { denseShapeOf } from './dense-shape.ts'
 import { groupShapeOf } from './groups/group-shape.ts'
 import { clocksShapeOf, endlessShapeOf, movesShapeOf } from './health/endless-shape.ts'
@@ -35,6 +36,8 @@ export interface ShapeOptions {
   readonly archive?: boolean | undefined
   /** Whether the seed is a short one with a tiered topic and an operator who errs. */
   readonly mistakes?: boolean | undefined
+  /** Whether bits flip in the closed segments of the seed's replicas. */
+  readonly damage?: boolean | undefined
 }
 
 export const shapes = {
@@ -49,7 +52,8 @@ export const shapes = {
   moves: movesShapeOf,
   threads: threadsShapeOf,
   archive: archiveShapeOf,
-  mistakes: mistakesShapeOf
+  mistakes: mistakesShapeOf,
+  damage: damageShapeOf
 }
 type ShapeName = keyof typeof shapes
 export const shapeNameOf = (options: ShapeOptions): ShapeName | undefined =>

@@ -20,6 +20,8 @@ export function simLogger (world: World, broker: number): LogOutput {
       () => `${message} ${JSON.stringify(rest)} ${error instanceof Error ? error.stack ?? error.message : error ?? ''}`
     )
     if (level !== 'info' && /\bclock/.test(message)) world.note('clock-alert', broker, () => '')
+    if (/log is damaged/.test(message)) world.note('log-damaged', broker, () => '')
+    if (message.startsWith('repaired a damaged')) world.note('repaired', broker, () => '')
     if (message.includes('is a copy of a running one')) {
       world.note('twin-stops', broker, () => '')
       if (world.noted('twin', broker) === 0) {

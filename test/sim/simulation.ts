@@ -42,6 +42,7 @@ import { ClientNetwork } from './client-network.ts'
 import { copyMessageBytes } from './compaction-tuning.ts'
 import { awaitRest } from './compaction-rest.ts'
 import { playPrelude } from './compaction-shape.ts'
+import { Flips } from './damage/flips.ts'
 import type { Battlefield } from './faults/fault-kind.ts'
 import type { GroupView } from './group-view.ts'
 import { runGroups } from './groups/group-run.ts'
@@ -133,6 +134,7 @@ export class Simulation {
   readonly #endless: Endless | undefined
   readonly #moves: ThreadMoves | undefined
   readonly #archive: ArchiveJudge | undefined
+  readonly #flips: Flips | undefined
   #backups: Backups | undefined
   #direct: ((client: SimClient) => void) | undefined
   #offsets = 0
@@ -181,6 +183,7 @@ export class Simulation {
     this.#ledger = new Ledger(world, this.#ledgerOptions)
     this.#endless = shape.endless && new Endless(this.#cluster('endless'))
     this.#moves = shape.threads && new ThreadMoves(this.#cluster('thread-moves'))
+    this.#flips = shape.flips === undefined ? undefined : new Flips(this.#cluster('flips'))
     clients.areClientsLoyal = shape.endless !== undefined
     if (trace !== undefined) trace.statusOf = broker => this.#watch.statusOf(broker)
   }
@@ -191,7 +194,10 @@ export class Simulation {
     try {
       const watched = this.#runWatched()
       const outcome = this.#backups?.restore(watched) ?? watched
-      return { ...outcome, counts: new Map([...outcome.counts, ...this.#moves?.counts ?? []]) }
+      return {
+        ...outcome,
+        counts: new Map([...outcome.counts, ...this.#moves?.counts ?? [], ...this.#flips?.counts ?? []])
+      }
     } finally {
       takeOut?.()
     }
@@ -240,6 +246,7 @@ export class Simulation {
       }
     }
     world.run(faultsEndMs + shape.healMs)
+    this.#flips?.awaitRepairs()
     if (shape.groups !== undefined) {
       world.run(faultsEndMs + settleMsMax, () => parts.every(({ groups }) => groups!.areSettled))
       for (const { groups, name } of parts) {
@@ -346,6 +353,7 @@ export class Simulation {
     if (hasPrelude) playPrelude(field, this.#nemesis, compacted, shape)
     this.#endless?.prepare()
     this.#moves?.start()
+    this.#flips?.start()
     const endMs = world.nowMs + withinMs
     const lossesMax = shape.flush === 'always' ? Infinity : 1
     this.#nemesis.unleash({

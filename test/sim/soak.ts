@@ -4,7 +4,7 @@
  *
  * `npm run trial soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
  * [--compaction | --journal | --workflows | --offsets | --backups | --groups | --endless | --clocks | --moves |
- * --threads | --archive | --mistakes]`
+ * --threads | --archive | --mistakes | --damage]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. The last options
  * select the shapes that shapes.ts lists. Each has a file, such as `<state>-journal.txt`.
@@ -35,6 +35,7 @@ const { values } = parseArgs({
     backups: { type: 'boolean', default: false },
     clocks: { type: 'boolean', default: false },
     compaction: { type: 'boolean', default: false },
+    damage: { type: 'boolean', default: false },
     endless: { type: 'boolean', default: false },
     groups: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },

@@ -182,6 +182,8 @@ export interface Shape extends Schedule {
   readonly transactions: TransactionsShape | undefined
   /** Left out if no topic is compacted. */
   readonly compaction?: CompactionShape
+  /** How often a bit flips in a closed segment. Left out if none does. */
+  readonly flips?: number
   /** Left out if there are no schedules, conditions and flows. */
   readonly workflows?: WorkflowsShape | undefined
   /** Left out if there is no topic for the offsets that clients see. */

@@ -2,6 +2,8 @@
 import { retentionTiming } from '../../src/actors/partition/maintenance.ts'
 import { groupsTopic, transactionsTopic } from '../../src/protocol/domain/internal-topics.ts'
 import { featureRange } from '../../src/protocol/domain/versions.ts'
+import { cleanerSpace } from '../../src/storage/log/compaction/log-compaction.ts'
+import { scrubTiming } from '../../src/storage/maintenance/scans.ts'
 import { keptRuns } from '../../src/storage/log/hidden-runs.ts'
 import { paddingTuning } from '../../src/storage/log/writing/padding.ts'
 import { livenessTiming } from '../../src/net/peers/liveness.ts'
@@ -36,6 +38,8 @@ export function tune (world: World, brokers: readonly SimBroker[], shape: Shape)
     adjust(keptRuns, { newest: runs, longest: runs }),
     adjust(lingerTuning, world.random('gathering-pace').next() < 0.5 ? { bytesMax: 1024, lateMs: 2, barMs: 500 } : {}),
     adjust(paddingTuning, world.random('padding').next() < 0.5 ? { unitBytes: 512, unitMsMax: 5000 } : {}),
+    adjust(scrubTiming, shape.flips === undefined ? {} : { stepMs: 1500 }),
+    adjust(cleanerSpace, shape.flips === undefined ? {} : { freeBytesMin: 2048 }),
     tuneArchive(shape.archive),
     tuneBackups(shape.backups),
     tuneGroups(world, brokers, shape.groupProtocols),

@@ -10,6 +10,7 @@ import { CompactionGenerations } from '../../src/replication/replica/compaction-
 import { Replica } from '../../src/replication/replica/replica.ts'
 import { HardStateStore } from '../../src/storage/disk/hard-state-store.ts'
 import { Log, type LogReplay } from '../../src/storage/log/log.ts'
+import { SegmentRebuilds } from '../../src/storage/log/repair/segment-rebuilds.ts'
 import { offsetOfName, type Segment, segmentPath } from '../../src/storage/log/segments/segment.ts'
 import type { RaftMessage } from '../../src/replication/raft/messages.ts'
 import { Raft } from '../../src/replication/raft/raft.ts'
@@ -21,7 +22,7 @@ import type { OnAcknowledged, Place } from './clients/ledger.ts'
 import { CommittedSteps } from './committed-steps.ts'
 import { noteCleanup, originalsOf, recordsOf } from './compaction-view.ts'
 import { entriesIn, entryOf } from './entries.ts'
-import { type Entry, GroupView, indexAt, ReplicaView } from './group-view.ts'
+import { type Entry, entryAt, GroupView, indexAt, ReplicaView } from './group-view.ts'
 import { invariants } from './invariants.ts'
 import { type Invariant, type Listeners, listenersOf } from './invariant.ts'
 import type { Nemesis } from './nemesis.ts'
@@ -139,6 +140,10 @@ export class Watch {
     this.#byKey.clear()
   }
 
+  replicaOf (view: ReplicaView): Replica | undefined {
+    return this.#replicas.get(view)
+  }
+
   get groups (): GroupView[] {
     return [...this.#groups.values()]
   }
@@ -214,6 +219,7 @@ export class Watch {
           }
         }
       const opened = await open.call(Log, options, seen)
+      if (opened.state === 'ready') logsOfRebuilds.set(opened.log.rebuilds, opened.log)
       if (opened.state === 'ready') watch.#opened(opened.log, options.disk, snapshot)
       return opened
     }
@@ -228,6 +234,14 @@ export class Watch {
       applyRetention.apply(this, parameters)
       const group = watch.#byLog.get(this)?.group
       if (group?.isTiered === false) group.removedEnd = Math.max(group.removedEnd, this.wantedStartOffset)
+    }
+    const { swap } = SegmentRebuilds.prototype
+    const logsOfRebuilds = new WeakMap<SegmentRebuilds, Log>()
+    SegmentRebuilds.prototype.swap = async function (segment, output, out) {
+      const range = { base: segment.base, end: this.endOf(segment) }
+      const isSwapped = await swap.call(this, segment, output, out)
+      if (isSwapped) watch.#swapped(logsOfRebuilds.get(this)!, range)
+      return isSwapped
     }
     Log.prototype.truncate = function (offset, out) {
       watch.#cuts(this, offset)
@@ -336,7 +350,7 @@ export class Watch {
         if (view === undefined || broker === undefined) return
         const read = (segment: number): Uint8Array => {
           try {
-            return broker.disk.peek(segmentPath(log.directory, segment as Offset, 'log'))
+            return broker.disk.peekUndecayed(segmentPath(log.directory, segment as Offset, 'log'))
           } catch {
             return new Uint8Array(0) // it was removed
           }
@@ -355,6 +369,7 @@ export class Watch {
       Mailbox.prototype.push = push
       Object.assign(FaultyDisk.prototype, { rename, removeFolder })
       Log.open = open
+      SegmentRebuilds.prototype.swap = swap
       Raft.prototype.resume = resume
       CompactionGenerations.prototype.judge = judge
       HardStateStore.open = openStore
@@ -466,7 +481,7 @@ export class Watch {
   }
 
   #read ({ group, broker, log }: ReplicaView, { base, writtenSize }: Segment): Entry[] {
-    const bytes = this.#brokers[broker - 1]!.disk.peek(segmentPath(log.directory, base, 'log'))
+    const bytes = this.#brokers[broker - 1]!.disk.peekUndecayed(segmentPath(log.directory, base, 'log'))
     const entries = entriesIn(bytes, writtenSize, this.#keepsBatches)
     if (typeof entries !== 'number') return entries
     const where = `broker ${broker}, ${group.name}: segment ${base}`
@@ -494,10 +509,9 @@ export class Watch {
     return originals
   }
 
-  #swapped (log: Log): void {
+  #swapped (log: Log, { base, end }: { readonly base: number, readonly end: number } = log.compaction.swapped!): void {
     const view = this.#byLog.get(log)!
     const { group, broker, stored } = view
-    const { base, end } = log.compaction.swapped!
     const segment = log.segments.find(segment => segment.base === base)
     // Retention or a reset may have removed it already.
     if (segment === undefined) return
@@ -508,7 +522,12 @@ export class Watch {
     if (copy.at(-1)?.end !== end || copy.some((entry, index) => entry.base !== (copy[index - 1]?.end ?? base))) {
       this.#world.violate('LogMatching', `${group.name}: broker ${broker} lacks offsets in its new segment ${base}`)
     }
+    const lost = inputs.find(({ base, crc }) => base >= group.cleanTo && entryAt(copy, base)?.crc !== crc)
+    if (lost !== undefined) {
+      this.#world.violate('LastCopyStays', `${group.name}: broker ${broker} has dropped its batch at ${lost.base}`)
+    }
     for (const entry of copy) this.#originalsOf(view, entry)
+    if (group.cleanTo === 0) return
     const markers = inputs.filter(({ base, marker }) =>
       marker !== undefined && !copy.some(kept => kept.base === base && kept.marker !== undefined)
     )
@@ -539,7 +558,7 @@ export class Watch {
     const { outcome, cleaned } = log.compaction
     this.#world.note('round-ended', broker, () => `${group.name} ${outcome!.state} ${JSON.stringify(cleaned)}`)
     if (outcome!.state === 'done') this.#world.note('round-done', broker, () => group.name)
-    if (outcome!.state === 'damaged') {
+    if (outcome!.state === 'damaged' && this.#world.noted('bit-flipped', broker) === 0) {
       this.#world.violate('DiskIsSound', `broker ${broker}, ${group.name}: a round finds ${JSON.stringify(outcome)}`)
     }
   }

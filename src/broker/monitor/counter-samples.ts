@@ -81,6 +81,8 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   sample.set('clockDifference', gauge(metrics.clockDifferenceSeconds))
   sample.set('crashingActors', gauge(metrics.crashingActors))
   sample.set('quarantined', gauge(metrics.quarantinedPartitions))
+  sample.set('damageFound', rate(metrics.damagedSegments))
+  sample.set('unrepaired', gauge(metrics.unrepairedSegments))
   sample.set('archiveBacklog', gauge(metrics.archiveBacklogSeconds))
   for (const [index, problem] of archiveProblems.entries()) {
     sample.set(`archiveProblem-${problem}`, after.totals[metrics.archiveProblems.slot + index]!)

@@ -69,6 +69,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
   const skew = config.alertsSkewPercent / 100
   const lagStep = exactDuration(lagStepMs(config))
   const routingWindowMs = Math.ceil(forMs / 2) || 1
+  // The alert about new damage lasts until the one about unrepaired damage can take over.
+  const damageWindowMs = forMs + 2 * config.monitorIntervalMs || 1
   const own = { resource: 'broker', reporter: 'each', forMs } as const
   const ofGroup = (metric: string): string => `max by (job, consumergroup) (ringmq_consumergroup_${metric})`
   const ofArchive = (problem: (typeof archiveProblems)[number]) => ({
@@ -198,6 +200,28 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       promql: 'ringmq_quarantined_partitions > 0',
       check: above('quarantined', 0),
       summary: (broker, count) => `Broker ${broker} has ${counted(count, 'damaged partition')}`
+    },
+    DamageFound: {
+      ...own,
+      severity: 'warning',
+      condition: 'A broker has just found a damaged segment file',
+      remedy: "Check the disk and the kernel's log. The broker repairs the file itself, if another replica is intact.",
+      forMs: 0,
+      windowMs: damageWindowMs,
+      promql: `${increaseOf('ringmq_damaged_segments_total', damageWindowMs)} > 0 or ` +
+        firstCountOf('ringmq_damaged_segments_total', damageWindowMs),
+      check: above('damageFound', 0),
+      summary: broker => `Broker ${broker} has found damaged data on its disk`
+    },
+    DamageNotRepaired: {
+      ...own,
+      severity: 'critical',
+      condition: 'A damaged segment file is not repaired, so consumers may be stuck at it',
+      remedy: "The broker's log names the partition, and what the repair lacks. Start any broker that is down. If no " +
+        'copy is intact, delete nothing, and follow docs/operations/damaged-data.md#if-no-copy-is-intact.',
+      promql: 'ringmq_unrepaired_segments > 0',
+      check: above('unrepaired', 0),
+      summary: (broker, count) => `Broker ${broker} cannot repair ${counted(count, 'damaged segment')}`
     },
     DiskFull: {
       ...own,

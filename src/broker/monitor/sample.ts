@@ -27,6 +27,8 @@ type RuleInput =
   'hasNoController' |
   'offline' |
   'quarantined' |
+  'damageFound' |
+  'unrepaired' |
   'archiveBacklog' |
   'hasOddRetention.broker' |
   `archiveProblem-${(typeof archiveProblems)[number]}` |

@@ -212,7 +212,7 @@ export class PartitionFactory {
       `${topicId}-${partition}` as RaftGroupKey,
       opened.log,
       state,
-      { logLoss, markers, acceptsLoss },
+      { logLoss, markers, acceptsLoss, onRepair: attempt => report.repairAttempted(spec, attempt) },
       spec.voters,
       {
         quotaOf: follower => replicas.quotas.of(topicId, partition, follower),

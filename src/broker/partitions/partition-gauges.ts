@@ -127,6 +127,7 @@ export class PartitionGauges {
     let overdueMs = 0
     let neededBytes = 0
     let paused = 0
+    let unrepaired = 0
     for (const [{ log, undecided }, { counts, actor }] of this.#open) {
       const size = actor instanceof Partition ? actor.pendingSize : nothingPending
       const { messages, inDoubt, bytes, keptBytes } = size
@@ -140,6 +141,7 @@ export class PartitionGauges {
       conditions.signals += size.signals
       sum.bytes += bytes
       sum.keptBytes += keptBytes
+      unrepaired += log.damage.count
       if (undecided) sum.leaderless++
       if (!(actor instanceof Partition)) continue
       neededBytes = Math.max(neededBytes, actor.neededBytes)
@@ -166,6 +168,7 @@ export class PartitionGauges {
     counters.set(metrics.jobResultsDropped, jobs?.droppedResults ?? 0)
     counters.set(metrics.jobResultsEvicted, jobs?.evictedResults ?? 0)
     counters.set(metrics.logBytes, sum.logBytes)
+    counters.set(metrics.unrepairedSegments, unrepaired)
     counters.set(metrics.leaderlessReplicas, sum.leaderless)
     counters.set(metrics.pendingMessages, sum.messages)
     counters.set(metrics.halfMessagesInDoubt, sum.inDoubt)

@@ -11,10 +11,20 @@ import type { BulkDetector } from '../../runtime/linux/bulk-detector.ts'
 import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { topicMetrics, type TopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import { RetentionReport, type RetentionReportOptions } from '../../storage/maintenance/retention-lines.ts'
+import type { RepairReport } from '../../replication/replica/repair/options.ts'
 import type { RoundOutcome } from '../../storage/log/compaction/round.ts'
 
 /** The shortest time between two log lines about kicks, because a client may kick thousands of jobs one by one. */
 const kickLogPauseMs = 1000
+
+const repairObstacles = {
+  'no-copy': 'no other replica has returned the batch; start any that is down, or else see ' +
+    'docs/operations/damaged-data.md#if-no-copy-is-intact',
+  'other-version': 'the other replicas must first compact their logs; the broker tries again',
+  'old-cluster': 'not all brokers are upgraded; finish the upgrade, or replace this replica',
+  full: 'the disk has no room for a copy of it; free space, or enlarge the disk',
+  failed: 'a disk operation has failed; check the disk'
+}
 
 export interface PartitionReportsOptions extends RetentionReportOptions {
   readonly clock: GuardedClock
@@ -53,6 +63,16 @@ export class PartitionReports {
     counters.add(metrics.quarantinedPartitions)
     logger.error({ topic, partition, ...damage }, 'partition quarantined: its log is damaged')
     return () => counters.add(metrics.quarantinedPartitions, -1)
+  }
+
+  repairAttempted ({ topic, topicId, partition }: PartitionSpec, { outcome, ...place }: RepairReport): void {
+    const { logger, metrics: counters } = this.#options
+    const fields = { topic, partition, group: `${topicId}-${partition}`, ...place }
+    if (outcome === 'repaired') {
+      counters.add(metrics.repairedSegments)
+      logger.warn(fields, 'repaired a damaged segment; check the disk')
+    } else if (outcome === 'readable') logger.warn(fields, 'a damaged segment can be read again; check the disk')
+    else logger.error(fields, `cannot repair a damaged segment yet, because ${repairObstacles[outcome]}`)
   }
 
   logTruncated ({ topic, partition }: PartitionSpec, bytes: number): void {

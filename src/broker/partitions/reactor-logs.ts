@@ -87,6 +87,7 @@ export class ReactorLogs {
   ): ReturnType<typeof Log.open> {
     const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: counters } = this.#options
     const replay = { ...state.replay(), handedOver }
+    const name = { topic, partition, group: `${topicId}-${partition}` }
     const opened = await Log.open({
       directory: this.#checkedDirectory(topicId, partition),
       disk,
@@ -104,11 +105,12 @@ export class ReactorLogs {
       savesSpans: this.#options.savesSpans,
       scan: scans.scan,
       cleaner,
-      onRound: roundLogger(
-        logger,
-        { topic, partition, group: `${topicId}-${partition}` },
-        () => counters.add(metrics.damagedSegments)
-      ),
+      onRound: roundLogger(logger, name),
+      onDamage: (damage, isClosed) => {
+        counters.add(metrics.damagedSegments)
+        const which = isClosed ? 'a closed' : 'the newest'
+        logger.error({ ...name, ...damage }, `${which} segment is damaged on disk; see docs/operations/damaged-data.md`)
+      },
       visibleStartIn,
       unmarked: this.#unmarked,
       onRepaired: () => logger.info({ topic, partition }, 'replaced the files of a log after a failed sync'),

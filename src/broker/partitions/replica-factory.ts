@@ -21,6 +21,8 @@ import type { RaftLimits } from '../../replication/raft/options.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
 import { linkCredits, type LinkCreditOptions } from '../../replication/replica/catch-up/link-credit.ts'
+import type { RepairOptions } from '../../replication/replica/repair/options.ts'
+import { ThreadRepairs } from '../../replication/replica/repair/thread-repairs.ts'
 import { ReplicationQuotas } from './replication-quotas.ts'
 import { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
 
@@ -59,6 +61,8 @@ export class ReplicaFactory {
   readonly #limits: RaftLimits
   readonly #isUnfit = (member: MemberId): boolean => this.#options.metadata()?.unfitCauses.has(member) === true
   readonly #maySeal: () => boolean
+  readonly #mayRepair: () => boolean | undefined
+  readonly #repairs: ThreadRepairs
   readonly #creditTo: ReplicaOptions['creditTo']
 
   constructor (options: ReplicasOptions) {
@@ -67,6 +71,8 @@ export class ReplicaFactory {
     this.#timing = timingOf(config)
     const featureLevel = (): number => options.metadata()?.cluster.featureLevel ?? 0
     this.#maySeal = () => featureLevel() >= levelFor.sealedTransfers
+    this.#mayRepair = () => featureLevel() === 0 ? undefined : featureLevel() >= levelFor.segmentRepair
+    this.#repairs = new ThreadRepairs(options.clock)
     this.links = new ThreadLinks(options.clock, config.raftRttMs, featureLevel, config.enableFollowerRead)
     const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
     this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
@@ -96,10 +102,11 @@ export class ReplicaFactory {
     group: RaftGroupKey,
     log: Log,
     state: ReplicaState,
-    { logLoss, markers, acceptsLoss }: {
+    { logLoss, markers, acceptsLoss, onRepair = () => {} }: {
       logLoss: LogLossMarker | undefined
       markers: LogLossMarkers
       acceptsLoss?: () => boolean
+      onRepair?: RepairOptions['onRepair']
     },
     intendedMembers: readonly MemberId[] = [],
     catchUp: Pick<ReplicaOptions, 'quotaOf' | 'isInternal' | 'wasAway' | 'handover'> = { isInternal: true }
@@ -144,6 +151,7 @@ export class ReplicaFactory {
           )
         }
       },
+      repair: { repairs: this.#repairs, isSupported: this.#mayRepair, onRepair },
       intendedMembers,
       alwaysSynced: group === metadataGroupKey,
       logLoss: logLoss ?? (init.mayHaveLogLoss && !isWhole && log.config.flush !== 'always' ? 'maybe' : undefined),

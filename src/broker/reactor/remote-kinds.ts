@@ -5,11 +5,13 @@ import { remotePartitionKinds } from '../../actors/partition/remote-kinds.ts'
 import { remoteShareKinds } from '../../actors/partition/share/remote-kinds.ts'
 import { remoteTransactionKinds } from '../../actors/coordinator/transactions/remote-kinds.ts'
 import type { RemoteKinds } from '../../replication/replica/link-messages.ts'
+import { remoteRepairKinds } from '../../replication/replica/repair/messages.ts'
 
 export const remoteKinds: RemoteKinds = new Map([
   ...remoteGroupKinds,
   ...remoteJobKinds,
   ...remotePartitionKinds,
+  ...remoteRepairKinds,
   ...remoteShareKinds,
   ...remoteTransactionKinds
 ])

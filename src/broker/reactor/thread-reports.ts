@@ -65,10 +65,6 @@ export class ThreadReports {
     this.#crashes.observe(event)
   }
 
-  segmentDamaged (): void {
-    this.#options.counters.add(metrics.damagedSegments)
-  }
-
   journalWritten (groups: number): void {
     this.#options.counters.add(metrics.journalWrites)
     this.#options.counters.add(metrics.journalGroups, groups)

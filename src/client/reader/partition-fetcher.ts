@@ -10,8 +10,8 @@
  * A paused partition is left out of requests, and does not block the others. If the client has a rack configured, it
  * may fetch from a follower instead of the leader; see `follower-reads.ts`.
  *
- * A damaged batch ends the fetching of its partition. The error waits for the messages before it, and for the other
- * partitions to catch up: a caller that starts again after the error would otherwise never get to them.
+ * A damaged batch that the brokers do not repair ends the fetching of its partition. The error waits for the messages
+ * before it, and for the other partitions to catch up: a caller that starts again would otherwise never get to them.
  */
 import { systemClock } from '../../base/clock.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
@@ -462,8 +462,12 @@ export class PartitionFetcher {
    */
   #detach (source: Source, error: unknown): void {
     const nowMs = systemClock.monotonicMs()
+    if (nowMs - (source.failingSinceMs ?? nowMs) > this.#cluster.timeoutMs) this.#reportOutage(error)
+    this.#retry(source, nowMs)
+  }
+
+  #retry (source: Source, nowMs: number): void {
     source.failingSinceMs ??= nowMs
-    if (nowMs - source.failingSinceMs > this.#cluster.timeoutMs) this.#reportOutage(error)
     source.failures++
     if (this.#damaged.size > 0) this.#wake()
     this.#cluster.distrustLeaders(source.topic)
@@ -595,10 +599,7 @@ export class PartitionFetcher {
     }
     const { bytes: intact, end: intactEnd, newestMs, epoch, epochStart, damage } = intactBatches(records, offset)
     const end = hasEnded ? source.end : intactEnd
-    if (damage !== undefined && end < source.end) {
-      const dueMs = systemClock.monotonicMs() + this.#cluster.timeoutMs
-      this.#damaged.set(source, { error: corruptBatch(source, damage), dueMs })
-    }
+    if (damage !== undefined && end < source.end && this.#meetDamage(source, damage, end === offset)) return
     const { atEndMs } = source
     const isAtEnd = source.isAtEnd = end >= readableEnd
     // A broker sends empty responses between its attempts to read the archive, so those do not end an outage.
@@ -631,6 +632,21 @@ export class PartitionFetcher {
       )
     })
     this.#wake()
+  }
+
+  /**
+   * A broker checks a batch that is fetched again and again, and then lets a replica with an intact copy lead. So with
+   * several replicas, the fetches go on until the timeout.
+   * @param isFirst  whether nothing intact precedes the damage
+   * @returns whether the leader will be looked up again
+   */
+  #meetDamage (source: Source, damage: DamagedBatch, isFirst: boolean): boolean {
+    const nowMs = systemClock.monotonicMs()
+    const hasOthers = (this.#topics.get(source.topic)?.partitions[source.partition]?.replicas.length ?? 0) > 1
+    const dueMs = (hasOthers && isFirst ? source.failingSinceMs ?? nowMs : nowMs) + this.#cluster.timeoutMs
+    if (!hasOthers || nowMs >= dueMs) this.#damaged.set(source, { error: corruptBatch(source, damage), dueMs })
+    else if (isFirst) this.#retry(source, nowMs)
+    return source.broker === undefined
   }
 
   /** Stops fetching at a batch that cannot be decoded, because skipping it would silently lose messages. */

@@ -12,6 +12,8 @@ export const ruleNames = [
   'PartitionsDependOnRack',
   'VotersDependOnRack',
   'QuarantinedPartitions',
+  'DamageFound',
+  'DamageNotRepaired',
   'DiskFull',
   'MemoryNearlyFull',
   'MemoryFull',

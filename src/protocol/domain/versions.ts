@@ -197,7 +197,9 @@ export const levelFor = {
   /** After partitions were added, a cancel or release that finds no message goes on to the other partitions. */
   forwardedSignals: 18,
   /** A Produce request can ask that its delay headers act. Earlier versions would deliver such messages at once. */
-  requestedDelays: 18
+  requestedDelays: 18,
+  /** Replicas fetch damaged batches from each other, and list unrepaired ones in a file. */
+  segmentRepair: 18
 }
 
 export type Feature = keyof typeof levelFor

@@ -25,9 +25,9 @@ import type { CompactionGeneration } from '../raft/messages.ts'
 /** What a follower does with batches from the leader. `wait` means to drop them, and the leader will resend them. */
 export type Verdict = 'append' | 'wait' | 'discard-log'
 
-/** Whether the whole log below `offset` has been compacted, or has been deleted by retention. */
-export const isCleanUpTo = (log: Log, offset: number): boolean =>
-  Math.max(log.compaction.cleaned.cleanEnd, log.firstOffset) >= offset
+/** Returns the offset below which the whole log has been compacted, or has been deleted by retention. */
+export const cleanEndOf = (log: Log): number => Math.max(log.compaction.cleaned.cleanEnd, log.firstOffset)
+export const isCleanUpTo = (log: Log, offset: number): boolean => cleanEndOf(log) >= offset
 
 export class CompactionGenerations {
   readonly #log: Log

@@ -61,7 +61,7 @@ export class HeldRequests {
  * Returns a deep copy of a message, because its bytes are valid only while it is being received. This is the only extra
  * copy that a held request costs.
  */
-function copied<Value> (value: Value): Value {
+export function copied<Value> (value: Value): Value {
   if (typeof value !== 'object' || value === null) return value
   if (isUint8Array(value)) return new Uint8Array(value) as Value
   if (Array.isArray(value)) return value.map(copied) as Value

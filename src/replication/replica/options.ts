@@ -10,6 +10,7 @@ import type { ReplicaState } from './replica-state.ts'
 import type { OnDamage } from './damage.ts'
 import type { ReadEntries } from './entries.ts'
 import type { LogLossEffects } from './log-loss.ts'
+import type { RepairOptions } from './repair/options.ts'
 import type { QuotaOf } from './catch-up/throttle.ts'
 
 export interface ReplicaTiming extends RaftTiming {
@@ -50,6 +51,7 @@ export interface ReplicaOptions {
   /** Called when the replica becomes a candidate. */
   readonly onElection: () => void
   readonly onDamage: OnDamage
+  readonly repair: RepairOptions
   /** Whether the log has lost, or may have lost, acknowledged entries; see {@link RaftOptions.logLoss}. */
   readonly logLoss?: 'maybe' | 'surely' | undefined
   /** Whether all members sync every write to disk, whatever their settings, so that committed data is never lost. */

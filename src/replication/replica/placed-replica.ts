@@ -139,13 +139,15 @@ export class PlacedReplica {
 
   /** Whether the replica could move to another thread without an election or a failed request. */
   get isSteady (): boolean {
-    return this.#replica.isSteady && !this.#held.holds && !this.#drain.isActive
+    const { isSteady, repair, log } = this.#replica
+    return isSteady && !this.#held.holds && !this.#drain.isActive && !repair.isWorking && log.damage.count === 0
   }
 
   started (out: Outbox, now: number): void {
     const { controller, topicId, partition, assignment } = this.#options
     const leads = this.#replica.role === 'leader'
     out.tell<PartitionStarted>(controller, { kind: 'partition-started', topicId, partition, ...leads && { leads } })
+    this.#replica.repair.start(out, (to, out, now) => this.#handOver(to, out, now))
     if (assignment !== undefined) this.#assign(assignment, out, now)
     if (leads) this.#release(out, now)
   }
@@ -155,10 +157,11 @@ export class PlacedReplica {
     return this.#assignment && { ...this.#assignment, certain: false }
   }
 
-  /** @returns true if the message came from the controller, or is a request that now waits for a leader */
+  /** @returns true for a message of the controller or of a repair, and for a request that now waits for a leader */
   receive (message: Message, out: Outbox, now: number): boolean {
     this.resumeHandOver(out, now)
     if (this.#held.isOver(now)) this.#release(out, now)
+    if (this.#replica.repair.receive(message, out, now)) return true
     if (this.#held.holds && 'replyTo' in message) {
       this.#held.add(message as Request, now)
       return true

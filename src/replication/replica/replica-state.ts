@@ -38,6 +38,8 @@ export interface DerivedState {
    * newest log entry that orders a compaction, committed or not. Omitted if the log is never compacted.
    */
   readonly purgeTo?: number
+  /** The same for how far compaction may change the log at all. */
+  readonly cleanTo?: number
   /** Returns the first offsets of the transactions still open at `end`; see {@link LogReplay.openTransactions}. */
   openTransactions?(end: number): readonly number[]
   /** See {@link LogReplay.archivedEnd}. */
@@ -89,6 +91,7 @@ export class ReplicaState {
       gap: () => this.#owner.missed?.(),
       openTransactions: end => this.#owner.openTransactions?.(end) ?? [],
       archivedEnd: () => this.#owner.archivedEnd,
+      needsContent: this.appliedEnd !== undefined,
       batch: bytes => this.apply(bytes)
     }
   }
@@ -122,6 +125,10 @@ export class ReplicaState {
   /** Before this offset, compaction may remove the records that delete keys; see {@link DerivedState.purgeTo}. */
   get purgeTo (): number {
     return this.#owner.purgeTo ?? 0
+  }
+
+  get cleanTo (): number {
+    return this.#owner.cleanTo ?? 0
   }
 
   /**

@@ -44,6 +44,7 @@ import { Linger } from './linger.ts'
 import { isSound, joined } from './entries.ts'
 import { ReplicaLogLoss, type LogLossMessage } from './log-loss.ts'
 import { continueAlone } from './only-copy.ts'
+import { ReplicaRepair } from './repair/replica-repair.ts'
 import { ReplicaLog } from './replica-log.ts'
 import type { ReplicaOptions } from './options.ts'
 import type { MemberProgress, ReplicaMessage, ReplicaOwner } from './owner.ts'
@@ -64,6 +65,8 @@ export class Replica {
   readonly state: ReplicaState
   readonly inSyncSet: InSyncSet
   readonly linger: Linger
+  /** Its messages come from {@link PlacedReplica}, so the metadata log, which a snapshot soon replaces, has none. */
+  readonly repair: ReplicaRepair
   /** See {@link RaftIo.mayLeave} and {@link RaftIo.avoidsLeadership}. */
   mayLeave = (): boolean => true
   avoidsLeadership = (): boolean => false
@@ -105,7 +108,8 @@ export class Replica {
     this.state = options.state
     this.inSyncSet = new InSyncSet(options.timing.lagMsMax / options.timing.tickMs)
     this.#logLoss = new ReplicaLogLoss(options.markers, options.logLoss !== undefined, options.isMarked === true)
-    this.#damage = new ReplicaDamage(options.onDamage)
+    this.#damage = new ReplicaDamage(options)
+    this.repair = new ReplicaRepair(this, options)
     this.#compactionGenerations = new CompactionGenerations(options.log, options.state)
     this.#reads = new FollowerReads(options, this.#compactionGenerations, this.#damage)
     this.linger = new Linger(options)
@@ -277,6 +281,7 @@ export class Replica {
     const { log } = this
     log.checkInvariants()
     this.#raft?.checkInvariants()
+    this.repair.checkInvariants()
     this.linger.checkInvariants(this.#raft?.leading)
     // A reset drops the conflicting entries beyond its offset some time before it reports its end.
     const keptEnd = Math.min(this.#durableEnd, this.#resetTo?.offset ?? Infinity)
@@ -424,13 +429,14 @@ export class Replica {
   async close (owned: boolean): Promise<void> {
     this.#catchUp.close()
     this.#ownProgress.close()
+    const repaired = this.repair.close()
     let snapshot: Uint8Array | undefined
     try {
-      if (owned) snapshot = this.state.snapshot()
+      if (owned && this.log.damage.replayedAt === undefined) snapshot = this.state.snapshot()
     } finally {
       // Close the log even if the snapshot fails. If it stayed open, reopening it would replay a journal that is still
       // being written.
-      await this.log.close(snapshot)
+      await this.log.close(snapshot).finally(async () => await repaired)
     }
   }
 

@@ -222,7 +222,9 @@ const byName = {
   uringCalls: counter('uring_calls_total', 'System calls that passed writes to io_uring'),
   logBytes: gauge('log_bytes', 'Total size of the partition logs on this broker', { perThread: true }),
   openFiles: gauge('open_files', 'Segment and index files open'),
-  damagedSegments: counter('damaged_segments_total', 'Closed segments found damaged on disk'),
+  damagedSegments: counter('damaged_segments_total', 'Segments found damaged on disk'),
+  repairedSegments: counter('repaired_segments_total', 'Damaged segments that were repaired'),
+  unrepairedSegments: gauge('unrepaired_segments', 'Segments that are known to be damaged, and are not repaired yet'),
   expiredRecords: counter('expired_records_total', 'Records deleted by retention'),
   expiredBytes: counter('expired_bytes_total', 'Bytes of log deleted by retention'),
   retentionPaused: gauge(

@@ -16,6 +16,15 @@ export interface LeaderEpoch {
 
 const entryBytes = 12
 
+/** Returns a function that finds the terms of ascending offsets, or undefined before the first known term. */
+export function termLookup (entries: readonly LeaderEpoch[]): (offset: number) => Term | undefined {
+  let index = -1
+  return offset => {
+    while (index + 1 < entries.length && entries[index + 1]!.start <= offset) index++
+    return index < 0 ? undefined : entries[index]!.term
+  }
+}
+
 export class LeaderEpochs {
   #entries: LeaderEpoch[]
   /** Incremented by every change. It tells the log that the list must be saved before the next checkpoint. */

@@ -63,6 +63,7 @@ export type JobName =
   'rows' |
   'aborted' |
   'unlogged' |
+  'swap-rebuilt' |
   CompactionJob
 
 export type CompactionJob = 'clean-start' | 'clean-map' | 'clean-copy' | 'swap' | 'clean-end' | 'cleaned' | 'times'

@@ -18,6 +18,7 @@ import type { SegmentAborted } from './segments/aborted-files.ts'
 import { Appender } from './writing/appender.ts'
 import { ignoreDiskFull } from '../disk/disk.ts'
 import { LogCompaction } from './compaction/log-compaction.ts'
+import { SwapError } from './compaction/segment-swap.ts'
 import type { LogConfig } from './log-config.ts'
 import type { LogFiles } from './log-files.ts'
 import { LogJobs } from './log-jobs.ts'
@@ -32,6 +33,8 @@ import {
 } from './log-message.ts'
 import { type LogOptions, type Opened, openFiles, salvageFiles } from './recovery/log-opening.ts'
 import type { LogRestart } from './recovery/log-restart.ts'
+import { DamagedSegments, type KnownDamage } from './repair/damaged-segments.ts'
+import { SegmentRebuilds } from './repair/segment-rebuilds.ts'
 import { LogStart } from './log-start.ts'
 import { type LogReplay, walkLog } from './recovery/replay.ts'
 import { ReadableLog } from './readable-log.ts'
@@ -54,6 +57,8 @@ const shrunkBytesMin = 1 << 20
 
 export class Log extends ReadableLog {
   readonly compaction: LogCompaction
+  readonly damage: DamagedSegments
+  readonly rebuilds: SegmentRebuilds
   /** What {@link saveUnlogged} has made durable. */
   unlogged: UnloggedDeletions
   /** Whether its opening has created it. */
@@ -67,21 +72,25 @@ export class Log extends ReadableLog {
   /** After a failure, the next attempt waits for {@link maintain}. */
   #hasUnloggedFailed = false
 
-  private constructor (options: LogOptions, files: LogFiles, logStartOffset: Offset) {
+  private constructor (options: LogOptions, files: LogFiles, logStartOffset: Offset, damage: KnownDamage) {
     super(options.directory, files, new Appender(options.pool))
     this.#options = options
     this.#files = files
     this.#writer = new LogWriter(options, files, this.appender, this.#jobs)
     this.#start = new LogStart(files, this.#jobs, logStartOffset)
     this.#retention = new Retention(options, files, this.#jobs)
-    this.compaction = new LogCompaction(options, {
+    this.damage = new DamagedSegments(options, files, damage)
+    const rewritten = {
       files,
+      damage: this.damage,
       jobs: this.#jobs,
       start: this.#start,
       appender: this.appender,
       config: () => this.config,
       canSave: () => this.#writer.canSave && this.rejection !== 'truncating' && this.rejection !== 'closed'
-    })
+    }
+    this.compaction = new LogCompaction(options, rewritten)
+    this.rebuilds = new SegmentRebuilds(options, rewritten)
   }
 
   /**
@@ -93,7 +102,7 @@ export class Log extends ReadableLog {
     const opened = await openFiles(options, replay)
     if ('damage' in opened) return { state: 'damaged', damage: opened.damage }
     const { files, recovered } = opened
-    const log = new Log(options, files, recovered.logStartOffset)
+    const log = new Log(options, files, recovered.logStartOffset, opened.knownDamage)
     log.unlogged = opened.unlogged
     log.isNew = recovered.isNew === true
     return {
@@ -288,6 +297,8 @@ export class Log extends ReadableLog {
         if (error === undefined) this.unlogged = value as UnloggedDeletions
         else this.#hasUnloggedFailed = true
         return 'none'
+      case 'swap-rebuilt':
+        return error instanceof SwapError ? this.#writer.break() : 'none'
       case 'checkpoint':
       case 'aborted':
       case 'rows':

@@ -5,6 +5,7 @@
 import type { Offset, Term } from '../../base/ids.ts'
 import { noneAborted } from './aborted-range.ts'
 import type { Appender } from './writing/appender.ts'
+import type { LeaderEpoch } from './leader-epochs.ts'
 import type { LogFiles } from './log-files.ts'
 import { planRead, type ReadPlan } from './reading/read-plan.ts'
 import type { SeenSpans } from './reading/seen-spans.ts'
@@ -98,11 +99,6 @@ export abstract class ReadableLog {
     this.files.visibility.noteSeen(seen, this.highWatermark)
   }
 
-  /** Makes reads check every header of a segment again, because it is damaged. */
-  distrust (segment: Segment): void {
-    this.files.visibility.replaceSpans(segment, [])
-  }
-
   /** All segments, oldest first. The last one receives appends. */
   get segments (): readonly Segment[] {
     return this.files.segments
@@ -137,6 +133,11 @@ export abstract class ReadableLog {
   /** The newest term in the log; 0 if it was never written. */
   get lastTerm (): Term {
     return this.files.epochs.lastTerm
+  }
+
+  /** The first offset of each term. */
+  get terms (): readonly LeaderEpoch[] {
+    return this.files.epochs.entries
   }
 
   /** Returns the Raft term that wrote `offset`, or undefined outside the log. `firstOffset - 1` also has a term. */

@@ -9,7 +9,7 @@ interface LogName {
   readonly partition: number
 }
 
-export function roundLogger (logger: Logger, name: LogName, onDamage: () => void): (outcome: RoundOutcome) => void {
+export function roundLogger (logger: Logger, name: LogName): (outcome: RoundOutcome) => void {
   let last: RoundOutcome['state'] | undefined
   let lastUnreadable: number | undefined
   return outcome => {
@@ -26,7 +26,6 @@ export function roundLogger (logger: Logger, name: LogName, onDamage: () => void
       }
       lastUnreadable = unreadable
     } else if (outcome.state === 'damaged') {
-      onDamage()
       logger.error(
         { ...name, ...outcome.damage },
         'compaction has stopped at a damaged segment; see docs/operations/damaged-data.md'

@@ -1,6 +1,6 @@
 /**
  * Runs the segment scans of one reactor thread: those of recovery, and the slow scrub of closed segments that finds
- * damage while there may still be a backup. Large scans run on other threads; see shared-scans.ts.
+ * damage while other copies still exist. Large scans run on other threads; see shared-scans.ts.
  */
 import type { Logger } from '../../base/logging/logger.ts'
 import type { Disk } from '../disk/disk.ts'
@@ -13,7 +13,7 @@ import { MemoryBudget } from '../../runtime/memory-budget.ts'
 const offloadBytesMin = 4 << 20
 /** The check for damage pauses unless the broker can spare this much. */
 const scrubMemoryBytes = 48 << 20
-const scrubStepMs = 10_000
+export const scrubTiming = { stepMs: 10_000 } // shorter in simulations
 /** The background check for damage reads all closed segments in this time, within the two rates below. */
 const passMs = 24 * 3600 * 1000
 /** What the whole broker reads for it in one interval: from under 1 MB/s to about 50 MB/s. */
@@ -40,7 +40,6 @@ export class Scans {
   readonly #offload: Scan | undefined
   readonly #memory: MemoryBudget
   readonly #logger: Logger
-  readonly #onDamage: () => void
   readonly #wallMs: () => number
   /** The queue of logs whose closed segments are checked for damage in the background. */
   readonly #scrubbed = new Map<Log, Scrubbed>()
@@ -65,16 +64,14 @@ export class Scans {
       wallMs: () => number
       every: (periodMs: number, callback: () => void) => () => void
       logger: Logger
-      onDamage: () => void
     }
   ) {
     this.#disk = options.disk
     this.#offload = options.offload
     this.#memory = options.memory ?? new MemoryBudget()
     this.#logger = options.logger
-    this.#onDamage = options.onDamage
     this.#wallMs = options.wallMs
-    this.#endRounds = options.every(scrubStepMs, () => {
+    this.#endRounds = options.every(scrubTiming.stepMs, () => {
       if (this.#memory.usableBytes < scrubMemoryBytes) return
       this.#stepping ??= this.#scrub(options.share(), options.wallMs())
         .catch((error: unknown) => this.#logger.warn({ error }, 'cannot verify a closed segment'))
@@ -124,7 +121,7 @@ export class Scans {
     if (storedBytes === 0) return
     // The first interval may end while most logs are still opening.
     if (this.#scrubbed.size > 2 * this.#soughtAmong) this.#seek(storedBytes * (wallMs % passMs) / passMs)
-    const dueBytes = Math.max(scrubBytesMin * share, storedBytes * scrubStepMs / passMs)
+    const dueBytes = Math.max(scrubBytesMin * share, storedBytes * scrubTiming.stepMs / passMs)
     this.#earned = Math.min(0, this.#earned) + Math.min(dueBytes, scrubBytesMax * share)
     for (const scrubbed of [...this.#scrubbed.values()].sort((a, b) => a.queuedMs - b.queuedMs)) {
       while (this.#earned > 0 && this.#scrubbed.has(scrubbed.log) && await this.#step(scrubbed));
@@ -154,24 +151,15 @@ export class Scans {
   }
 
   /** Checks the next range of a log. Returns false if the log is fully checked. */
-  async #step ({ name, log, scrubber }: Scrubbed): Promise<boolean> {
+  async #step ({ log, scrubber }: Scrubbed): Promise<boolean> {
     const request = scrubber.next(log)
     if (request === undefined) return false
     this.#earned -= Math.max(readBytesMin, bytesOf(request))
-    const result = await this.scan(request).catch((error: unknown) => {
-      if (!scrubber.isStale) throw error
-    })
-    const damage = result === undefined ? undefined : scrubber.done(request, result)
-    // Retention may have removed the segment meanwhile, in which case the damage is not real.
-    const segment = damage && log.segments.find(({ base }) => base === damage.segmentBase)
-    if (segment !== undefined) {
-      log.distrust(segment)
-      this.#onDamage()
-      this.#logger.error(
-        { partition: name, ...damage },
-        'a closed segment is damaged on disk; see docs/operations/damaged-data.md'
-      )
-    }
+    const result = await this.scan(request).catch(() => undefined)
+    const damage = scrubber.done(request, result)
+    // An unreadable block may lie anywhere in the range, and a failed read may succeed the next time.
+    if (damage !== undefined && result === undefined) log.damage.suspect(damage.offset, bytesOf(request))
+    else if (damage !== undefined) log.damage.note(damage)
     return true
   }
 }

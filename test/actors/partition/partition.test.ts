@@ -24,6 +24,8 @@ import { createThreadWords } from '../../../src/runtime/rings/thread-words.ts'
 import { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
 import { batchOf, recordsIn } from '../../broker/requests.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
+import { ThreadRepairs } from '../../../src/replication/replica/repair/thread-repairs.ts'
+import { systemClock } from '../../../src/base/clock.ts'
 
 /** Its date is that of the virtual clock. */
 const batchWith = (value: string): Uint8Array => batchOf([value], { timestamp: 1_700_000_000_000 })
@@ -111,7 +113,8 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
         },
         alwaysSynced: true,
         onElection: () => {},
-        onDamage: () => {}
+        onDamage: () => {},
+        repair: { repairs: new ThreadRepairs(systemClock), isSupported: () => true, onRepair: () => {} }
       }),
       state,
       config: partitionConfig,

@@ -263,7 +263,7 @@ t.test('a sync that fails and takes a marker along: the partition begins anew fr
   leader.loseUnsynced()
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 1)), ErrorCode.NONE, '`interval` answers before the sync')
   t.equal(leader.state.transactions!.openCount, 0)
-  await cluster.until(() => leader.crashes.length > 0, 'it begins anew')
+  await cluster.until(() => leader.crashes.length > 1, 'it begins anew')
   t.match(leader.crashes.splice(0), [/has lost records/, /EIO/])
   await cluster.until(() => leader.state.transactions?.openCount === 1 && leader.replica.canAppend, 'it is back')
   cluster.mark(leader, 1)

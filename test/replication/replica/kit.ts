@@ -19,12 +19,14 @@ import { createBuckets, SharedBuckets } from '../../../src/runtime/threads/share
 import { SegmentReader } from '../../../src/storage/log/reading/segment-reader.ts'
 import { segmentPath } from '../../../src/storage/log/segments/segment.ts'
 import { ReplicaState, type DerivedState, visibleStartIn } from '../../../src/replication/replica/replica-state.ts'
-import type { PeersMessage } from '../../../src/replication/replica/link-messages.ts'
+import type { AskPartition, PeersMessage } from '../../../src/replication/replica/link-messages.ts'
 import { entriesReader } from '../../../src/replication/replica/entries.ts'
 import type { QuotaOf } from '../../../src/replication/replica/catch-up/throttle.ts'
 import { Replica, type ReplicaTiming } from '../../../src/replication/replica/replica.ts'
 import { ThreadLinger } from '../../../src/replication/replica/pacing/thread-linger.ts'
 import type { ThreadLinks } from '../../../src/replication/replica/pacing/thread-links.ts'
+import type { RepairReport } from '../../../src/replication/replica/repair/options.ts'
+import { ThreadRepairs } from '../../../src/replication/replica/repair/thread-repairs.ts'
 import { Votes } from '../../../src/replication/replica/votes.ts'
 import { type Configuration, votersOnly } from '../../../src/replication/raft/configuration.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
@@ -34,7 +36,7 @@ import { ActorSystem } from '../../../src/runtime/actors/actor-system.ts'
 import type { ActorFactory } from '../../../src/runtime/actors/cell.ts'
 import { ActorState } from '../../../src/runtime/actors/placement.ts'
 import type { ReplicaOptions } from '../../../src/replication/replica/options.ts'
-import type { Actor } from '../../../src/runtime/actor.ts'
+import { type Actor, isReply, type Reply } from '../../../src/runtime/actor.ts'
 import { FaultyDisk, losingAll } from '../../storage/disk/faulty-disk.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 import { type BatchSeen, splitBatches } from '../../storage/log/kit.ts'
@@ -71,6 +73,8 @@ export interface ClusterOptions {
   /** Whether leaders may hold batches back. That needs `links`. */
   readonly lingers?: boolean
   readonly isUnfit?: (member: MemberId) => boolean
+  /** Whether the feature level allows repairs; by default it does. */
+  readonly repairs?: boolean
   readonly logLoss?: (node: { readonly member: number, readonly starts: number }) => 'maybe' | 'surely' | undefined
 }
 
@@ -113,6 +117,8 @@ export class Node<State extends DerivedState = DerivedState> {
   elections = 0
   /** Damaged batches that it found: at which offset, and who had them. */
   damages: Array<[offset: number, from: number]> = []
+  /** How the attempts to repair its segments have ended. */
+  repairs: RepairReport[] = []
   /** Reads of its files for others. */
   loads = 0
   /** Decides when the result of such a read arrives. */
@@ -188,6 +194,7 @@ export class Node<State extends DerivedState = DerivedState> {
     const linger = new ThreadLinger(scheduler.clock, (periodMs, callback) => scheduler.every(periodMs, callback))
     const pool = new BlockPool(options.poolBytes ?? 1 << 20, options.blockBytes ?? 4096, () => system.turn)
     const { throttle } = options
+    const repairs = new ThreadRepairs(scheduler.clock)
     const creditTo = this.creditTo = linkCredits({
       memory: createLinkWindows(1),
       thread: 0,
@@ -308,6 +315,13 @@ export class Node<State extends DerivedState = DerivedState> {
         onDamage: (offset, from) => {
           this.damages.push([offset, from])
         },
+        repair: {
+          repairs,
+          isSupported: () => options.repairs !== false,
+          onRepair: report => {
+            this.repairs.push(report)
+          }
+        },
         intendedMembers: options.intendedMembers ?? [this.member]
       })
       this.#made = own
@@ -373,17 +387,21 @@ export class Links {
   lose: (message: RaftMessage) => boolean = () => false
   double: (message: RaftMessage) => boolean = () => false
   delayMs: (message: RaftMessage) => number = () => 0.5
+  changeReply: (reply: Reply) => Reply = reply => reply
   /** Members that hear of nobody, and whom nobody hears. */
   readonly apart = new Set<MemberId>()
   /** Kinds of what was sent. */
   readonly sent = new Map<string, number>()
   readonly #cluster: Pick<Cluster, 'scheduler' | 'nodes'>
+  readonly #requests: Array<{ readonly from: MemberId, readonly request: AskPartition }> = []
 
   constructor (cluster: Pick<Cluster, 'scheduler' | 'nodes'>) {
     this.#cluster = cluster
   }
 
-  take (from: MemberId, told: PeersMessage): void {
+  take (from: MemberId, told: PeersMessage | Reply): void {
+    if (told.kind === 'ask-partition') return this.#ask(from, told as AskPartition)
+    if (isReply(told)) return this.#reply(told)
     if (told.kind !== 'raft-out') return
     const { message } = told
     this.sent.set(message.kind, (this.sent.get(message.kind) ?? 0) + 1)
@@ -393,6 +411,21 @@ export class Links {
     for (let copies = this.double(message) ? 2 : 1; copies > 0; copies--) {
       this.#cluster.scheduler.later(this.delayMs(message), () => this.#arrive(from, message.to, new Uint8Array(bytes)))
     }
+  }
+
+  /** A request that cannot be delivered is left to its deadline. */
+  #ask (from: MemberId, request: AskPartition): void {
+    const node = this.#cluster.nodes.get(request.to)
+    this.sent.set(request.body.kind, (this.sent.get(request.body.kind) ?? 0) + 1)
+    if (node?.running !== true || this.apart.has(from) || this.apart.has(request.to)) return
+    const correlation = this.#requests.push({ from, request })
+    this.#cluster.scheduler.later(0.5, () => node.tell({ ...request.body, replyTo: peersId, correlation }))
+  }
+
+  #reply (reply: Reply): void {
+    const { from, request: { correlation } } = this.#requests[reply.correlation - 1]!
+    const arrived = this.changeReply({ ...structuredClone(reply), correlation })
+    this.#cluster.scheduler.later(0.5, () => this.#cluster.nodes.get(from)!.tell(arrived))
   }
 
   #arrive (from: MemberId, to: MemberId, bytes: Uint8Array): void {

@@ -4,6 +4,7 @@
  */
 import type { RandomSource } from '../../../src/base/prng.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
+import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { readResponse, writeRequest } from '../../../src/protocol/frame.ts'
 import { Reader } from '../../../src/protocol/reader.ts'
@@ -114,6 +115,7 @@ export class SimClient {
     const { maxWaitMs = 0 } = request as { readonly maxWaitMs?: number }
     const tell = this.#net.watch?.sent(this, server.number, api, request)
     line.call(api, version, request, response => {
+      if (response !== undefined && api === fetch as AnyApi) this.#net.checkFetched?.(this.topicId, response as never)
       if (response !== undefined) tell?.(response)
       done(response)
     }, Math.min(timeoutMs, maxWaitMs + this.patienceMs))

@@ -10,6 +10,7 @@ import { commitOlderTerm } from './commit-older-term.ts'
 import { commitUnverified } from './commit-unverified.ts'
 import { compaction } from './compaction.ts'
 import { countNewMajorityOnly } from './count-new-majority-only.ts'
+import { damage } from './damage.ts'
 import { forgetMessages } from './deduplication.ts'
 import { forgetRollback } from './forget-rollback.ts'
 import { forgetSlots } from './forget-slots.ts'
@@ -113,6 +114,7 @@ export const mutations: readonly Mutation[] = [
   forgetMessages,
   ...normalOperation,
   ...compaction,
+  ...damage,
   ...journal,
   ...diskFailures,
   ...offsets,

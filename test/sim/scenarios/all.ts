@@ -2,6 +2,7 @@
 import { archive } from './archive.ts'
 import { backups } from './backups.ts'
 import { compaction } from './compaction.ts'
+import { damage } from './damage.ts'
 import { diskFailures } from './disk-failures.ts'
 import { drills } from './drills.ts'
 import { groups } from './groups.ts'
@@ -22,6 +23,7 @@ export type ScenarioName =
   keyof typeof archive |
   keyof typeof backups |
   keyof typeof compaction |
+  keyof typeof damage |
   keyof typeof diskFailures |
   keyof typeof drills |
   keyof typeof groups |
@@ -43,6 +45,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...drills,
   ...diskFailures,
   ...compaction,
+  ...damage,
   ...offsets,
   ...seals,
   ...sessions,

@@ -4,7 +4,7 @@ import type { Shape } from '../swarm.ts'
 import { alone, quiet } from './clients.ts'
 import { type Role, type Scenario, type Step, times } from './scenario.ts'
 
-function compacted (
+export function compacted (
   changes: Partial<CompactionShape> = {},
   more: Partial<Shape> = {}
 ): Omit<Scenario, 'story' | 'script'> {
@@ -30,7 +30,7 @@ function compacted (
   return { subject: 'compacted', shape }
 }
 
-const late = (on: Role, ...meanwhile: Step[]): Step => ({ fault: 'late-cleaner', on, meanwhile })
+export const late = (on: Role, ...meanwhile: Step[]): Step => ({ fault: 'late-cleaner', on, meanwhile })
 
 /**
  * The replica loses its log and copies a share of the purged part. The rest waits for a new generation or the last

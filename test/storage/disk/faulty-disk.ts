@@ -293,9 +293,32 @@ export class FaultyDisk implements Disk {
 
   /** Flips a bit in place. Unlike after {@link poke}, those who have opened the file still have the same one. */
   flip (path: string, position: number): void {
+    this.overwrite(path, position, Uint8Array.of(this.peek(path)[position]! ^ 1))
+  }
+
+  /** Changes bytes in place, on the disk and in the page cache. */
+  overwrite (path: string, position: number, bytes: Uint8Array): void {
     const file = this.#names.get(path)!
-    file.write(Uint8Array.of(this.peek(path)[position]! ^ 1), position)
+    file.write(bytes, position)
     if (this.canCrash) file.synced(file.lastChange)
+  }
+
+  /** Flips bits, and remembers that for as long as the file exists. The same call again undoes it. */
+  decay (path: string, position: number, mask: number): void {
+    const { decayed } = this.#names.get(path)!
+    this.overwrite(path, position, Uint8Array.of(this.peek(path)[position]! ^ mask))
+    if (!decayed.delete(position)) decayed.set(position, mask)
+  }
+
+  decayOf (path: string): ReadonlyMap<number, number> {
+    return this.#names.get(path)?.decayed ?? new Map()
+  }
+
+  /** Like {@link peek}, but as the file was written. */
+  peekUndecayed (path: string): Uint8Array {
+    const bytes = this.peek(path)
+    for (const [position, mask] of this.decayOf(path)) bytes[position]! ^= mask
+    return bytes
   }
 
   /**

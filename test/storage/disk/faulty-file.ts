@@ -24,6 +24,8 @@ function apply (to: SparseBytes, change: Change): void {
 export class FaultyFile {
   readonly id: number
   modifiedMs = 0
+  /** The bits that have flipped by themselves, as a mask for each position. */
+  readonly decayed = new Map<number, number>()
   /** The page cache, which is what reads see. */
   current = new SparseBytes()
   /** The durable content, and the changes since. They are kept only on a disk that can crash. */

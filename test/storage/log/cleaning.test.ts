@@ -39,6 +39,7 @@ async function map (changes: Partial<MapRequest>, readsPerSecond = Infinity, har
     to: at(5),
     logStartOffset: at(0),
     purgeBelow: 0,
+    terms: [],
     markersBelow: 0,
     producers: new Map(),
     freeBytesMin: 0,

@@ -23,8 +23,7 @@ const options = {
   share: () => 1,
   wallMs: () => 0,
   every: () => () => {},
-  logger: silentLogger,
-  onDamage: () => {}
+  logger: silentLogger
 }
 
 const gib = 2 ** 30
@@ -78,6 +77,19 @@ t.test('logs that move to another thread after each step keep their turns and th
     for (const log of logs) moved.set(log.directory, scans.exportState(log))
   }
   t.same(reads, ['a0', 'a1', 'b0', 'b1', 'a0'])
+})
+
+t.test('a pass ends although the log grows faster than it is checked', async t => {
+  const segmentAt = (base: number) => ({ base, size: 100, writtenSize: 100 })
+  const segments = [0, 1, 2].map(segmentAt)
+  const [scrubber, log] = [new Scrubber(), { directory, segments } as unknown as Log]
+  const offsets = Array.from({ length: 4 }, () => {
+    const request = scrubber.next(log)
+    if (request !== undefined) scrubber.done(request, undefined)
+    segments.push(segmentAt(segments.length))
+    return request?.fromOffset
+  })
+  t.same(offsets, [0, 1, undefined, 0])
 })
 
 t.test('the scrub goes on after a step that had nothing to scan', async t => {

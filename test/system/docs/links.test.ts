@@ -60,6 +60,7 @@ function isMissing (target: string): boolean {
 /** What releases print in errors, logs, help and alerts. Readers look these up in the package, so never remove one. */
 const printed = [
   'docs/operations/damaged-data.md',
+  'docs/operations/damaged-data.md#if-no-copy-is-intact',
   'docs/operations/disasters.md',
   'docs/operations/folder-copy.md',
   'docs/operations/kubernetes.md',

@@ -75,6 +75,10 @@ export abstract class Cuts {
     else if (message.kind === 'backup-check') this.check(message, out, now)
     else {
       const found = message.isSnapshot ? this.#readSnapshot(message) : this.readLog(message)
+      // A backup repeats a read at once if it has got a damaged batch.
+      if (found.plan !== undefined && message.bytesMax > 0) {
+        this.replica.repair.watch(found.plan, message.bytesMax, out, true)
+      }
       out.tell<BackupFound>(message.replyTo, { kind: 'backup-found', correlation: message.correlation, ...found })
     }
     this.advanced(out)

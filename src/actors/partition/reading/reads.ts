@@ -157,6 +157,7 @@ export class Reads {
     const end = fetch.committedOnly === true ? lastStableOffset : highWatermark
     const hasRecords = errorCode === ErrorCode.NONE && diverging === null && offset < end
     const plan = hasRecords ? this.plan(fetch, end, true) ?? null : null
+    if (plan !== null) this.#replica.repair.watch(plan, fetch.bytesMax, out)
     const isDownloading = hasRecords && plan === null && this.#firstOf(fetch) < Math.min(end, log.visibleStart)
     if (isDownloading && this.cold?.takeFailure(this.#firstOf(fetch), fetch.bytesMax) === true) {
       errorCode = ErrorCode.KAFKA_STORAGE_ERROR

@@ -71,7 +71,7 @@ export class Cleaning implements CleanerTurn {
   async map (request: MapRequest): Promise<Mapped | Interrupted> {
     const { memoryBytes, seed } = this.#limits
     const keys = this.#keys = new KeyMap({ bytesMax: memoryBytes, keysMax: request.to - request.from, seed })
-    const batches = new InputBatches(this.#io.disk, request.directory, this.#throttle)
+    const batches = new InputBatches(this.#io.disk, request, this.#throttle)
     let end: number = request.to
     try {
       for (const input of request.inputs) {

@@ -1,6 +1,6 @@
 /**
- * Reads the closed segments of a compaction round batch by batch, through one reused buffer. Checksums and offsets
- * are verified, because compaction would otherwise rewrite a damaged batch with a valid checksum.
+ * Reads the closed segments of a compaction round batch by batch, through one reused buffer. Checksums, offsets
+ * and terms are verified, because compaction would otherwise rewrite a damaged batch with a valid checksum.
  */
 import type { Offset } from '../../../base/ids.ts'
 import { type Disk, type DiskFile, withFile } from '../../disk/disk.ts'
@@ -10,11 +10,13 @@ import {
   BatchFault,
   batchHeaderBytes,
   batchMagic,
+  leaderEpochOf,
   magicOf,
   nextOffsetOf,
   validateStoredBatch
 } from '../../../protocol/record/record-batch.ts'
-import { type Input, Interruption } from './round.ts'
+import { termLookup } from '../leader-epochs.ts'
+import { type Input, Interruption, type MapRequest } from './round.ts'
 import { segmentPath } from '../segments/segment.ts'
 
 const readBytes = 1 << 20
@@ -35,19 +37,20 @@ export interface Visitor {
 
 export class InputBatches {
   readonly #disk: Disk
-  readonly #directory: string
+  readonly #log: Pick<MapRequest, 'directory' | 'terms'>
   readonly #throttle: Throttle
   #buffer = new Uint8Array(0)
 
-  constructor (disk: Disk, directory: string, throttle: Throttle) {
+  constructor (disk: Disk, log: Pick<MapRequest, 'directory' | 'terms'>, throttle: Throttle) {
     this.#disk = disk
-    this.#directory = directory
+    this.#log = log
     this.#throttle = throttle
   }
 
   /** Passes the batches of a segment to the visitor. @throws Interruption if the segment is damaged */
   async walk (input: Input, visitor: Visitor): Promise<void> {
-    await withFile(await this.#disk.open(segmentPath(this.#directory, input.base, 'log'), 'read'), async file => {
+    const termAt = termLookup(this.#log.terms)
+    await withFile(await this.#disk.open(segmentPath(this.#log.directory, input.base, 'log'), 'read'), async file => {
       let position = 0
       let offset: number = input.base
       for (let neededBytes = batchHeaderBytes, isLarge = false; offset < input.end;) {
@@ -65,7 +68,8 @@ export class InputBatches {
           const end = nextOffsetOf(bytes, at)
           const isNext = magicOf(bytes, at) === batchMagic && baseOffsetOf(bytes, at) === offset && end > offset &&
             end <= input.end && neededBytes >= batchHeaderBytes && position + neededBytes <= input.size
-          if (!isNext) throw damaged(input, position, offset)
+          const term = leaderEpochOf(bytes, at)
+          if (!isNext || (termAt(offset) ?? term) !== term) throw damaged(input, position, offset)
           if (visitor.skips?.(bytes.subarray(at, at + batchHeaderBytes)) !== true) {
             if (at + neededBytes > bytes.length) break
             if (validateStoredBatch(bytes, at, bytes.length) !== BatchFault.none) throw damaged(input, position, offset)

@@ -23,7 +23,7 @@
  * keys are mapped or segments are copied, because those steps read only committed, closed segments.
  *
  * A broker runs at most two rounds, each on its own thread. That thread owns the key map, because an idle reactor would
- * not collect one in shared memory. A wrong checksum stops the log's compaction until it is reopened or the segment is
+ * not collect one in shared memory. A wrong checksum stops the log's compaction until the segment is repaired or
  * gone. A batch with malformed records stays unchanged, and no later tombstone is purged.
  *
  * Source: Kafka's log cleaner, which has the same two passes, but leaves nothing in the place of removed batches.
@@ -41,6 +41,7 @@ import type { LogJobs } from '../log-jobs.ts'
 import type { CompactionJob, LogEvent } from '../log-message.ts'
 import type { LogOptions } from '../recovery/log-opening.ts'
 import type { LogStart } from '../log-start.ts'
+import type { DamagedSegments } from '../repair/damaged-segments.ts'
 import { inputsIn, mergedCount } from './round-plan.ts'
 import type {
   Cleaner,
@@ -68,6 +69,7 @@ const fullWaitFactor = 10
 
 export interface CompactedLog {
   readonly files: LogFiles
+  readonly damage: DamagedSegments
   readonly jobs: LogJobs
   readonly start: LogStart
   readonly appender: Appender
@@ -105,7 +107,6 @@ export class LogCompaction {
   readonly #cleaner: Cleaner
   readonly #onRound: LogOptions['onRound']
   #running: Running | undefined
-  #damaged: Segment | undefined
   /**
    * Set if the last round ran out of disk space. Another round would probably fail too, unless the free space or
    * `cleanTo` has grown beyond these values. It is tried at `retryAtMs` in any case, because the disk may have been
@@ -162,8 +163,7 @@ export class LogCompaction {
 
   /** Whether a round can start now and has work: new data, or deletion, commit or abort records to remove. */
   hasWork (bounds: Bounds): boolean {
-    if (this.isRunning || !this.#log.canSave()) return false
-    if (this.#damaged !== undefined && this.#files.segments.includes(this.#damaged)) return false
+    if (this.isRunning || !this.#log.canSave() || this.#log.damage.count > 0) return false
     const { cleanEnd, purgeFrom } = this.cleaned
     const end = this.#endOf(bounds)
     return end > cleanEnd || Math.min(end, bounds.purgeBelow) > purgeFrom
@@ -268,6 +268,7 @@ export class LogCompaction {
     const purgeBelow = Math.min(round.purgeBelow, from)
     return await running.turn.map({
       directory,
+      terms: [...this.#files.epochs.entries],
       inputs: from < end ? inputsIn(segments, from, end, round) : [],
       from,
       to: end,
@@ -339,7 +340,7 @@ export class LogCompaction {
         return await this.#removeCopy(running)
       }
       pass()
-      return { base, end, hasAborted: output.hasAborted }
+      return { base, end, hasAborted: output.hasAborted === true }
     })
   }
 
@@ -385,9 +386,7 @@ export class LogCompaction {
   #ended (outcome: RoundOutcome): LogEvent {
     this.#running = undefined
     this.outcome = outcome
-    if (outcome.state === 'damaged') {
-      this.#damaged = this.#files.segments.find(({ base }) => base === outcome.damage.segmentBase)
-    }
+    if (outcome.state === 'damaged') this.#log.damage.note(outcome.damage)
     this.#onRound?.(outcome)
     return 'round-ended'
   }

@@ -1,6 +1,7 @@
 /** The types that describe one run of log compaction (a round): its parameters, its steps and its outcome. */
 import type { Offset } from '../../../base/ids.ts'
 import type { Cleaned } from './cleaned-file.ts'
+import type { LeaderEpoch } from '../leader-epochs.ts'
 import type { LogDamage } from '../recovery/recovery.ts'
 import type { Output } from './segment-swap.ts'
 
@@ -81,6 +82,7 @@ export interface Input {
  */
 export interface MapRequest extends Pick<Round, 'producers' | 'purgeBelow' | 'freeBytesMin'> {
   readonly directory: string
+  readonly terms: readonly LeaderEpoch[]
   /** The segments that overlap `[from, to)`. */
   readonly inputs: readonly Input[]
   readonly from: Offset

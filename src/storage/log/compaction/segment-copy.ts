@@ -28,10 +28,13 @@ const writeBytes = 1 << 20
 /** The copy is synced after this many bytes, so that the syncs of other logs do not wait behind one large sync. */
 const syncBytes = 1 << 20
 
+type Target = Pick<MapRequest, 'directory' | 'freeBytesMin' | 'indexIntervalBytes'>
+type Source = Pick<Input, 'base'>
+
 export class SegmentCopy {
   readonly #disk: Disk
-  readonly #request: MapRequest
-  readonly #inputs: readonly Input[]
+  readonly #request: Target
+  readonly #inputs: readonly Source[]
   readonly #throttle: Throttle
   #file: DiskFile | undefined
   /**
@@ -51,7 +54,7 @@ export class SegmentCopy {
   #maxTimestamp = -1
   #maxTimestampOffset: Offset
 
-  constructor (disk: Disk, request: MapRequest, inputs: readonly Input[], throttle: Throttle) {
+  constructor (disk: Disk, request: Target, inputs: readonly Source[], throttle: Throttle) {
     this.#disk = disk
     this.#request = request
     this.#inputs = inputs
@@ -89,14 +92,16 @@ export class SegmentCopy {
     if (this.#buffered >= writeBytes) await this.#flush()
   }
 
-  /** Completes and syncs the file. Returns undefined if nothing changed. */
-  async finish (): Promise<Omit<Output, 'hasAborted'> | undefined> {
+  /**
+   * Completes and syncs the file. Returns undefined if nothing changed.
+   * @param modifiedMs  the earliest modification time that the copy may get
+   */
+  async finish (modifiedMs = 0): Promise<Omit<Output, 'hasAborted'> | undefined> {
     this.#endGap()
     if (this.#sameBytes === undefined) return undefined
     if (this.#size > segmentSpanMax) throw new Error('the compacted segment would be larger than a segment can be')
     await this.#flush()
     const { directory } = this.#request
-    let modifiedMs = 0
     for (const { base } of this.#inputs) {
       modifiedMs = Math.max(modifiedMs, (await this.#disk.stat(segmentPath(directory, base, 'log')))?.modifiedMs ?? 0)
     }
@@ -157,6 +162,7 @@ export class SegmentCopy {
     await this.#disk.remove(copyPath(directory, base))
     await this.#checkSpace()
     this.#file = await this.#disk.open(copyPath(directory, base), 'write')
+    if (sameBytes === 0) return
     await withFile(await this.#disk.open(segmentPath(directory, base, 'log'), 'read'), async input => {
       const buffer = new Uint8Array(Math.min(writeBytes, sameBytes))
       while (this.#written < sameBytes) {

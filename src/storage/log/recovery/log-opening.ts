@@ -19,6 +19,7 @@ import { type LogDamage, type RecoveredLog, recoverLog } from './recovery.ts'
 import { type LogReplay, replayLog } from './replay.ts'
 import type { OnExpired } from '../segments/retention.ts'
 import type { Cleaner, RoundOutcome } from '../compaction/round.ts'
+import { type DamageOptions, type KnownDamage, readDamage } from '../repair/damaged-segments.ts'
 import { type Scan, scanFile } from './scan.ts'
 import { openSegment, syncSegments } from '../segments/segment-files.ts'
 import { SegmentSyncs } from '../segments/segment-syncs.ts'
@@ -37,7 +38,7 @@ export type Opened<Log> =
   /** A damaged log must not be served; see {@link LogDamage}. */
   { readonly state: 'damaged', readonly damage: LogDamage }
 
-export interface LogOptions {
+export interface LogOptions extends Pick<DamageOptions, 'onDamage'> {
   /** The log's folder, which is created if it is missing. */
   readonly directory: string
   readonly disk: Disk
@@ -80,6 +81,7 @@ type OpenedFiles = {
   readonly files: LogFiles
   readonly recovered: RecoveredLog
   readonly unlogged: UnloggedDeletions
+  readonly knownDamage: KnownDamage
 } | { readonly damage: LogDamage }
 
 /** @throws if I/O fails. Damage is returned as a result instead. */
@@ -144,15 +146,19 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   const snapshots = await StateSnapshots.open(disk, directory, logEndOffset, 'snapshot', names)
   const storeSnapshots = await StateSnapshots.open(disk, directory, logEndOffset, 'rows', names)
   const first = isNew ? replay?.first?.() : undefined
+  let replayDamage: LogDamage | undefined
   if (first !== undefined) replay!.snapshot(first, logEndOffset)
   else if (replay !== undefined) {
-    const offset = await replayLog(disk, directory, recovered, snapshots, replay)
+    const { missedFrom: offset, damage } = await replayLog(disk, directory, recovered, snapshots, replay)
+    if (damage !== undefined && replay.needsContent === true) return { damage }
+    replayDamage = damage
     if (offset !== undefined && config.archive?.isEnabled === true) {
       const reason = 'the snapshot that lists the archived segments is missing or damaged'
       return { damage: { segmentBase: segments[0]!.base, position: 0, offset, reason } }
     }
   }
   const unlogged = await readUnlogged(disk, directory, names)
+  const knownDamage = { saved: await readDamage(disk, directory, names), replayed: replayDamage }
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions, options.savesSpans)
   await visibility.load(recovered, config.archive?.isEnabled === true ? replay?.archivedEnd?.() : undefined)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)
@@ -196,5 +202,5 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     await files.close(false, undefined)
     throw error
   }
-  return { files, recovered, unlogged }
+  return { files, recovered, unlogged, knownDamage }
 }

@@ -107,7 +107,6 @@ export async function recoverLog (options: RecoveryOptions): Promise<RecoveredLo
 
 async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
   const { disk, directory, names } = options
-  for (const name of names) if (name.endsWith('.new')) await disk.remove(join(directory, name))
   const bases = await finishSwaps(options, names)
   if (bases.length === 0) return await newLog(options)
 

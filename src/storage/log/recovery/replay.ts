@@ -1,7 +1,14 @@
 /** Rebuilds the owner's state when a log opens, by passing the owner the newest snapshot and every later batch. */
 import type { Offset } from '../../../base/ids.ts'
-import { batchBytesOf, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  BatchFault,
+  nextOffsetOf,
+  validateStoredBatch
+} from '../../../protocol/record/record-batch.ts'
 import type { Disk } from '../../disk/disk.ts'
+import type { LogDamage } from './recovery.ts'
 import type { ProducerStates, StateSnapshots } from './state-snapshots.ts'
 import { walkBatches } from './scan.ts'
 import { findBatch } from '../segments/segment-files.ts'
@@ -34,18 +41,29 @@ export interface LogReplay {
   readonly openTransactions?: (end: number) => readonly number[]
   /** Returns where the archived messages end, if there are any. It is called after the replay. */
   readonly archivedEnd?: () => number | undefined
+  /**
+   * Whether a damaged batch keeps the log from opening, because the state consists of the batches' content. Otherwise
+   * the state is built as well as possible, and again once the batch is repaired.
+   */
+  readonly needsContent?: boolean
   /** Receives each batch after the snapshot, in order. */
   batch(bytes: Uint8Array, position: number): void
 }
 
-/** @returns the offset from which deleted batches could not be replayed, if there are any */
+export interface Replayed {
+  /** The offset from which deleted batches could not be replayed, if there are any. */
+  readonly missedFrom: Offset | undefined
+  /** The first batch that was damaged, if any. */
+  readonly damage: LogDamage | undefined
+}
+
 export async function replayLog (
   disk: Disk,
   directory: string,
   { segments, logEndOffset }: { readonly segments: readonly Segment[], readonly logEndOffset: Offset },
   snapshots: StateSnapshots,
   replay: LogReplay
-): Promise<Offset | undefined> {
+): Promise<Replayed> {
   const snapshot = replay.handedOver?.offset === logEndOffset ? replay.handedOver : await snapshots.newest()
   if (snapshot !== undefined) replay.snapshot(snapshot.bytes, snapshot.offset)
   const coveredEnd = snapshot?.offset ?? 0 as Offset
@@ -53,10 +71,30 @@ export async function replayLog (
   // Replay even the batches below the log start. Clients no longer read them, but they may hold the Raft group's
   // configuration.
   const from = Math.max(coveredEnd, segments[0]!.base) as Offset
-  if (from < logEndOffset) {
-    await walkLog(disk, directory, segments, from, (bytes, position) => replay.batch(bytes, position))
+  let next = from
+  let damagedAt: Offset | undefined
+  const visit: LogReplay['batch'] = (batch, position) => {
+    const isNext = next === from ? baseOffsetOf(batch, 0) <= next : baseOffsetOf(batch, 0) === next
+    const isIntact = validateStoredBatch(batch, 0, batch.length) === BatchFault.none
+    if (!isNext || !isIntact) damagedAt ??= next
+    next = nextOffsetOf(batch, 0) as Offset
+    if (damagedAt === undefined) return replay.batch(batch, position)
+    try {
+      // The damage most likely lies in the messages, and the state needs only the header.
+      if (replay.needsContent !== true) replay.batch(batch, position)
+    } catch {
+      // The state lacks this batch until the repair.
+    }
   }
-  return from > coveredEnd ? coveredEnd : undefined
+  if (from < logEndOffset) await walkLog(disk, directory, segments, from, visit)
+  const offset = damagedAt ?? (next < logEndOffset ? next : undefined)
+  const segmentBase = segments.findLast(({ base }) => base <= (offset ?? -1))?.base
+  return {
+    missedFrom: from > coveredEnd ? coveredEnd : undefined,
+    damage: segmentBase === undefined
+      ? undefined
+      : { segmentBase, position: 0, offset: offset!, reason: 'a batch is invalid' }
+  }
 }
 
 /** Calls `visit` for each batch that overlaps `[from, to)`. The bytes are valid only during the call. */

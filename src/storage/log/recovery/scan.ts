@@ -23,7 +23,7 @@ import {
   validateStoredBatch
 } from '../../../protocol/record/record-batch.ts'
 import { RecordScan } from '../../../protocol/record/record-scan.ts'
-import type { LeaderEpoch } from '../leader-epochs.ts'
+import { type LeaderEpoch, termLookup } from '../leader-epochs.ts'
 import { type Disk, type DiskFile, withFile } from '../../disk/disk.ts'
 import { readAt } from '../../disk/checked-file.ts'
 
@@ -36,6 +36,8 @@ export interface ScanRequest {
   readonly fromOffset: Offset
   /** Whether a batch is also invalid if its base offset is higher than expected. */
   readonly refusesGaps?: boolean
+  /** The log's terms. A batch with another one is invalid too. */
+  readonly terms?: readonly LeaderEpoch[]
   /** The exclusive end position of the scan. */
   readonly toPosition: number
   /** The scan stops at the first batch at or after this position. The default is `toPosition`. */
@@ -139,6 +141,7 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
   let maxTimestampOffset = offset
   let fault = false
   const stop = request.stopPosition ?? Infinity
+  const termAt = termLookup(request.terms ?? [])
   while (position < stop) {
     let present = await window.need(position, batchHeaderBytes)
     if (present === 0) break
@@ -153,15 +156,14 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
       break
     }
     const base = baseOffsetOf(bytes, at) as Offset
-    fault = request.refusesGaps === true && base > offset
+    const term = leaderEpochOf(bytes, at) as Term
+    fault = (request.refusesGaps === true && base > offset) || (termAt(base) ?? term) !== term
     if (fault) break
     if (position - indexed >= request.indexIntervalBytes) {
       index.push(base, position, maxTimestamp, maxTimestampOffset)
       indexed = position
     }
-    if (leaderEpochOf(bytes, at) !== terms.at(-1)?.term) {
-      terms.push({ term: leaderEpochOf(bytes, at) as Term, start: base })
-    }
+    if (term !== terms.at(-1)?.term) terms.push({ term, start: base })
     const timestamp = timestampOf(bytes, at, request.untimedMs)
     if (timestamp > maxTimestamp) {
       maxTimestamp = timestamp

@@ -28,6 +28,10 @@ export class Scrubber {
    * by another segment with the same base.
    */
   #segment: Segment | undefined
+  /** The offset at which that segment must end. */
+  #end = 0
+  /** Where the closed segments ended when the pass began. A log may grow faster than it is checked. */
+  #passEnd: number | undefined
 
   /** Whether compaction has replaced the segment of the last scan request, so that the result must be ignored. */
   get isStale (): boolean {
@@ -48,7 +52,7 @@ export class Scrubber {
 
   /** Continues with the segment that lies this many bytes into the log. */
   seek (log: Log, bytes: number): void {
-    this.#segment = undefined
+    this.#segment = this.#passEnd = undefined
     this.#base = log.segments.find(({ size }) => (bytes -= size) < 0)?.base ?? -1 as Offset
   }
 
@@ -57,9 +61,11 @@ export class Scrubber {
    */
   next (log: Log): ScanRequest | undefined {
     const segment = log.segments.find(one => one.base >= this.#base)
+    const passEnd = this.#passEnd = Math.min(this.#passEnd ?? Infinity, log.segments.at(-1)!.base)
     // A segment is closed only once all its batches are written.
-    if (segment === undefined || segment === log.segments.at(-1) || segment.writtenSize < segment.size) {
+    if (segment === undefined || segment.base >= passEnd || segment.writtenSize < segment.size) {
       this.#base = -1 as Offset
+      this.#passEnd = undefined
       return undefined
     }
     if (segment.base !== this.#base || segment !== this.#segment) {
@@ -67,11 +73,13 @@ export class Scrubber {
       this.#base = this.#offset = segment.base
       this.#position = 0
     }
+    this.#end = log.segments[log.segments.indexOf(segment) + 1]!.base
     return {
       path: segmentPath(log.directory, segment.base, 'log'),
       fromPosition: this.#position,
       fromOffset: this.#offset,
       refusesGaps: true,
+      terms: log.terms,
       toPosition: segment.size,
       stopPosition: this.#position + stepBytes,
       indexIntervalBytes: Infinity,
@@ -79,24 +87,22 @@ export class Scrubber {
     }
   }
 
-  /** Handles the result of the scan that {@link next} requested, and returns the damage, if any. */
-  done (request: ScanRequest, result: ScanResult): LogDamage | undefined {
+  /**
+   * Handles the result of the scan that {@link next} requested, and returns the damage, if any.
+   * @param result  undefined if the file is missing or unreadable
+   */
+  done (request: ScanRequest, result: ScanResult | undefined): LogDamage | undefined {
     if (this.isStale) return undefined
     const segmentBase = this.#base
-    if (result.endPosition >= request.toPosition || result.fault) {
-      this.#base = this.#base + 1 as Offset
-      this.#position = 0
-    } else {
-      this.#position = result.endPosition
-      this.#offset = result.endOffset
+    const { endPosition: position = request.fromPosition, endOffset: offset = request.fromOffset } = result ?? {}
+    if (position >= request.stopPosition! && position < request.toPosition) {
+      this.#position = position
+      this.#offset = offset
+      return undefined
     }
-    const short = !result.fault && result.endPosition < Math.min(request.toPosition, request.stopPosition!)
-    if (!result.fault && !short) return undefined
-    return {
-      segmentBase,
-      position: result.endPosition,
-      offset: result.endOffset,
-      reason: 'a closed segment contains invalid bytes'
-    }
+    this.#base = this.#base + 1 as Offset
+    this.#position = 0
+    if (offset >= this.#end) return undefined
+    return { segmentBase, position, offset, reason: 'a closed segment contains invalid bytes' }
   }
 }

@@ -156,6 +156,6 @@ t.test('any byte of the saved spans is damaged', async t => {
 
 t.test('a segment is found damaged', async t => {
   const { host: { log } } = await Machine.with(backlog)
-  log.distrust(log.segments[0]!)
+  log.damage.note({ segmentBase: log.firstOffset, position: 0, offset: log.firstOffset, reason: 'a batch is invalid' })
   t.same(log.spans.longest(), [log.segments[1]!.base, 200])
 })

@@ -1,0 +1,49 @@
+/**
+ * The request with which a replica asks another for batches that are damaged in its own files. It needs feature level
+ * 18, and changes nothing. A late or repeated reply is safe, because it describes the log of the moment at which its
+ * batches were located, and the requester checks their checksums, offsets and terms.
+ */
+import { integerOf, isBoolean, isBytes } from '../../../base/encoding/guards.ts'
+import type { Offset } from '../../../base/ids.ts'
+import type { Reply, Request } from '../../../runtime/actor.ts'
+import { stepBytes } from '../../../storage/log/repair/sound-batches.ts'
+import type { RemoteKinds } from '../link-messages.ts'
+import { remoteKind } from '../remote-kind.ts'
+
+export interface ReadBatches extends Request {
+  readonly kind: 'read-batches'
+  readonly offset: Offset
+  /** The first batch is returned even if it is larger. */
+  readonly bytesMax: number
+}
+
+export interface BatchesRead extends Reply {
+  readonly kind: 'batches-read'
+  /** Committed, intact batches from the offset on. It is empty if the replica has none. */
+  readonly batches: Uint8Array
+  /** Whether the replica knows of damage anywhere in its own log. */
+  readonly isDamaged: boolean
+  readonly logStart: number
+  /** The log is compacted below `cleanEnd`, may be so below `cleanTo`, and may lack tombstones below `purgeTo`. */
+  readonly cleanEnd: number
+  readonly cleanTo: number
+  readonly purgeTo: number
+}
+
+export const remoteRepairKinds: RemoteKinds = new Map([
+  [
+    'read-batches',
+    remoteKind<ReadBatches>({ offset: integerOf(0), bytesMax: integerOf(1, stepBytes) }, 'batches-read')
+  ],
+  [
+    'batches-read',
+    remoteKind<BatchesRead>({
+      batches: isBytes,
+      isDamaged: isBoolean,
+      logStart: integerOf(0),
+      cleanEnd: integerOf(0),
+      cleanTo: integerOf(0),
+      purgeTo: integerOf(0)
+    })
+  ]
+])

@@ -1,0 +1,37 @@
+/** What a replica's repairs need from the replica and the broker, and what they report. */
+import type { MemberId, Offset } from '../../../base/ids.ts'
+import type { Log } from '../../../storage/log/log.ts'
+import type { Configuration } from '../../raft/configuration.ts'
+import type { Role } from '../../raft/member.ts'
+import type { ReplicaState } from '../replica-state.ts'
+import type { ThreadRepairs } from './thread-repairs.ts'
+
+export interface RepairedReplica {
+  readonly log: Log
+  readonly self: MemberId
+  readonly state: ReplicaState
+  readonly role: Role
+  readonly configuration: Configuration
+  readonly highWatermark: Offset
+  readonly hasLogLoss: boolean
+  readonly isAlone: boolean
+}
+
+/** `readable` means that the damage has gone by itself, and `busy` that other work on the log must end first. */
+export type RepairOutcome = 'repaired' | 'readable' | 'busy' | 'no-copy' | 'other-version' | 'full'
+
+export interface RepairReport {
+  readonly outcome: Exclude<RepairOutcome, 'busy'> | 'old-cluster' | 'failed'
+  readonly segmentBase: Offset
+  /** The first offset that the repair needed, or still lacks. */
+  readonly offset: Offset
+  readonly error?: unknown
+}
+
+export interface RepairOptions {
+  readonly repairs: ThreadRepairs
+  /** Whether the cluster's feature level allows the requests and the file of repairs. Undefined if it is unknown. */
+  readonly isSupported: () => boolean | undefined
+  /** Called when an attempt for a segment ends differently from the one before. */
+  readonly onRepair: (report: RepairReport) => void
+}

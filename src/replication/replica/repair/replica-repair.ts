@@ -1,0 +1,229 @@
+/**
+ * A replica's part in repairs: it verifies hints of damage, repairs its own segments, and reads batches for the others.
+ * See docs/internals/storage.md.
+ */
+import { assert } from '../../../base/assert.ts'
+import { backOffMs } from '../../../base/back-off.ts'
+import type { Message } from '../../../base/effect.ts'
+import type { MemberId, Offset } from '../../../base/ids.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { ReadPlan } from '../../../storage/log/log.ts'
+import type { Suspect } from '../../../storage/log/repair/damaged-segments.ts'
+import { soundStart } from '../../../storage/log/repair/sound-batches.ts'
+import type { Segment } from '../../../storage/log/segments/segment.ts'
+import { cleanEndOf } from '../compaction-generations.ts'
+import { trimmedTo } from '../entries.ts'
+import type { AskPartition } from '../link-messages.ts'
+import type { ReplicaOptions } from '../options.ts'
+import { ActorTask } from './actor-task.ts'
+import type { AskMember } from './intact-copies.ts'
+import type { BatchesRead, ReadBatches } from './messages.ts'
+import type { RepairedReplica } from './options.ts'
+import { type HandOver, SegmentRepair } from './segment-repair.ts'
+import { StalledReaders, stallTickMs } from './stalled-readers.ts'
+import type { Hint } from './thread-repairs.ts'
+
+type RepairMessage =
+  { readonly kind: 'repair-wanted' | 'repair-due' | 'repair-ended' | 'readers-due' } |
+  { readonly kind: 'batches-loaded', readonly request: ReadBatches, readonly reply: BatchesRead } |
+  ReadBatches
+
+const retry = { firstMs: 100, msMax: 10_000 }
+/** An attempt may copy much before it fails, so the next one waits at least this many times as long as it took. */
+const pauseFactor = 4
+const replyMs = 5000
+/** No client gets more in one fetch, unless that is a single batch. */
+const hintBytesMax = 8 << 20
+const noBytes = new Uint8Array(0)
+
+export class ReplicaRepair {
+  readonly #replica: RepairedReplica
+  readonly #options: ReplicaOptions
+  readonly #segments = new WeakMap<Segment, SegmentRepair>()
+  #handOver!: HandOver
+  #readers: StalledReaders | undefined
+  #isTicking = false
+  #task: ActorTask | undefined
+  #begunMs = 0
+  #failures = 0
+  #hasRepaired = false
+  /** Whether known damage waits for a timer. New damage does not. */
+  #isPaused = false
+
+  constructor (replica: RepairedReplica, options: ReplicaOptions) {
+    this.#replica = replica
+    this.#options = options
+  }
+
+  get isWorking (): boolean {
+    return this.#task !== undefined
+  }
+
+  start (out: Outbox, handOver: HandOver): void {
+    const { damage } = this.#replica.log
+    this.#handOver = handOver
+    out.effect({
+      run: post => {
+        damage.onWork = () => post<RepairMessage>({ kind: 'repair-wanted' })
+        if (damage.count > 0 || !damage.isSaved) damage.onWork()
+      }
+    })
+  }
+
+  /** Follows a client's read, to notice if it gets no further. For `isFinal`, see {@link StalledReaders.read}. */
+  watch (plan: ReadPlan, bytesMax: number, out: Outbox, isFinal = false): void {
+    if (plan.memory !== undefined || plan.isCold === true || plan.bytes === 0) return
+    const bytes = Math.max(1, Math.min(bytesMax, plan.bytes, hintBytesMax))
+    this.#readers ??= new StalledReaders()
+    if (this.#readers.read(plan.offset, bytes, isFinal)) this.#hint({ offset: plan.offset, bytes }, 'repeated')
+    this.#watchReaders(out)
+  }
+
+  /** @returns whether the message belongs to a repair */
+  receive (any: Message, out: Outbox, now: number): boolean {
+    const message = any as RepairMessage
+    switch (message.kind) {
+      case 'read-batches':
+        this.#load(message, out)
+        return true
+      case 'batches-loaded':
+        out.tell(message.request.replyTo, message.reply)
+        return true
+      case 'readers-due':
+        this.#isTicking = false
+        for (const suspect of this.#readers!.tick()) this.#hint(suspect, 'silent')
+        if (this.#readers!.isWatching) this.#watchReaders(out)
+        return true
+      case 'repair-ended':
+        this.#task = undefined
+        this.#checkReplay()
+        this.#pause(out, now)
+        break
+      case 'repair-due':
+        this.#isPaused = false
+        break
+      case 'repair-wanted':
+        break
+      default:
+        return this.#task?.receive(any, out, now) === true
+    }
+    this.#maybeBegin(out, now)
+    return true
+  }
+
+  async close (): Promise<void> {
+    this.#replica.log.damage.onWork = undefined
+    await this.#task?.close()
+  }
+
+  checkInvariants (): void {
+    assert(this.#isTicking || this.#readers?.isWatching !== true, 'a timer runs while a reader may fall silent')
+  }
+
+  #watchReaders (out: Outbox): void {
+    if (!this.#isTicking) out.tick<RepairMessage>(stallTickMs, { kind: 'readers-due' })
+    this.#isTicking = true
+  }
+
+  #hint ({ offset, bytes }: Suspect, hint: Hint): void {
+    if (this.#options.repair.repairs.admitCheck(bytes, hint)) this.#replica.log.damage.suspect(offset, bytes)
+  }
+
+  /** Reads batches for another replica. One with log loss has none, as it may be copying a compacted log. */
+  #load (request: ReadBatches, out: Outbox): void {
+    const { log, state, highWatermark, hasLogLoss } = this.#replica
+    const { offset, bytesMax, correlation } = request
+    const end = Math.min(highWatermark, log.durableEndOffset) as Offset
+    const plan = hasLogLoss || log.rejection === 'truncating' ? undefined : log.readStored(offset, bytesMax, end)
+    const status = {
+      kind: 'batches-read',
+      correlation,
+      isDamaged: log.damage.count > 0,
+      logStart: log.logStartOffset,
+      cleanEnd: cleanEndOf(log),
+      cleanTo: state.cleanTo,
+      purgeTo: state.purgeTo
+    } as const
+    out.effect({
+      run: post => {
+        const done = (read: Uint8Array | undefined): void => {
+          const batches = read && soundStart(trimmedTo(read, offset), { offset, end, terms: log.terms }).bytes
+          if (batches?.length === 0) log.damage.suspect(offset, 1)
+          post<RepairMessage>({ kind: 'batches-loaded', request, reply: { ...status, batches: batches ?? noBytes } })
+        }
+        if (plan === undefined) done(undefined)
+        else this.#options.readEntries({ ...plan, memory: undefined }, bytesMax, false, done)
+      }
+    })
+  }
+
+  /** Restarts the actor if its state was built from batches that are intact by now. */
+  #checkReplay (): void {
+    const { damage: { count, replayedAt = -1 }, snapshotOffset } = this.#replica.log
+    if (count > 0 || replayedAt < snapshotOffset || !this.#hasRepaired) return
+    throw new Error(`the partition opens again, because offset ${replayedAt} was damaged when it last opened`)
+  }
+
+  #pause (out: Outbox, now: number): void {
+    const { damage } = this.#replica.log
+    if (damage.count === 0 && damage.isSaved) this.#failures = 0
+    else if (!this.#isPaused) {
+      this.#isPaused = true
+      const pauseMs = Math.max(backOffMs(retry, ++this.#failures), pauseFactor * (now - this.#begunMs))
+      out.timer<RepairMessage>(pauseMs, { kind: 'repair-due' })
+    }
+  }
+
+  get #due (): Segment[] {
+    return this.#replica.log.damage.segments.filter(segment => !this.#isPaused || !this.#segments.has(segment))
+  }
+
+  #maybeBegin (out: Outbox, now: number): void {
+    const { damage } = this.#replica.log
+    const hasWork = damage.suspects.length > 0 || this.#due.length > 0 || (!this.#isPaused && !damage.isSaved)
+    if (this.#task !== undefined || !hasWork) return
+    this.#begunMs = now
+    this.#task = new ActorTask(out, async task => await this.#work(task))
+  }
+
+  /** A check that fails is dropped, and a save is repeated after the pause. */
+  async #work (task: ActorTask): Promise<RepairMessage> {
+    const { damage } = this.#replica.log
+    for (const suspect of damage.suspects.splice(0)) {
+      const found = await damage.check(suspect, task.signal).catch(() => undefined)
+      if (found !== undefined) damage.note(found)
+    }
+    for (const segment of this.#due) if (!task.signal.aborted) await this.#attempt(task, segment)
+    if (!damage.isSaved && this.#options.repair.isSupported() === true) await damage.save().catch(() => {})
+    return { kind: 'repair-ended' }
+  }
+
+  async #attempt (task: ActorTask, segment: Segment): Promise<void> {
+    const { peers, group, repair: { repairs, isSupported, onRepair } } = this.#options
+    const ask: AskMember = async (to: MemberId, offset, bytesMax) => {
+      if (isSupported() !== true) return undefined
+      const body = { kind: 'read-batches', offset, bytesMax }
+      const request = { kind: 'ask-partition', to, group, body, waitMs: replyMs } as const
+      const reply = await task.ask<AskPartition>(peers, request, 2 * replyMs)
+      return reply.kind === 'batches-read' ? reply as BatchesRead : undefined
+    }
+    const repair = this.#segments.get(segment) ?? new SegmentRepair(this.#replica, segment, repairs, this.#handOver)
+    this.#segments.set(segment, repair)
+    const noCopy = this.#replica.isAlone ? 'no-copy' : noCopyMeans(isSupported())
+    const result = await repair.attempt(task, ask).then(
+      outcome => ({ outcome: outcome === 'no-copy' ? noCopy : outcome }),
+      (error: unknown) => ({ outcome: 'failed' as const, error })
+    )
+    this.#hasRepaired ||= result.outcome === 'repaired'
+    if (result.outcome === 'readable') this.#segments.delete(segment)
+    if (task.signal.aborted || result.outcome === 'busy' || result.outcome === repair.reported) return
+    repair.reported = result.outcome
+    onRepair({ ...result, outcome: result.outcome, segmentBase: segment.base, offset: repair.offset })
+  }
+}
+
+/** A broker opens its replicas before it has learnt the feature level. */
+function noCopyMeans (isSupported: boolean | undefined): 'no-copy' | 'old-cluster' | 'busy' {
+  if (isSupported === undefined) return 'busy'
+  return isSupported ? 'no-copy' : 'old-cluster'
+}

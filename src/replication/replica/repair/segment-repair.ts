@@ -1,0 +1,110 @@
+/**
+ * Repairs one damaged segment from the other replicas. Each attempt takes these steps, as far as it gets:
+ *
+ * ```
+ *  check again --> ask all for the batch --> hand over the lead --> close the segment --> copy --> swap
+ * ```
+ * Invariant: nothing is removed or overwritten before its replacement is verified and synced. The replica keeps its log
+ * and its vote, and goes on replicating, so any number of replicas may repair themselves at once.
+ */
+import type { MemberId, Offset } from '../../../base/ids.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { isDiskFull } from '../../../storage/disk/disk.ts'
+import { Interruption } from '../../../storage/log/compaction/round.ts'
+import type { Hole, Rebuild } from '../../../storage/log/repair/segment-rebuilds.ts'
+import type { Segment } from '../../../storage/log/segments/segment.ts'
+import { cleanEndOf } from '../compaction-generations.ts'
+import type { ActorTask } from './actor-task.ts'
+import { type AskMember, IntactCopies, NoCopy } from './intact-copies.ts'
+import type { RepairedReplica, RepairOutcome } from './options.ts'
+import type { ThreadRepairs } from './thread-repairs.ts'
+
+/** Begins a transfer of the leadership. */
+export type HandOver = (to: MemberId, out: Outbox, now: number) => void
+
+export class SegmentRepair {
+  /** The outcome that was last reported. */
+  reported: string | undefined
+  /** The first offset that the last attempt needed, or lacked. */
+  offset: Offset
+  readonly #replica: RepairedReplica
+  readonly #segment: Segment
+  readonly #repairs: ThreadRepairs
+  readonly #handOver: HandOver
+  /** The hole at which a copy has failed. Later attempts try it first, so that they do not copy the segment in vain. */
+  #unfilled: Hole | undefined
+
+  constructor (replica: RepairedReplica, segment: Segment, repairs: ThreadRepairs, handOver: HandOver) {
+    this.#replica = replica
+    this.#segment = segment
+    this.#repairs = repairs
+    this.#handOver = handOver
+    this.offset = segment.base
+  }
+
+  /** @throws if I/O fails, or the replica closes */
+  async attempt (task: ActorTask, ask: AskMember): Promise<RepairOutcome> {
+    const { log } = this.#replica
+    const segment = this.#segment
+    const offset = log.damage.of(segment)?.offset
+    // After a start, the replica may have yet to learn that the damaged batch is committed.
+    if (offset === undefined || offset >= log.highWatermark) return 'busy'
+    const damage = await log.damage.check({ offset, bytes: 1 }, task.signal)
+    this.offset = damage?.offset ?? offset
+    if (damage === undefined) return log.damage.clear(segment) ? 'readable' : 'busy'
+    const copies = new IntactCopies(this.#replica, ask)
+    const holders = await copies.survey(damage.offset)
+    // Without any other copy, a closed segment is still worth one try, because the fault may lie in its index alone.
+    if (holders.length === 0 && (this.#unfilled !== undefined || segment.base >= log.closedEnd)) return 'no-copy'
+    await task.inActor((out, now) => {
+      // A successor with damage of its own is better only if this replica cannot repair itself.
+      const successor = holders.find(({ isDamaged }) => !isDamaged) ?? (this.#unfilled && holders[0])
+      if (successor !== undefined && this.#replica.role === 'leader') this.#handOver(successor.member, out, now)
+      if (segment === log.segments.at(-1)) log.endSegment(out)
+      log.compaction.stop()
+    })
+    const isClosed = segment.base < log.closedEnd && log.rebuilds.endOf(segment) <= log.highWatermark
+    if (!isClosed || log.compaction.isRunning || this.#repairs.isCopying) return 'busy'
+    this.#repairs.isCopying = true
+    try {
+      return await this.#patchOrAdopt(task, copies) ? 'repaired' : 'busy'
+    } catch (error) {
+      if (error instanceof Interruption || isDiskFull(error)) return 'full'
+      if (!(error instanceof NoCopy)) throw error
+      this.offset = error.hole.offset
+      return error.hasOtherVersion ? 'other-version' : 'no-copy'
+    } finally {
+      this.#repairs.isCopying = false
+    }
+  }
+
+  /** @returns false if the log was busy */
+  async #patchOrAdopt (task: ActorTask, copies: IntactCopies): Promise<boolean> {
+    const { log, state } = this.#replica
+    try {
+      if (this.#unfilled !== undefined) await copies.patch(this.#unfilled)
+      return await this.#rebuild(task, this.#segment, { keepsOwn: true, fill: copies.patch }, () => true)
+    } catch (error) {
+      if (!(error instanceof NoCopy)) throw error
+      this.#unfilled = error.hole
+      if (!error.hasOtherVersion) throw error
+    }
+    // As for a compaction, a snapshot must cover the segments, and no backup or pending message may need them. A leader
+    // that has not compacted up to `purgeTo` must send the same version of its log throughout its term.
+    const maySwap = (): boolean =>
+      log.rebuilds.endOf(this.#segment) <= Math.min(state.keptFrom, log.snapshotOffset) &&
+      (this.#replica.role === 'follower' || state.purgeTo <= cleanEndOf(log))
+    for (const segment of copies.beginAdoption(this.#segment)) {
+      if (!maySwap() || !await this.#rebuild(task, segment, { keepsOwn: false, fill: copies.adopt }, maySwap)) {
+        return false
+      }
+    }
+    return true
+  }
+
+  async #rebuild (task: ActorTask, segment: Segment, how: Rebuild, maySwap: () => boolean): Promise<boolean> {
+    const { rebuilds } = this.#replica.log
+    const output = await rebuilds.copy(segment, how, task.signal)
+    return await task.inActor(out => maySwap() ? rebuilds.swap(segment, output, out) : rebuilds.discard(segment))
+  }
+}
