@@ -122,7 +122,7 @@ t.test('a signal outlasts the restart of its leader while the partition of its t
   await brokers.stop(target)
   await send(keys.map(key => ({ ...cancel(topic, key), partition })))
 
-  const lookup = await delayed.query({ topic, delayName: '1' })
+  const lookup = await delayed.queryNamed({ topic, delayName: '1' })
   t.match([lookup.state, lookup.unsearched?.[0]], ['unknown', oldPartition], 'a lookup names what it could not ask')
   await send([{ ...reminder(topic, '1'), partition, key: 'another' }])
   t.pass('a waiting signal does not hold up its name')
@@ -131,5 +131,5 @@ t.test('a signal outlasts the restart of its leader while the partition of its t
   await Promise.all([brokers.start(source), brokers.start(target)])
   await using again = new RingMQ({ brokers: brokers.running.get(source)!.address, timeout: '2m' })
   await eventually(t, async () => (await again.delayedProducer().stats({ topic })).pending, 1)
-  t.match(await again.delayedProducer().query({ topic, delayName: '1' }), { state: 'waiting', partition })
+  t.match(await again.delayedProducer().queryNamed({ topic, delayName: '1' }), { state: 'waiting', partition })
 })

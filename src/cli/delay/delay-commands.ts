@@ -126,19 +126,19 @@ function parseDelay (text: string, flag = '--delay'): number {
 export async function queryDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
   const names = namesOf(session, flags, ids)
   const { producer } = await open(session)
-  show(await Promise.all(names.map(async name => await producer.query(name))), flags.json)
+  show(await Promise.all(names.map(async name => await producer.queryNamed(name))), flags.json)
 }
 
 export async function cancelDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
   const names = namesOf(session, flags, ids)
   const { producer } = await open(session)
-  await showChanged(names.map(name => producer.cancel(name)), 'cancelled', flags.json)
+  await showChanged(names.map(name => producer.cancelNamed(name)), 'cancelled', flags.json)
 }
 
 export async function releaseDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
   const names = namesOf(session, flags, ids)
   const { producer } = await open(session)
-  await showChanged(names.map(name => producer.release(name)), 'released', flags.json)
+  await showChanged(names.map(name => producer.releaseNamed(name)), 'released', flags.json)
 }
 
 export async function rescheduleDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
@@ -151,7 +151,7 @@ export async function rescheduleDelayed (session: Session, flags: DelayFlags, id
     ? Math.round(systemClock.wallMs() + parseDelay(after!))
     : parseMoment('--at', at)
   const { producer } = await open(session)
-  await showChanged(names.map(name => producer.reschedule(name, atMs)), 'rescheduled', flags.json)
+  await showChanged(names.map(name => producer.rescheduleNamed(name, atMs)), 'rescheduled', flags.json)
 }
 
 export async function listDelayed (session: Session, flags: DelayFlags): Promise<void> {
@@ -213,7 +213,7 @@ export async function explainDelayed (session: Session, flags: DelayFlags, ids: 
   const names = namesOf(session, flags, ids)
   const { producer } = await open(session)
   for (const name of names) {
-    const message = await producer.query(name, { content: false })
+    const message = await producer.queryNamed(name, { content: false })
     const life = await timelineOf(session.cluster, message, systemClock.wallMs())
     if (flags.json === true) printJson({ ...message, life })
     else {

@@ -215,14 +215,12 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * Returns the current state of a message. While the message is pending, a client that may read the topic also gets
    * its key, value and headers.
    *
-   * @param message  the message's id, or its topic and its `delayName` or `idempotencyKey`
+   * @param message  the message's id, or its topic and its `idempotencyKey`
    *
-   * @example const { state, due, value } = await delayed.query({ topic: 'orders', delayName: 'expiry-17' })
+   * @example const { state, due, value } = await delayed.query({ topic: 'orders', idempotencyKey: 'order-17' })
    */
-  query (message: MessageName | NamedDelay, options?: QueryOptions): Promise<DelayedMessage> {
-    const { content = true } = options ?? {}
-    if (typeof content !== 'boolean') return Promise.reject(invalidArgument('content', content, 'true or false'))
-    return this.#request(content ? 'read' : 'query', message, undefined, options, queryOptionNames)
+  query (message: MessageName, options?: QueryOptions): Promise<DelayedMessage> {
+    return this.queryNamed(message, options)
   }
 
   /**
@@ -231,8 +229,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example const { state } = await delayed.cancel(id)
    */
-  cancel (message: MessageName | NamedDelay, options?: CallOptions): Promise<DelayedMessage> {
-    return this.#request('cancel', message, undefined, options)
+  cancel (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
+    return this.cancelNamed(message, options)
   }
 
   /**
@@ -241,10 +239,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example await delayed.reschedule(id, Date.now() + 60_000)
    */
-  reschedule (message: MessageName | NamedDelay, at: PointInTime, options?: CallOptions): Promise<DelayedMessage> {
-    const atMs = momentMs(at)
-    if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
-    return this.#request('reschedule', message, atMs, options)
+  reschedule (message: MessageName, at: PointInTime, options?: CallOptions): Promise<DelayedMessage> {
+    return this.rescheduleNamed(message, at, options)
   }
 
   /**
@@ -253,7 +249,45 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example const { state, due } = await delayed.release({ topic: 'orders', idempotencyKey: 'order-17' })
    */
-  release (message: MessageName | NamedDelay, options?: CallOptions): Promise<DelayedMessage> {
+  release (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
+    return this.releaseNamed(message, options)
+  }
+
+  // A wider parameter or an overload of the methods above would break programs that stub them.
+
+  /**
+   * Like `query`, but also takes a topic and a `delayName`.
+   * @example const { state, due, value } = await delayed.queryNamed({ topic: 'orders', delayName: 'expiry-17' })
+   */
+  queryNamed (message: NamedDelay | MessageName, options?: QueryOptions): Promise<DelayedMessage> {
+    const { content = true } = options ?? {}
+    if (typeof content !== 'boolean') return Promise.reject(invalidArgument('content', content, 'true or false'))
+    return this.#request(content ? 'read' : 'query', message, undefined, options, queryOptionNames)
+  }
+
+  /**
+   * Like `cancel`, but also takes a topic and a `delayName`.
+   * @example const { state } = await delayed.cancelNamed({ topic: 'orders', delayName: 'expiry-17' })
+   */
+  cancelNamed (message: NamedDelay | MessageName, options?: CallOptions): Promise<DelayedMessage> {
+    return this.#request('cancel', message, undefined, options)
+  }
+
+  /**
+   * Like `reschedule`, but also takes a topic and a `delayName`.
+   * @example await delayed.rescheduleNamed({ topic: 'orders', delayName: 'expiry-17' }, Date.now() + 60_000)
+   */
+  rescheduleNamed (message: NamedDelay | MessageName, at: PointInTime, options?: CallOptions): Promise<DelayedMessage> {
+    const atMs = momentMs(at)
+    if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
+    return this.#request('reschedule', message, atMs, options)
+  }
+
+  /**
+   * Like `release`, but also takes a topic and a `delayName`.
+   * @example await delayed.releaseNamed({ topic: 'orders', delayName: 'expiry-17' })
+   */
+  releaseNamed (message: NamedDelay | MessageName, options?: CallOptions): Promise<DelayedMessage> {
     return this.#request('release', message, undefined, options)
   }
 

@@ -84,9 +84,12 @@ t.test('a named message follows its key, and a message with that key cancels it 
   await t.test('a lookup that misses in 1,000 partitions is one request', async t => {
     tap.alter = () => undefined
     const topic = await create('wide', {}, client.admin(), 1000)
-    await client.delayedProducer().query(named(topic, 'first'))
+    await client.delayedProducer().queryNamed(named(topic, 'first'))
     tap.seen = []
-    t.match(await client.delayedProducer().query(named(topic, 'none')), { state: 'unknown', unsearched: undefined })
+    t.match(await client.delayedProducer().queryNamed(named(topic, 'none')), {
+      state: 'unknown',
+      unsearched: undefined
+    })
     t.strictSame(tap.seen.map(({ api }) => api), ['delayedQuery'])
   })
 })
@@ -202,13 +205,13 @@ t.test('calls about one name keep their order without being awaited', async t =>
     ...await producer.sendBatch(keys.slice(6).flatMap(script))
   ]
   t.strictSame(matches(sent), keys.flatMap(() => [undefined, true, undefined]))
-  const found = await Promise.all(keys.map(key => delayed.query(named(topic, key))))
+  const found = await Promise.all(keys.map(key => delayed.queryNamed(named(topic, key))))
   t.strictSame(found.map(({ value }) => String(value)), all('second'))
 
   const [, payment, third] = script('0')
   const unprepared = connect(t, broker).producer()
   await Promise.all([unprepared.sendBatch([payment!]), unprepared.send({ ...third!, value: 'third' })])
-  t.equal(String((await delayed.query(named(topic, '0'))).value), 'third')
+  t.equal(String((await delayed.queryNamed(named(topic, '0'))).value), 'third')
 })
 
 t.test('close waits for a cancellation in another topic', async t => {
@@ -251,11 +254,11 @@ t.test('replace says whether it has replaced, and everything follows added parti
   t.strictSame(partitionsOf(await remind(topic, fresh)), partitionsOf(await sendEach(topic, () => ({}), fresh)))
 
   const stale = connect(t, broker)
-  await stale.delayedProducer().query(named(topic, '0'))
+  await stale.delayedProducer().queryNamed(named(topic, '0'))
   await admin.addPartitions(topic, 20)
   const last = connect(t, broker).producer()
   await last.send({ topic, partition: 19, value: '', delay: '1h', delayName: 'last' })
-  t.match(await stale.delayedProducer().query({ topic, delayName: 'last' }), { state: 'waiting', partition: 19 })
+  t.match(await stale.delayedProducer().queryNamed({ topic, delayName: 'last' }), { state: 'waiting', partition: 19 })
   t.strictSame(matches(await sendEach(topic, key => ({ cancelDelayed: named(topic, key) }), last)), all(true))
 })
 
@@ -286,7 +289,7 @@ t.test('an idempotency key finds a message anywhere, but changes one only in its
 
   await producer.send({ topic, partition: second, value: '', delay: '1h', delayName: 'a name' })
   const due = new Date(Date.now() + 7_200_000)
-  t.match(await delayed.reschedule({ topic, delayName: 'a name' }, due), { due, foundIn: [first, second] })
+  t.match(await delayed.rescheduleNamed({ topic, delayName: 'a name' }, due), { due, foundIn: [first, second] })
   t.match(await request('DELETE', '/name:a name'), { status: 200, state: 'cancelled' })
   t.equal(await pendingIn(topic), 0)
 
@@ -311,13 +314,13 @@ t.test('a transaction names a message and cancels one in any topic, at its commi
   for (const topic of [events, reminders]) {
     await inTransaction(key => [{ topic: events, value: 'ordered' }, reminder(key)])
     await t.rejects(inTransaction(key => [payment(key, topic)], true), { message: 'aborted' })
-    t.match(await delayed.query(named(reminders, '5')), { state: 'waiting', key: Buffer.from('5') })
+    t.match(await delayed.queryNamed(named(reminders, '5')), { state: 'waiting', key: Buffer.from('5') })
     await inTransaction(key => [{ ...reminder(key), replace: true, value: 'replaced' }])
     t.strictSame(matches(await inTransaction(key => [payment(key, topic)])), all(true))
     t.strictSame(matches(await inTransaction(key => [payment(key, topic)])), all(false))
     const both = await inTransaction(key => [{ ...reminder(key), key: key < '5' ? key : null }, payment(key, topic)])
     t.strictSame(matches(both), keys.flatMap(() => [undefined, true]))
-    const found = await Promise.all(keys.map(key => delayed.query(named(reminders, key))))
+    const found = await Promise.all(keys.map(key => delayed.queryNamed(named(reminders, key))))
     t.strictSame(found.map(({ state }) => state), all('unknown'))
   }
   const values = new Set<string>()
@@ -336,7 +339,7 @@ t.test('calls by name see a transaction as soon as it has resolved', async t => 
   const states = new Set<string>()
   for (const key of numbers(50)) {
     await producer.transaction(tx => tx.send({ ...named('later', `now-${key}`), key, value: '', delay: '1h' }))
-    states.add((await delayed.cancel(named('later', `now-${key}`))).state)
+    states.add((await delayed.cancelNamed(named('later', `now-${key}`))).state)
   }
   t.strictSame(states, new Set(['cancelled']))
 })

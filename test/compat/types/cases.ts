@@ -108,6 +108,7 @@ export const cases: Readonly<Record<string, readonly [declarations: string, ...r
   'a class with private members': [
     'export class A { #private; private «a→b»; c(): A; «→d(): void; readonly e: 1; static f(): void» }'
   ],
+  'an interface that extends such a class': ['export class A { #private; «→b(): void» }; export interface C extends A { d: 1 }'],
   'a member of a class': ['export class A { #private; get a(): 1«→ | 2» }', 'A.a: has gained 2'],
   'a static member': ['export class A { «static a(): void→» }', 'A.a: is gone'],
   'a member that becomes private': ['export class A { «→private» a: 1 }', 'A.a: is gone'],

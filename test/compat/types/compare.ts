@@ -217,8 +217,10 @@ class Comparison {
       if (successor === undefined || isPrivate(successor)) this.#report(here, 'is gone')
       else this.#compareMembers(member, successor, maker === 'library' ? { ...here, isInput: false } : here)
     }
+    // No program can implement an interface that inherits a class's private members.
+    const isSealed = maker === 'library' || old.getProperties().some(isPrivate)
     for (const [name, member] of added) {
-      const mayBeAdded = maker === 'library' && !hasModifier(member.valueDeclaration, ts.ModifierFlags.Abstract)
+      const mayBeAdded = isSealed && !hasModifier(member.valueDeclaration, ts.ModifierFlags.Abstract)
       if (!isOptional(member) && !mayBeAdded) this.#report(at(place, `.${name}`), 'is new and required')
     }
     for (const { keyType } of [old, next].flatMap(type => checker.getIndexInfosOfType(type))) {

@@ -85,6 +85,12 @@ export const methodUses = [
   ...standIns('producer', 'send'),
   ...standIns('producer', 'sendBatch'),
   ...standIns('delayed', 'send'),
+  ...['query', 'cancel', 'reschedule', 'release'].flatMap(method => [
+    `(record: (name: mq.MessageName) => any): Pick<mq.DelayedProducer, '${method}'> => ({ ${method}: name => record(name) })`,
+    `(record: (name: mq.MessageName) => any) => delayed.${method} = async name => record(name)`,
+    `is<mq.MessageName>()(null! as Parameters<mq.DelayedProducer['${method}']>[0])`,
+    `(Base: new () => mq.DelayedProducer) => class extends Base { override ${method} (name: mq.MessageName) { return anything } }`
+  ]),
   '[message].map(producer.send.bind(producer))',
   "(): Pick<mq.Producer, 'send'> => ({ send: async given => (is<mq.OutgoingMessage>()(given), anything) })",
   '(tx: mq.Transaction | undefined, more: mq.MessageToSend) => (tx ?? producer).send(more)',

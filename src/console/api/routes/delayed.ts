@@ -56,7 +56,7 @@ export const delayedRoutes = [
   route(schemas.getDelayed, async (context, { params, query }) => {
     await messageMemory.reserve(context, unpackedBytesMax)
     const [message, content] = splitContent(
-      await context.client.delayedProducer().query(await nameIn(context, params, query))
+      await context.client.delayedProducer().queryNamed(await nameIn(context, params, query))
     )
     const history = await timelineOf(context.cluster, message, systemClock.wallMs())
     if (message.unsearched !== undefined) throw notFound(`${shown(params.id)} was not found: ${missText(message)}`)
@@ -71,17 +71,20 @@ export const delayedRoutes = [
   }),
 
   route(schemas.cancelDelayed, async (context, { params, query }) => {
-    return changed(await context.client.delayedProducer().cancel(await nameIn(context, params, query)), 'cancelled')
+    return changed(
+      await context.client.delayedProducer().cancelNamed(await nameIn(context, params, query)),
+      'cancelled'
+    )
   }),
 
   route(schemas.releaseDelayed, async (context, { params, query }) => {
-    return changed(await context.client.delayedProducer().release(await nameIn(context, params, query)), 'waiting')
+    return changed(await context.client.delayedProducer().releaseNamed(await nameIn(context, params, query)), 'waiting')
   }),
 
   route(schemas.rescheduleDelayed, async (context, { params, query, body }) => {
     const atMs = 'at' in body ? body.at : systemClock.wallMs() + body.delay
     return changed(
-      await context.client.delayedProducer().reschedule(await nameIn(context, params, query), atMs),
+      await context.client.delayedProducer().rescheduleNamed(await nameIn(context, params, query), atMs),
       'waiting'
     )
   })
