@@ -83,17 +83,16 @@ export class GroupMember {
       const response = await connection.request(offsetFetch, 7, {
         groupId: this.#options.group,
         topics: requested,
-        requireStable
+        requireStable,
+        includeFetchedEpochs: true
       })
       this.#check(response.errorCode)
       return response.topics.flatMap(({ name: topic, partitions }) =>
-        partitions.flatMap(
-          ({ index: partition, committedOffset: offset, committedLeaderEpoch, metadata, errorCode }) => {
-            this.#check(errorCode, topic)
-            leaderEpochs.noteCommitted({ topic, partition, offset }, committedLeaderEpoch)
-            return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
-          }
-        )
+        partitions.flatMap(({ index: partition, committedOffset: offset, fetchedEpoch, metadata, errorCode }) => {
+          this.#check(errorCode, topic)
+          leaderEpochs.noteCommitted({ topic, partition, offset }, fetchedEpoch)
+          return offset < 0 ? [] : [{ topic, partition, offset, metadata: metadata ?? '' }]
+        })
       )
     })
   }
@@ -120,7 +119,7 @@ export class GroupMember {
     const { group: groupId, memberId, instanceId, firstCounts, leaderEpochs } = generation
     const entryOf = (next: NextOffset) => ({
       ...committedPartition(next),
-      committedLeaderEpoch: leaderEpochs.before(next, next.offset)
+      fetchedEpoch: leaderEpochs.before(next, next.offset)
     })
     let topics = byTopic(withFirstCounts(offsets, firstCounts), entryOf)
       .filter(({ name }) => ids.has(name))

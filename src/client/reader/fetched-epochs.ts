@@ -1,7 +1,7 @@
 /**
  * Remembers the leader epoch of the batches that precede each partition's position. A fetch names it, so the broker
  * can tell that its log has lost those batches even if producers have refilled their offsets (KIP-320). A commit passes
- * it on to the partition's next consumer.
+ * it on to the partition's next consumer, in a field of RingMQ's own, because other clients commit stale epochs.
  */
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
@@ -39,9 +39,7 @@ export class FetchedEpochs {
   }
 
   noteCommitted (next: NextOffset, epoch: number): void {
-    // Some clients commit 0 when they know no epoch.
-    const range = { epoch: epoch > 0 ? epoch : noEpoch, start: next.offset - 1, end: next.offset }
-    this.#committed.set(partitionName(next), range)
+    this.#committed.set(partitionName(next), { epoch, start: next.offset - 1, end: next.offset })
   }
 
   /** Forgets the epoch of a commit. Returns false if the epoch in use comes from a fetched batch instead. */

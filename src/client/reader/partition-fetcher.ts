@@ -657,8 +657,8 @@ export class PartitionFetcher {
   }
 
   /**
-   * Another client may have committed the epoch of a leader that wrote nothing, or one from another cluster. So unless
-   * a committed epoch ends before the offset, the fetch is repeated without it.
+   * A salvaged cluster's offsets may have epochs that its logs never reached. So unless a committed epoch ends before
+   * the offset, the fetch is repeated without it.
    */
   #handleRejection (source: Source, offset: number, sharedEnd: number): void {
     const isTruncated = sharedEnd >= 0 && sharedEnd < offset

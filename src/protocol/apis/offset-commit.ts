@@ -2,7 +2,8 @@
  * Commits a group's offsets. Versions up to 4 have a retention time. Version 6 adds the leader epoch, 7 static members,
  * and 10 topic ids.
  *
- * With RingMQ's own field `hasBegun` and no topics, the coordinator notes that the group has chosen its starts.
+ * With RingMQ's own field `hasBegun` and no topics, the coordinator notes that the group has chosen its starts. The
+ * SDK commits `fetchedEpoch`, the leader epoch of the batch before the offset, in place of `committedLeaderEpoch`.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, saturatedInt64, string, uuid, zeroUuid } from '../schema.ts'
@@ -25,7 +26,8 @@ export const offsetCommit = defineApi({
         index: int32(),
         committedOffset: int64(),
         committedLeaderEpoch: int32().since(6).or(-1),
-        committedMetadata: string().nullable()
+        committedMetadata: string().nullable(),
+        fetchedEpoch: int32().since(8).or(-1).tagged(10000)
       })
     }),
     hasBegun: bool().since(8).or(false).tagged(10000)

@@ -4,7 +4,7 @@
  * requesting member, and 10 topic ids.
  *
  * In versions 6 and 7, a client that sets RingMQ's own field `includeExpiry` gets `expiresAtMs` for each topic whose
- * offsets are going to expire.
+ * offsets are going to expire. With `includeFetchedEpochs`, it gets the `fetchedEpoch` of each commit that had one.
  */
 import { defineApi } from '../api.ts'
 import { partitionIndexesByTopic } from '../common-fields.ts'
@@ -29,7 +29,8 @@ export const offsetFetch = defineApi({
       }).nullable()
     }).since(8).or([]),
     requireStable: bool().since(7).or(false),
-    includeExpiry: bool().since(6).until(7).or(false).tagged(10000)
+    includeExpiry: bool().since(6).until(7).or(false).tagged(10000),
+    includeFetchedEpochs: bool().since(6).until(7).or(false).tagged(10001)
   },
   response: {
     throttleTimeMs: int32().since(3).or(0),
@@ -40,7 +41,8 @@ export const offsetFetch = defineApi({
         committedOffset: int64(),
         committedLeaderEpoch: int32().since(5).or(-1),
         metadata: string().nullable(),
-        errorCode: int16()
+        errorCode: int16(),
+        fetchedEpoch: int32().since(6).or(-1).tagged(10000)
       }),
       expiresAtMs: int64().since(6).or(0).tagged(10000)
     }).until(7).or([]),

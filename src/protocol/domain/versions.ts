@@ -199,7 +199,9 @@ export const levelFor = {
   /** A Produce request can ask that its delay headers act. Earlier versions would deliver such messages at once. */
   requestedDelays: 18,
   /** Replicas fetch damaged batches from each other, and list unrepaired ones in a file. */
-  segmentRepair: 18
+  segmentRepair: 18,
+  /** A committed offset can have a leader epoch below -1, which earlier versions would pass on to Kafka's clients. */
+  fetchedEpochs: 18
 }
 
 export type Feature = keyof typeof levelFor

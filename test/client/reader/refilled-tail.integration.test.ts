@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import { FetchedEpochs, noEpoch } from '../../../src/client/reader/fetched-epochs.ts'
 import type { RingMQ } from '../../../src/index.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
+import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
 import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
 import { fromCoordinator } from '../../broker/retries.ts'
 import { freePort } from '../../support/ports.ts'
@@ -80,39 +81,49 @@ t.test('leader epochs reveal a refilled tail, and nothing where the log is whole
   await running.close()
 })
 
-t.test("another client's commit with an idle leader's or another cluster's epoch is no loss", async t => {
+t.test("a stale epoch in another client's commit is no loss, nor is one that the log never reached", async t => {
   const dataDir = await temporaryFolder(t)
   const first = await openBroker(t, { dataDir })
   const writer = connect(t, first)
   await writer.admin().createTopic({ name: 'numbers', partitions: 1 })
   await send(writer, kept)
-  await send(writer, lost)
-  // The first group sets up the coordinator.
   const earlier = follow(t, writer, 'earlier')
-  await earlier.reach(lost)
+  await earlier.reach(kept)
   await earlier.close()
+  const { leaderEpoch: stale } = (await writer.admin().getTopicInfo('numbers')).partitions[0]!
   await writer.close()
   await first.close()
 
-  const idle = await openBroker(t, { dataDir })
-  const [client, raw] = [connect(t, idle), await openClient(t, idle)]
-  await readToEnd(client.reader({ topic: 'numbers', until: 'end' }))
+  const second = await openBroker(t, { dataDir })
+  const [client, raw] = [connect(t, second), await openClient(t, second)]
+  await send(client, lost)
+  const read = await Array.fromAsync(client.reader({ topic: 'numbers', until: 'end' }))
+  await send(client, refilled)
   const { leaderEpoch } = (await client.admin().getTopicInfo('numbers')).partitions[0]!
-  const epochs = { idle: leaderEpoch, copied: 99 }
-  for (const [groupId, committedLeaderEpoch] of Object.entries(epochs)) {
-    const partitions = [{ index: 0, committedOffset: kept.length, committedLeaderEpoch, committedMetadata: '' }]
+  t.ok(leaderEpoch > stale, 'the leader has changed')
+  const committed = async (groupId: string) =>
+    await fromCoordinator(async () => {
+      const { topics } = await raw.call(offsetFetch, 7, { groupId, topics: [{ name: 'numbers', partitionIndexes: [0] }] })
+      return topics[0]!.partitions[0]!
+    })
+  const hidden = { committedOffset: kept.length, committedLeaderEpoch: -1, fetchedEpoch: -1 }
+  t.has(await committed('earlier'), hidden, "other clients cannot carry the SDK's epoch over")
+
+  const commits = {
+    // Sarama commits the epoch that it found at its start with every later offset.
+    earlier: { committedLeaderEpoch: stale },
+    copied: { committedLeaderEpoch: 99 },
+    salvaged: { fetchedEpoch: 99 }
+  }
+  for (const [groupId, epochs] of Object.entries(commits)) {
+    const partitions = [{ index: 0, committedOffset: read.at(-1)!.offset + 1, committedMetadata: '', ...epochs }]
     const request = { groupId, memberId: '', topics: [{ name: 'numbers', partitions }] }
     await fromCoordinator(async () => (await raw.call(offsetCommit, 8, request)).topics[0]!.partitions[0]!)
-  }
-  await client.close()
-  await idle.close()
-
-  const last = connect(t, await openBroker(t, { dataDir }))
-  for (const name of Object.keys(epochs)) {
-    const consumer = follow(t, last, name)
-    await consumer.reach(lost)
+    t.has(await committed(groupId), { committedLeaderEpoch: -1, ...epochs, fetchedEpoch: -1 })
+    const consumer = follow(t, client, groupId)
+    await consumer.reach(refilled)
     await consumer.close()
-    t.same(consumer.seen, lost, name)
+    t.same(consumer.seen, refilled, groupId)
     t.equal(consumer.losses(), 0)
   }
 })
@@ -127,10 +138,8 @@ t.test('an epoch that the broker has rejected is not named again at the same off
   t.equal(epochs.before(partition, 6), noEpoch)
 })
 
-t.test('a committed epoch counts unless it is 0, or the loss has already been found', async t => {
+t.test('a committed epoch counts unless the loss has already been found', async t => {
   const [epochs, next] = [new FetchedEpochs(), { topic: 'numbers', partition: 0, offset: 6 }]
-  epochs.noteCommitted(next, 0)
-  t.equal(epochs.before(next, 6), noEpoch)
   epochs.noteCommitted(next, 2)
   t.equal(epochs.before(next, 6), 2)
   epochs.noteLoss(next, 9)

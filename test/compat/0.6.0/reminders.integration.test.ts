@@ -1,8 +1,10 @@
-/** Named and cancelled messages, while one of three brokers still runs 97297724, and after its upgrade. */
+/** Named and cancelled messages and committed epochs, while one of three brokers runs 97297724, and after its upgrade. */
 import t from 'tap'
+import { apis } from '../../../src/protocol/apis.ts'
 import { numbers } from '../../client/consumer-kit.ts'
 import { eventually } from '../../support/until.ts'
 import { importPackage, install } from '../kit/installation.ts'
+import { firstPartition, isAccepted } from '../kit/offsets.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
 t.setTimeout(600_000)
@@ -13,7 +15,7 @@ t.test('the SDK cancels beside an older broker, and forwarding waits for its upg
   await brokers.start({ roots: [root] })
   await using clients = await brokers.connect()
   await using released = await brokers.connect(await importPackage(root))
-  const { sdk } = clients
+  const { sdk, raw } = clients
   const producer = sdk.producer({ transactionalId: 'shop' })
   const pending = async (topic: string) => (await sdk.delayedProducer().stats({ topic })).pending
   const reminder = (topic: string, key: string) => ({ topic, key, value: '', delay: '1h', delayName: key } as const)
@@ -38,7 +40,20 @@ t.test('the SDK cancels beside an older broker, and forwarding waits for its upg
   t.match(await released.sdk.delayedProducer().send({ ...byName, value: '', delay: '1h', replace: true }), { id: String })
   t.equal(await pending(topic), keys.length)
 
+  const storedEpoch = async (): Promise<number> => {
+    const [group, waitMs] = [{ groupId: 'billing', memberId: '' }, 120_000]
+    const partitions = [{ index: 0, committedOffset: 1, committedMetadata: '', fetchedEpoch: 1 }]
+    await raw.ask(apis.findCoordinator, 3, { key: group.groupId }, isAccepted, waitMs)
+    await raw.ask(apis.offsetCommit, 8, { ...group, topics: [{ name: topic, partitions }] }, firstPartition, waitMs)
+    const request = { ...group, topics: [{ name: topic, partitionIndexes: [0] }], includeFetchedEpochs: true }
+    const found = await raw.ask(apis.offsetFetch, 7, request, firstPartition, waitMs)
+    t.has(found, { committedOffset: 1, committedLeaderEpoch: -1 })
+    return found.fetchedEpoch
+  }
+  t.equal(await storedEpoch(), -1, "the SDK's epoch waits for the upgrade too")
+
   await brokers.cluster.stop(0)
   await brokers.start({})
   await eventually(t, async () => await cancelByHeader().then(() => pending(topic)), 1)
+  await eventually(t, storedEpoch, 1)
 })

@@ -1,6 +1,7 @@
 /** Finding the broker and the actor that coordinate a group stored in the log. */
 import t, { type Test } from 'tap'
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
+import type { OffsetCommit } from '../../../src/actors/coordinator/groups/messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { groupPartition } from '../../../src/protocol/domain/group-partition.ts'
@@ -281,5 +282,20 @@ t.test('that a group has begun is noted only once no broker of version 0.4.0 wou
       await client.call(offsetCommit, 10, { groupId, memberId: '', topics: [], hasBegun: true })
     }
     t.same([...noted], [featureLevel === 16])
+  }
+})
+
+t.test("the SDK's epoch is stored only once no broker of version 0.6.0 would hand it to other clients", async t => {
+  const orders: TopicImage = { ...groups, name: 'orders', id: 'b'.repeat(32) as TopicImage['id'] }
+  for (const featureLevel of [17, 18]) {
+    const stored = new Set<unknown>()
+    const react: React = (message, out) => {
+      stored.add((message as unknown as OffsetCommit).topics[0]!.partitions[0]!.leaderEpoch)
+      respond(out, message, { kind: 'offsets-committed', errorCodes: [NONE] })
+    }
+    const { client } = await open(t, react, { cluster: { ...cluster, featureLevel }, topics: [groups, orders] })
+    const partitions = [{ index: 0, committedOffset: 7, committedMetadata: '', fetchedEpoch: 3 }]
+    await client.call(offsetCommit, 8, { groupId: groupIn(0), memberId: '', topics: [{ name: 'orders', partitions }] })
+    t.same([...stored], [featureLevel === 18 ? -5 : -1])
   }
 })

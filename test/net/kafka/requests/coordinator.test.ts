@@ -373,6 +373,7 @@ t.test('the others send members away, and have no groups', async t => {
         index,
         committedOffset: -1,
         committedLeaderEpoch: -1,
+        fetchedEpoch: -1,
         metadata: '',
         errorCode: NOT_COORDINATOR
       })),

@@ -37,6 +37,7 @@ import { askSeveral } from '../ask-several.ts'
 import { groupOperations, operationsNotRequested } from '../authorized-operations.ts'
 import { mergedBy } from '../distinct.ts'
 import { currentMs, offsetsToCommit } from './offsets-to-commit.ts'
+import { epochsOf } from './stored-epoch.ts'
 
 /**
  * The error that makes a client look up the coordinator again and retry. Java consumers treat all other errors with
@@ -242,7 +243,7 @@ export const handleOffsetFetch: Handler<'offsetFetch'> = (exchange, request, con
         partitions.map(({ partition, offset, leaderEpoch, metadata, errorCode }) => ({
           index: partition,
           committedOffset: offset,
-          committedLeaderEpoch: leaderEpoch,
+          ...epochsOf(leaderEpoch, request.includeFetchedEpochs),
           metadata,
           errorCode
         }))

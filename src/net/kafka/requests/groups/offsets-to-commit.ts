@@ -1,8 +1,10 @@
 /** Converts the offsets that a client commits, with or without a transaction, for the group coordinator. */
 import type { OffsetCommit } from '../../../../actors/coordinator/groups/messages.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
+import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { zeroUuid } from '../../../../protocol/schema.ts'
 import type { RequestContext } from '../../request-context.ts'
+import { storedEpoch } from './stored-epoch.ts'
 
 /**
  * Offset commits are frequent, so they refresh this thread's metadata only if it is at least this old. That is enough,
@@ -23,6 +25,7 @@ interface RequestedTopic {
       readonly committedOffset: number
       readonly committedLeaderEpoch: number
       readonly committedMetadata: string | null
+      readonly fetchedEpoch?: number
     }
   >
 }
@@ -54,11 +57,13 @@ export function offsetsToCommit (
 ): OffsetsToCommit {
   const open: Array<{ errorCode: number }> = []
   const topics: Array<Topics[number]> = []
+  const storesFetched = metadata.cluster.featureLevel >= levelFor.fetchedEpochs
   const response = {
     topics: requested.map(({ name, topicId = zeroUuid, partitions }) => {
       const image = metadata.find(name, topicId)
       const known: Partition[] = []
-      const entries = partitions.map(({ index, committedOffset, committedLeaderEpoch, committedMetadata }) => {
+      const entries = partitions.map(partition => {
+        const { index, committedOffset, committedLeaderEpoch, committedMetadata, fetchedEpoch = -1 } = partition
         const entry = {
           index,
           errorCode: image === undefined ? unknown : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION as number
@@ -68,7 +73,7 @@ export function offsetsToCommit (
           known.push({
             partition: index,
             offset: committedOffset,
-            leaderEpoch: committedLeaderEpoch,
+            leaderEpoch: storedEpoch(committedLeaderEpoch, storesFetched ? fetchedEpoch : -1),
             metadata: committedMetadata
           })
         }
