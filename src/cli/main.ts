@@ -6,12 +6,15 @@
 import module from 'node:module'
 import { availableParallelism } from 'node:os'
 import { nodeProblem } from '../base/node-version.ts'
+import { isUnderNohup } from './terminal/nohup.ts'
 import { applyV8Flags } from './v8-flags.ts'
 
 if (nodeProblem !== undefined) {
   console.error(nodeProblem)
   process.exit(1)
 }
+
+if (isUnderNohup) process.on('SIGHUP', () => {})
 
 const args = process.argv.slice(2)
 applyV8Flags(args[0] === 'broker')

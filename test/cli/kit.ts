@@ -73,18 +73,20 @@ export interface RunningOptions {
   readonly env?: Readonly<Record<string, string>>
   /** How many files and sockets the process may have open. */
   readonly descriptors?: number
+  /** A script of the shell, which runs the command as `"$0" "$@"`. */
+  readonly script?: string
 }
 
 /** For commands that go on until they are stopped. */
 export function startRingmq (
   args: readonly string[],
-  { cwd = process.cwd(), env = {}, descriptors }: RunningOptions = {}
+  { cwd = process.cwd(), env = {}, descriptors, script }: RunningOptions = {}
 ): Running {
   const child = start(
     args,
     cwd,
     env,
-    descriptors === undefined ? undefined : `ulimit -n ${descriptors}; exec "$0" "$@"`
+    descriptors === undefined ? script : `ulimit -n ${descriptors}; exec "$0" "$@"`
   )
   return follow(child)
 }

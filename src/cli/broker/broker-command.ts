@@ -22,6 +22,7 @@ import { type Command, Option } from 'commander'
 import { collectStartGarbage } from '../../runtime/threads/start-garbage.ts'
 import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
+import { isIgnored } from '../terminal/nohup.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { banner } from './banner.ts'
 import { exitDespiteLookups, exitProcess, killProcess } from './end-process.ts'
@@ -165,6 +166,7 @@ function closeOnSignal (close: () => Promise<void>): Promise<void> {
   return new Promise((resolve, reject) => {
     let stoppingSinceMs: number | undefined
     const onSignal = (signal: NodeJS.Signals): void => {
+      if (isIgnored(signal)) return
       const nowMs = systemClock.monotonicMs()
       if (stoppingSinceMs !== undefined) {
         if (signal !== 'SIGHUP' && nowMs - stoppingSinceMs > sameSignalMs) exitProcess(signal === 'SIGINT' ? 130 : 143)

@@ -1,4 +1,5 @@
 import { systemClock } from '../../base/clock.ts'
+import { isIgnored } from './nohup.ts'
 
 /** A repeated signal within this time is ignored, since one Ctrl-C may come from both the terminal and npm. */
 const sameSignalMs = 500
@@ -12,6 +13,7 @@ const exitCodes = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const
 export function onStopSignal (stop: (exitCode: number) => void): () => void {
   let stoppingSinceMs: number | undefined
   const listener = (signal: NodeJS.Signals): void => {
+    if (isIgnored(signal)) return
     const code = exitCodes[signal as keyof typeof exitCodes]
     const nowMs = systemClock.monotonicMs()
     if (stoppingSinceMs === undefined) {

@@ -49,6 +49,17 @@ t.test('the end of its terminal stops it in order', async t => {
   t.notOk(existsSync(join(dir, 'meta', 'running')))
 })
 
+t.test('under nohup, it outlives its terminal', async t => {
+  const dir = join(t.testdir(), 'data')
+  // This is what nohup does with a terminal on stdin.
+  const broker = startRingmq(['broker', ...quiet, '--data-dir', dir], { script: 'exec "$0" "$@" 0>/dev/null' })
+  const banner = await broker.until(/consume demo.*\n/)
+  broker.child.kill('SIGHUP')
+  t.match(await ringmq(['produce', 'kept', 'safe', '--broker', address(banner)]), { code: 0 })
+  t.equal(broker.child.exitCode, null)
+  t.equal(await broker.end('SIGTERM'), 0)
+})
+
 t.test('a signal ends a start, also that of the first process in a container', async t => {
   const other = createServer(() => {}).listen(0, '127.0.0.1')
   await once(other, 'listening')
