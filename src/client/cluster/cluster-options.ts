@@ -39,6 +39,7 @@ export const optionNames = [
   'clientId',
   'rack',
   'tls',
+  'loadTls',
   'sasl'
 ] as const satisfies ReadonlyArray<
   keyof RingMQOptions
@@ -69,6 +70,7 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
     const isName = typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= nameBytesMax
     if (name !== undefined && !isName) throw invalidArgument(option, name, `a text of 1 to ${nameBytesMax} bytes`)
   }
+  const { tls, reloadTls } = securityOf(options)
   return {
     brokers: addresses.map(addressOf),
     timeoutMs,
@@ -76,7 +78,8 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
     patienceMs: timeoutMs,
     clientId,
     rack,
-    tls: securityOf(options).tls,
+    tls,
+    reloadTls,
     sasl: copyArgument(options.sasl)
   }
 }

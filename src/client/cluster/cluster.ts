@@ -26,7 +26,7 @@ import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import { retrying } from '../deadlines.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
 import { ClientSecurity } from '../security/client-security.ts'
-import { securityOf, type SecurityOptions } from '../security/security-options.ts'
+import { type Security, securityOf, type SecurityOptions } from '../security/security-options.ts'
 
 export interface PartitionInfo {
   /** The number of the partition, from 0. */
@@ -89,7 +89,7 @@ export interface ProducerIdentity {
   readonly clusterId?: string | null
 }
 
-export interface ClusterOptions extends SecurityOptions {
+export interface ClusterOptions extends SecurityOptions, Pick<Security, 'reloadTls'> {
   readonly brokers: readonly HostPort[]
   /** The time limit for a call, including all retries. */
   readonly timeoutMs: number
@@ -175,7 +175,9 @@ export class Cluster {
       confirm: (connection, response) => this.#confirm(connection, response),
       isOpen: address => this.#connections.get(formatAddress(address))?.isOpen
     })
-    this.#security = security ?? new ClientSecurity(securityOf(options), this.#patienceMs ?? this.responseTimeoutMs)
+    const { reloadTls } = options
+    this.#security = security ??
+      new ClientSecurity({ ...securityOf(options), reloadTls }, this.#patienceMs ?? this.responseTimeoutMs)
   }
 
   /** The cluster's id, or null before the first lookup. It changes if another cluster replaces this one. */

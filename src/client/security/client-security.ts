@@ -1,6 +1,7 @@
 /** The TLS context and the credentials, which all connections of a client share. */
 import type { LookupFunction, Socket } from 'node:net'
 import { type HostPort, isHostName } from '../../base/address.ts'
+import { warnOnce } from '../warnings.ts'
 import { Credentials } from './credentials.ts'
 import { type Diagnosis, hangUpAdvice, type Step, tlsProblem } from './diagnosis.ts'
 import { LoginSession, type SendRequest } from './login-session.ts'
@@ -9,7 +10,7 @@ import { nodeTls, type Security } from './security-options.ts'
 export class ClientSecurity {
   /** An optional replacement for connecting, TLS and the login. It resolves to an already authenticated socket. */
   readonly dial: ((address: HostPort) => Promise<Socket>) | undefined
-  readonly #security: Security
+  #security: Security
   readonly #credentials: Credentials | undefined
 
   /** @param waitMs  the longest wait for the program's function that returns a password or token */
@@ -33,6 +34,7 @@ export class ClientSecurity {
 
   /** Starts a TLS connection, or returns undefined if the client does not use TLS. */
   connectTls ({ host, port }: HostPort, lookup?: LookupFunction): Socket | undefined {
+    this.#reloadTls()
     const { tls } = this.#security
     if (tls === undefined) return undefined
     return nodeTls().connect({
@@ -45,6 +47,16 @@ export class ClientSecurity {
       // Set explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED, set for other code, cannot turn verification off.
       rejectUnauthorized: tls.rejectUnauthorized !== false
     })
+  }
+
+  #reloadTls (): void {
+    const { reloadTls } = this.#security
+    try {
+      if (reloadTls !== undefined) this.#security = { ...this.#security, tls: reloadTls() }
+    } catch (error) {
+      // A renewal may have replaced the certificate but not yet its key.
+      warnOnce(`${(error as Error).message}; the client keeps its previous TLS options`)
+    }
   }
 
   /** Returns the login state of a new connection, or undefined if the client does not log in. */

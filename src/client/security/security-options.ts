@@ -47,6 +47,11 @@ export interface SecurityOptions {
    * trusts. TLS is off by default.
    */
   readonly tls?: boolean | TlsOptions | undefined
+  /**
+   * Replaces `tls` with a function that returns its options. The client calls it for every new connection, so that it
+   * can return a renewed certificate. If a later call fails, the client warns and uses the previous options.
+   */
+  readonly loadTls?: (() => TlsOptions) | undefined
   /** Logs in on every connection. By default the client does not log in. */
   readonly sasl?: SaslOptions | undefined
 }
@@ -62,6 +67,8 @@ export interface Login {
 /** Validated {@link SecurityOptions}. */
 export interface Security {
   readonly tls: TlsOptions | undefined
+  /** Returns the validated result of `loadTls`. */
+  readonly reloadTls?: (() => TlsOptions) | undefined
   readonly login: Login | undefined
 }
 
@@ -70,8 +77,25 @@ const tokenOptions = ['mechanism', 'token', 'allowPlaintext'] satisfies Array<ke
 
 /** @throws RingMQError  INVALID_ARGUMENT */
 export function securityOf (options: SecurityOptions): Security {
-  const tls = tlsOf(options.tls)
-  return { tls, login: options.sasl === undefined ? undefined : loginOf(options.sasl, tls !== undefined) }
+  const { loadTls, sasl } = options
+  if (loadTls !== undefined && (typeof loadTls !== 'function' || options.tls !== undefined)) {
+    throw invalidSecret('loadTls', 'a function, in place of the option tls')
+  }
+  const reloadTls = loadTls && (() => loadedTls(loadTls))
+  const tls = reloadTls?.() ?? tlsOf(options.tls)
+  return { tls, reloadTls, login: sasl === undefined ? undefined : loginOf(sasl, tls !== undefined) }
+}
+
+function loadedTls (load: () => TlsOptions): TlsOptions {
+  let tls: TlsOptions
+  try {
+    tls = load()
+  } catch (cause) {
+    throw new RingMQError('INVALID_ARGUMENT', `loadTls failed: ${String(cause)}`, { cause })
+  }
+  // A promise would count as options without a CA or a certificate.
+  if (!isRecord(tls) || 'then' in tls) throw invalidSecret('the result of loadTls', 'an object, but not a promise')
+  return tlsOf(tls)!
 }
 
 function tlsOf (tls: SecurityOptions['tls']): TlsOptions | undefined {

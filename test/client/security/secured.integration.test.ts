@@ -249,6 +249,30 @@ t.test('a client certificate is the login on a listener that takes one', async t
 
   const tls = { ca: folder.ca, ...await folder.clientCertificate('sensor', -1000) }
   t.match(await other.firstFailure(t, { tls }), { message: 'rejects the client certificate' })
+
+  await t.test('a running client picks up a renewed certificate', async t => {
+    const renewed = { ca: folder.ca, ...await folder.clientCertificate('sensor') }
+    const warnings = t.capture(process, 'emitWarning').args
+    let files = tls
+    const sent = other.connect(t, { loadTls: () => files }).producer().send({ topic: 'readings', value: '22' })
+    files = { ...tls, cert: renewed.cert }
+    await until(() => /keeps its previous TLS options/.test(String(warnings())))
+    files = renewed
+    t.match(await sent, { offset: 1 })
+  })
+
+  const unreadable = (): never => {
+    throw new Error('no such file')
+  }
+  const mistakes = [
+    [{ loadTls: () => tls, tls }, /in place of the option tls/],
+    [{ loadTls: unreadable }, /loadTls failed: .*no such file/],
+    [{ loadTls: async () => tls }, /not a promise/],
+    [{ loadTls: () => undefined }, /result of loadTls/]
+  ] as const
+  for (const [options, message] of mistakes) {
+    t.throws(() => other.connect(t, options as object), { code: 'INVALID_ARGUMENT', message })
+  }
 })
 
 t.test('submitter: a program cancels its job and waits for it, and a producer learns that it may not', async t => {
