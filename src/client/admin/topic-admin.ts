@@ -6,6 +6,7 @@ import { deleteRecords } from '../../protocol/apis/delete-records.ts'
 import { BrokerError, checkTopic, isDenial } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { outlastElection } from '../cluster/elections.ts'
+import { unknownMsMax } from '../cluster/topic-router.ts'
 import { beforeDeadline, retrying } from '../deadlines.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 
@@ -66,14 +67,25 @@ export async function deleteBelow (
 ): Promise<Map<number, number>> {
   const starts = new Map<number, number>()
   let hasStorageError = false
+  const startedMs = systemClock.monotonicMs()
+  /** A broker may take a moment to learn of a new topic or partition. After that, waiting would only hide a mistake. */
+  const absent = (detail: string): BrokerError => {
+    const mayAppear = cluster.lookups.isAbsenceInDoubt || systemClock.monotonicMs() - startedMs < unknownMsMax
+    return new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, detail, mayAppear)
+  }
   await retrying(
     cluster.timeoutMs,
     async inTime => {
-      const info = await inTime(cluster.topic(topic))
+      const info = await inTime(cluster.topic(topic)).catch((error: unknown) => {
+        const isUnknown = error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+        throw isUnknown ? absent(`there is no topic ${topic}`) : error
+      })
       const { partitions } = info
       const left = [...offsets].filter(([partition]) => !starts.has(partition))
+      const missing = left.find(([partition]) => partitions[partition] === undefined)
+      if (missing !== undefined) throw absent(`topic ${topic} has no partition ${missing[0]}`)
       await inTime(freeSpace(cluster, info, left, hasStorageError))
-      for (const [leader, requested] of Map.groupBy(left, ([partition]) => partitions[partition]?.leader ?? -1)) {
+      for (const [leader, requested] of Map.groupBy(left, ([partition]) => partitions[partition]!.leader)) {
         const wanted = requested.map(([index, offset]) => ({ index, offset }))
         const request = { topics: [{ name: topic, partitions: wanted }], timeoutMs: cluster.timeoutMs }
         const response = await inTime(cluster.requestSlow(deleteRecords, 2, request, leader))

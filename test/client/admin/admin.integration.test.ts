@@ -44,6 +44,13 @@ t.test('a topic from its creation to its end', async t => {
   })
   await t.rejects(admin.createTopic({ name: 'a', partitions: 0 }), { code: 'INVALID_ARGUMENT', message: /partitions/ })
   await t.rejects(admin.deleteRecords('events', { 0: -1 }), { code: 'INVALID_ARGUMENT' })
+  const absent = { code: 'UNKNOWN_TOPIC_OR_PARTITION', canRetry: false }
+  await client.producer().send({ topic: 'events', value: 'kept' })
+  await Promise.all([
+    t.rejects(admin.deleteRecords('orders', { 0: 0 }), { ...absent, message: /there is no topic orders/ }),
+    t.rejects(admin.deleteRecords('events', { 0: 1, 5: 0 }), { ...absent, message: /has no partition 5/ })
+  ])
+  t.match(await admin.getTopicInfo('events'), { partitions: [{ start: 0 }] }, 'the call has deleted nothing')
 })
 
 t.test('groups', async t => {
