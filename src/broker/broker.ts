@@ -52,6 +52,7 @@ import { createLoadBoard } from '../runtime/threads/load-board.ts'
 import { avoidedInterfaces } from '../base/private-interfaces.ts'
 import { chooseInterfaces, logInterfaces } from './main/check-interfaces.ts'
 import { directIoProblem } from './main/direct-io-problem.ts'
+import { type BindHost, findBindHosts } from './main/bind-hosts.ts'
 import { placeActors } from './main/place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
 import {
@@ -229,14 +230,16 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     return files
   })
   const resolver = new Resolver(systemLookUp(log.logger, stopped.signal), nodeScheduler)
-  const restored = savedFiles.load<readonly string[]>('addresses').then(({ entries, save }) => {
+  const bindHosts = savedFiles.load<readonly string[]>('addresses').then(async ({ entries, save }) => {
     resolver.restore(entries)
     resolver.onChange = () => save(resolver.addresses)
+    return await findBindHosts(config, resolver)
   })
   const interfaces = chooseInterfaces(config)
-  const place: ReturnType<typeof findPlace> = Promise.all([securityFiles, interfaces, restored]).then(async ([files]) =>
+  const place: Promise<Place> = Promise.all([securityFiles, bindHosts, interfaces]).then(async ([files, bindHost]) =>
     await findPlace(config, {
-      calls: peerCalls(config, files, mainMetrics, log.logger, resolver.resolve),
+      calls: peerCalls(config, files, mainMetrics, log.logger, resolver.resolve, bindHost),
+      bindHost,
       sizing,
       mayMissJobs,
       lowerSecurity: lowerSecurity === true,
@@ -319,7 +322,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     let discovery: Discovery
     try {
       // A duplicate broker gets no metadata, so its listeners would wait, and then serve what the folder has.
-      const rejection = await Promise.race([placeActors(runtime, config, listeners, threads), removal.promise])
+      const placing = placeActors(runtime, config, listeners, threads, await bindHosts)
+      const rejection = await Promise.race([placing, removal.promise])
       if (rejection !== undefined) throw new Error(rejection)
       discovery = await openDiscovery({
         config,
@@ -452,8 +456,9 @@ interface Place {
 /** Locks the folder, reserves the ports, then finds the cluster. The spawned threads load their modules meanwhile. */
 async function findPlace (
   config: BrokerConfig,
-  { calls, sizing, mayMissJobs, lowerSecurity, topicDefaults, heldPorts, logger, signal, onProgress }: {
+  { calls, bindHost, sizing, mayMissJobs, lowerSecurity, topicDefaults, heldPorts, logger, signal, onProgress }: {
     calls: PeerCalls
+    bindHost: BindHost
     sizing: Sizing
     mayMissJobs: boolean
     lowerSecurity: boolean
@@ -475,7 +480,7 @@ async function findPlace (
       logger
     })
   try {
-    const listeners = await reserveListeners(config, { threads, mayMissJobs, heldPorts, logger })
+    const listeners = await reserveListeners(config, { threads, mayMissJobs, heldPorts, bindHost, logger })
     const { host, port } = advertisedAddresses(listeners[0]!)
     // Log the start only after the steps above have succeeded, so that a failure there prints nothing but its error.
     logger.info(startFields(version, sizing, listeners[0]!.port), 'RingMQ starts')

@@ -76,7 +76,7 @@ t.test('a broker starts again although its revocation list has been damaged', as
   await t.resolves(run(''))
 })
 
-t.test('brokers that know each other by name form their cluster again while DNS fails', async t => {
+t.test('brokers that know each other by name, and listen on names, form their cluster again while DNS fails', async t => {
   const [folder, ports] = [await temporaryFolder(t), [await freePort(), await freePort()]]
   const endpoints = ports.map((port, index) => `b${index}.mq.test:${port}`)
   const { lookup } = dns
@@ -87,7 +87,7 @@ t.test('brokers that know each other by name form their cluster again while DNS 
   }
   Object.assign(dns, { lookup: nameServer })
   t.teardown(() => Object.assign(dns, { lookup }))
-  const run = async (): Promise<void> => {
+  const run = async (runsHere: boolean): Promise<void> => {
     const brokers = await Promise.all(ports.map(async (port, index) =>
       await startBroker({
         nodeId: `b${index}`,
@@ -95,18 +95,21 @@ t.test('brokers that know each other by name form their cluster again while DNS 
         port: 0,
         threads: 1,
         loggingLevel: 'fatal',
-        raftAddr: `127.0.0.1:${port}`,
+        bindAddr: `clients${index}.mq.test`,
+        advertisedAddr: '127.0.0.1',
+        raftAddr: index === 0 ? `127.0.0.1:${port}` : endpoints[index]!,
         advertisedRaftAddr: endpoints[index]!,
         discoveryEndpoints: endpoints
-      })
+      }, { runsHere })
     ))
     try {
-      for (const { address } of brokers) await until(async () => (await fetch(`http://${address}/ready`)).ok)
+      for (const { port } of brokers) await until(async () => (await fetch(`http://127.0.0.1:${port}/ready`)).ok)
     } finally {
       await Promise.all(brokers.map(async broker => await broker.close()))
     }
   }
-  await run()
+  // While DNS works, each listening thread looks its host up, but only this thread has the name server above.
+  await run(true)
   failure = { code: 'EAI_AGAIN' }
-  await t.resolves(run())
+  await t.resolves(run(false))
 })

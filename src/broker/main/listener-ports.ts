@@ -7,6 +7,7 @@ import { advertisedHost, type ListenerConfig, listenersOf } from '../../config/l
 import type { Logger } from '../../base/logging/logger.ts'
 import { lockSharing, holdPort, reservePort } from '../../net/listener.ts'
 import { jobsPortTaken } from '../log-lines/jobs-port.ts'
+import type { BindHost } from './bind-hosts.ts'
 
 const portMax = 65_535
 
@@ -40,6 +41,7 @@ export interface ReserveOptions {
   /** Whether the broker may start without `jobs_port`. */
   readonly mayMissJobs: boolean
   readonly heldPorts: HeldPorts
+  readonly bindHost: BindHost
   readonly logger: Logger
 }
 
@@ -51,7 +53,7 @@ type Owners = Map<number | undefined, string>
 
 /** Returns the listeners, beginning with `default`. An optional listener whose port is taken is left out. */
 export async function reserveListeners (config: BrokerConfig, options: ReserveOptions): Promise<ReservedListener[]> {
-  const { threads, mayMissJobs, heldPorts, logger } = options
+  const { threads, mayMissJobs, heldPorts, bindHost, logger } = options
   const listeners = listenersOf(config)
   const owners: Owners = new Map([[parseAddress(config.raftAddr)?.port, 'raft_addr']])
   for (const listener of listeners.toReversed()) owners.set(listener.bind.port, ownerName(listener))
@@ -60,7 +62,7 @@ export async function reserveListeners (config: BrokerConfig, options: ReserveOp
     const { name, bind } = listener
     const isOptional = mayMissJobs && name === defaultJobsListenerName
     const reserve = async (wanted: number): Promise<number> => {
-      const port = await reserveOne(bind.host, wanted, owners).catch(error => {
+      const port = await reserveOne(bindHost(bind.host), wanted, owners).catch(error => {
         throw explained(error, listener, wanted)
       })
       owners.set(port, ownerName(listener))

@@ -15,6 +15,7 @@ import {
   votesName,
   wheelName
 } from '../actor-specs.ts'
+import type { BindHost } from './bind-hosts.ts'
 import type { ReservedListener } from './listener-ports.ts'
 
 type Placed = [name: string, spec: ReactorSpec, thread?: number]
@@ -24,10 +25,11 @@ export async function placeActors (
   placer: Placer,
   config: BrokerConfig,
   listeners: readonly ReservedListener[],
-  threads: number
+  threads: number,
+  bindHost: BindHost
 ): Promise<void> {
   const sharing = canSharePort ? threads : 1
-  const raft = raftAddresses(config)
+  const raft = raftAddresses(config)?.bind
   const place = async ([name, spec, thread = 0]: Placed): Promise<void> => {
     await placer.place(name, spec as ActorSpec, thread as ThreadIndex)
   }
@@ -40,10 +42,13 @@ export async function placeActors (
     ...onThreads(threads, thread => [wheelName(thread), { type: 'wheel' }, thread]),
     ...raft === undefined ? [] : onThreads(threads, thread => [
       peersName(thread),
-      { type: 'peers', listen: thread < sharing ? { ...raft.bind, reusePort: sharing > 1 } : undefined },
+      {
+        type: 'peers',
+        listen: thread < sharing ? { ...raft, host: bindHost(raft.host), reusePort: sharing > 1 } : undefined
+      },
       thread
     ]),
-    ...listeners.flatMap(listener => listenerActors(listener, listeningThreads(listener, threads)))
+    ...listeners.flatMap(listener => listenerActors(listener, listeningThreads(listener, threads), bindHost))
   ]
   await Promise.all(others.map(place))
 }
@@ -55,9 +60,13 @@ function listeningThreads ({ config, isExclusive }: ReservedListener, threads: n
   return canSharePort && isExclusive !== true ? wanted : wanted.slice(0, 1)
 }
 
-function listenerActors ({ config, port, threadPorts, isOptional }: ReservedListener, sharing: number[]): Placed[] {
+function listenerActors (
+  { config, port, threadPorts, isOptional }: ReservedListener,
+  sharing: number[],
+  bindHost: BindHost
+): Placed[] {
   const { name, bind: { host } } = config
-  const spec = { type: 'listener', name, host } as const
+  const spec = { type: 'listener', name, host: bindHost(host) } as const
   return [
     ...sharing.map((thread, index): Placed => [
       listenerName(name, thread),

@@ -1,5 +1,6 @@
 /** The main thread's part in TLS. It loads the modules that do the work only if the broker has a `security.dir`. */
 import type { Clock } from '../../base/clock.ts'
+import type { BindHost } from '../main/bind-hosts.ts'
 import type { ResolveHost } from '../../base/destination.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { listenersOf } from '../../config/listeners.ts'
@@ -100,7 +101,8 @@ export function peerCalls (
   files: SecurityFiles,
   counters: ThreadCounters,
   logger: Logger,
-  resolveHost: ResolveHost
+  resolveHost: ResolveHost,
+  bindHost: BindHost
 ): PeerCalls {
   const open = async (): Promise<PeerCalls> => {
     const [{ PeerCalls }, { SocketTransport }] = await Promise.all([
@@ -119,6 +121,7 @@ export function peerCalls (
     resolveHost,
     discover: async (...args) => await (await (calls ??= open())).discover(...args),
     join: async (...args) => await (await (calls ??= open())).join(...args),
-    listen: async (...args) => await (await (calls ??= open())).listen(...args)
+    listen: async ({ host, port }, ...args) =>
+      await (await (calls ??= open())).listen({ host: bindHost(host), port }, ...args)
   }
 }

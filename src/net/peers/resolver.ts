@@ -88,6 +88,13 @@ export class Resolver {
     return addresses === undefined || areSame(addresses, known) ? await refreshed : { addresses }
   }
 
+  /** Returns an address from before the start, but only if the lookup fails or hangs. */
+  async fallbackFor (host: string): Promise<string | undefined> {
+    const refreshed = this.refresh(host)
+    if (this.#restored.has(host)) await this.#within(restoredWaitMs, refreshed)
+    return this.#restored.has(host) ? this.known(host)?.[0] : undefined
+  }
+
   /** Returns an empty resolution if the lookup takes longer than `ms`. */
   async #within (ms: number, lookup: Promise<Resolution>): Promise<Resolution> {
     const late = Promise.withResolvers<Resolution>()
