@@ -11,7 +11,7 @@ import { Draft } from './copy/draft.ts'
 import { type ArchiveOf, HistoryCopier, noArchive } from './copy/history-copier.ts'
 import { archivedChunks, type Manifest, type PartitionCopy } from './manifest.ts'
 import { sha256Of, sizeOf } from '../storage/objects/objects.ts'
-import { bytesOf, checkPresent } from './manifest-objects.ts'
+import { bytesOf, checkPresent, objectsOf } from './manifest-objects.ts'
 import {
   type ClusterSource,
   type Cut,
@@ -21,7 +21,7 @@ import {
   type SourcePartition,
   unlessDeleted
 } from './source.ts'
-import type { Store } from '../storage/objects/store.ts'
+import type { ListedObject, Store } from '../storage/objects/store.ts'
 
 /** A pass over the logs that takes this long is repeated before the cut, because much may have arrived meanwhile. */
 const longPassMs = 60_000
@@ -50,6 +50,8 @@ export interface CreatedBackup extends Pick<Cut, 'pauseMs'> {
   readonly uploadedBytes: number
   /** The caller gives this to the cluster, so that the next run can rely on this backup. */
   readonly note: BackupNote & { readonly place: NotedStore }
+  /** The objects that pruning may remove, unless other backups need them. This saves it a listing of its own. */
+  readonly oldObjects?: readonly ListedObject[]
 }
 
 /** A run that fails or is aborted leaves a draft, from which the next one resumes. */
@@ -67,13 +69,15 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
     options.withoutArchive === true ? undefined : archiveOf,
     options.onWarning
   )
+  const included = partitions.filter(({ topic }) => !excluded.includes(topic))
   let backup: CreatedBackup
   try {
-    await copyUpToNow(partitions.filter(({ topic }) => !excluded.includes(topic)))
-    // A backup that appears after this listing may have a later cut, so this run's id need not follow it.
-    const earlier = await predecessorsIn(store, cluster)
-    backup = await source.withCut(excluded, async cut => await copyCut(cut, earlier))
-    await checkPresent(store, backup.manifest)
+    if (!isFinal) await copier.merge(included)
+    backup = await copyAll()
+    // A listing is slow, so one serves to check both the reused and the new objects, and to find those to prune.
+    const oldObjects = await draft.dropUnusable(objectsOf(backup.manifest))
+    if (oldObjects !== undefined) backup = { ...backup, oldObjects }
+    else await checkPresent(store, (backup = await copyAll()).manifest)
   } catch (error) {
     await draft.save(true).catch(() => {})
     throw error
@@ -85,6 +89,13 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
   })
   await draft.remove()
   return backup
+
+  async function copyAll (): Promise<CreatedBackup> {
+    await copyUpToNow()
+    // A backup that appears after this listing may have a later cut, so this run's id need not follow it.
+    const earlier = await predecessorsIn(store, cluster)
+    return await source.withCut(excluded, async cut => await copyCut(cut, earlier))
+  }
 
   async function historyOf (partition: SourcePartition): Promise<HistorySource | undefined> {
     return await partition.log.history?.(draft.get(partition).history)
@@ -111,7 +122,7 @@ export async function createBackup (options: BackupOptions): Promise<CreatedBack
     return { ...copy, history: await histories.copy(partition, await historyOf(partition)) }
   }
 
-  async function copyUpToNow (included: readonly SourcePartition[]): Promise<void> {
+  async function copyUpToNow (): Promise<void> {
     options.onEstimate?.(
       sizeOf(await copier.map(included, async one => await unlessDeleted(estimate(one)) ?? { bytes: 0 }))
     )

@@ -132,7 +132,7 @@ export class CoordinatorShard<Entry, Machine extends Table<Entry>, Coordinator e
     })
     this.#cuts = options.pausesForCuts === true
       ? new TransactionCuts(options.replica, { host: this.#host, entries: options.entries })
-      : new CoordinatorCuts(options.replica)
+      : new CoordinatorCuts(options.replica, options.entries)
     this.#placed = new PlacedReplica({ ...options, owner: this, onLeading: leads => options.metrics.leading(leads) })
   }
 

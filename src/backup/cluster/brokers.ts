@@ -61,6 +61,7 @@ export class Unavailable extends BackupError {
 
 const reasons: Readonly<Record<number, string>> = {
   [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'is no longer the leader',
+  // Only brokers before version 0.7.0 respond so.
   [ErrorCode.NOT_ENOUGH_REPLICAS]: 'cannot tell which messages are committed, because too few replicas can write; ' +
     'if their disks are full, see docs/operations/troubleshooting.md#disk-full',
   [ErrorCode.NOT_CONTROLLER]: 'cannot reach the active controller; a majority of the brokers may be down',

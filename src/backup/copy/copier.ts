@@ -10,15 +10,24 @@
 import type { Offset, Term } from '../../base/ids.ts'
 import { isGap } from '../../protocol/record/gap-batch.ts'
 import { baseOffsetOf, crcOf, nextOffsetOf } from '../../protocol/record/record-batch.ts'
-import { BackupError, unlessUnusable } from '../../storage/objects/backup-error.ts'
+import { BackupError, unlessUnreadable, unlessUnusable } from '../../storage/objects/backup-error.ts'
 import { batchesOf, type Chunk, intactStart, isTimeless, trimBatches } from '../../storage/objects/batches.ts'
 import type { PartitionCopy, PartitionName } from '../manifest.ts'
 import { getObject, putObject, sha256Of, sizeOf, type StoredObject } from '../../storage/objects/objects.ts'
 import { chunkName, stateName } from '../names.ts'
-import type { ClusterIo, CutPartition, LogRead, LogSource, LogStatus, SourcePartition } from '../source.ts'
+import {
+  type ClusterIo,
+  type CutPartition,
+  type LogRead,
+  type LogSource,
+  type LogStatus,
+  type SourcePartition,
+  unlessDeleted
+} from '../source.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { forEach } from '../../base/overlap.ts'
 import { type Draft, emptyCopy, type LogCopy } from './draft.ts'
+import { planMerges } from './merges.ts'
 import { isOverdue } from './passes.ts'
 import { copyTuning } from './tuning.ts'
 
@@ -53,6 +62,7 @@ export class Copier {
   readonly #options: CopierOptions
   readonly #chunksInMemory = new Semaphore(copyTuning.chunksMax)
   readonly #smallChunksInMemory = new Semaphore(copyTuning.extentsMax)
+  readonly #mergesInMemory = new Semaphore(copyTuning.chunksMax)
   /** The chunks that this run has uploaded, or has compared with the log. */
   readonly #confirmed = new WeakSet<Chunk>()
   #failure: unknown
@@ -81,8 +91,31 @@ export class Copier {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const status = await partition.log.status()
       // The copy may even be ahead, because a new leader does not know at once how much is committed.
-      if (tipOf(this.#draft.get(partition), status).end >= status.end || await this.#extend(partition, status)) return
+      if (tipOf(this.#draft.get(partition), status).end >= status.end) return
+      if (await this.#extend(partition, status, true)) return
     }
+  }
+
+  /** Replaces small chunks with new objects that hold the same bytes. Each copy is whole at every moment. */
+  async merge (partitions: readonly SourcePartition[]): Promise<void> {
+    const logs = await this.map(partitions, async partition => {
+      const { chunks } = this.#draft.get(partition)
+      const status = chunks.length > copyTuning.smallChunksMax ? await unlessDeleted(partition.log.status()) : undefined
+      // Deleted messages must not move into a chunk that is kept for longer.
+      return { partition, chunks: chunks.filter(({ start }) => start >= (status?.firstOffset ?? Infinity)) }
+    })
+    await this.map(planMerges(logs), async ({ log: { partition }, groups }) => {
+      for (const group of groups) {
+        await this.#mergesInMemory.acquire()
+        const merged = await unlessDeleted(this.#join(partition, group)).finally(() => this.#mergesInMemory.release())
+        const copy = this.#draft.get(partition)
+        if (merged === undefined) return await this.#record(emptyCopy(copy))
+        await this.#record({
+          ...copy,
+          chunks: copy.chunks.toSpliced(copy.chunks.indexOf(group[0]!), group.length, merged)
+        })
+      }
+    })
   }
 
   /** Completes the copy of a log whose bounds no longer change, and stores its state. */
@@ -95,7 +128,14 @@ export class Copier {
         ? copy.state
         : await this.storeState(partition, await partition.state(), copy.state)
       const finished = { ...copy, ...partition.bounds, state }
-      if (status.startsInHole === true) finished.firstOffset = await this.#batchStart(copy, status.firstOffset)
+      if (status.startsInHole === true) {
+        const firstOffset = await this.#batchStart(copy, status.firstOffset).catch(unlessUnusable)
+        if (firstOffset === undefined) {
+          this.#draft.set(emptyCopy(copy))
+          continue
+        }
+        finished.firstOffset = firstOffset
+      }
       if (this.#isOverdue(copy, status)) this.overdueTopics.add(copy.topic)
       await this.#record(finished)
       return finished
@@ -142,12 +182,16 @@ export class Copier {
     return purgeEnd > tip.end && purgeEnd > tip.cleanEnd
   }
 
-  /** Returns false if the log changed before the copy reached its end. */
-  async #extend ({ log, ...name }: SourcePartition, status: LogStatus): Promise<boolean> {
+  /**
+   * Returns false if the log changed before the copy reached its end.
+   * @param isEarly  leaves a small remainder to {@link finish}, or each run would add two small chunks
+   */
+  async #extend ({ log, ...name }: SourcePartition, status: LogStatus, isEarly = false): Promise<boolean> {
     const { pass } = status
     const copy = { ...await this.#reusablePart(this.#draft.get(name), log, status) }
     if (pass !== undefined) copy.pass ??= { ...pass, wallMs: this.#options.io.clock.wallMs() }
     this.#draft.set(copy)
+    if (isEarly && pass === undefined && isNearEnd(copy, status)) return true
     if (!await this.#append(copy, log, status, async longer => await this.#record(longer))) return false
     // A pass that was interrupted or too slow keeps the earlier time, so that it cannot hide a missed deletion.
     const extended = this.#draft.get(name)
@@ -156,6 +200,30 @@ export class Copier {
       this.#draft.set({ ...extended, pass: { wallMs, tombstoneMs: pass.tombstoneMs } })
     }
     return true
+  }
+
+  /** Uploads neighbours as one chunk. Returns undefined if neither the log nor the store has one of them intact. */
+  async #join ({ log, ...name }: SourcePartition, group: readonly Chunk[]): Promise<Chunk | undefined> {
+    const [{ start }, { end }] = [group[0]!, group.at(-1)!]
+    const filled = await this.#fillChunk(name, log, { ...emptyCopy(name), start, end: start }, end).catch(
+      unlessUnreadable
+    )
+    const bytes = filled === undefined ? Buffer.alloc(sizeOf(group)) : Buffer.concat(filled.parts, sizeOf(group))
+    filled?.release()
+    let isWhole = true
+    // Downloads may cost money, so only the chunks that differ from the log are downloaded, as after a compaction.
+    await forEach([...group.entries()], copyTuning.extentsMax, async ([index, chunk]) => {
+      const at = sizeOf(group.slice(0, index))
+      if (sha256Of([bytes.subarray(at, at + chunk.bytes)]) === chunk.sha256) return
+      this.#throwIfStopped()
+      const stored = await getObject(this.#draft.store, chunk).catch(unlessUnusable)
+      if (stored === undefined) isWhole = false
+      else bytes.set(stored, at)
+      await this.#keepRate(chunk.bytes)
+    })
+    if (!isWhole) return undefined
+    const objectName = chunkName(this.#draft.clusterId, name, start, end, this.#options.io.random)
+    return { ...await this.#upload(objectName, [bytes]), start, end }
   }
 
   #isOverdue (copy: LogCopy, { pass }: LogStatus): boolean {
@@ -172,7 +240,7 @@ export class Copier {
   }
 
   async #reusablePart (earlier: LogCopy, log: LogSource, status: LogStatus): Promise<LogCopy> {
-    let copy: LogCopy = { ...earlier, chunks: earlier.chunks.filter(({ end }) => end > status.firstOffset) }
+    const copy: LogCopy = { ...earlier, chunks: earlier.chunks.filter(({ end }) => end > status.firstOffset) }
     const { start, end, purgeEnd = 0 } = tipOf(copy, status)
     const { isFinal = false } = this.#options
     const mayBePurged = status.pass?.tombstoneMs !== undefined
@@ -184,10 +252,7 @@ export class Copier {
     const needsUnsafeHead = status.firstOffset < start && (purgeEnd > start || mayBePurged)
     if (start === end || end > status.end || isWasteful || needsUnsafeHead) return emptyCopy(copy)
     if (this.#isOverdue(copy, status) || !await this.#endsLikeLog(copy, log, status)) return emptyCopy(copy)
-    if (end < status.end && !isFinal) copy = await withoutSmallChunks(copy, log)
-    // The dropped chunks may have held tombstones that Kafka no longer has.
-    if (mayBePurged && tipOf(copy, status).end < end) return emptyCopy(copy)
-    if (copy.chunks.length > 0) this.#confirmed.add(copy.chunks.at(-1)!)
+    this.#confirmed.add(copy.chunks.at(-1)!)
     return this.mayMissDeletion(tipOf(copy, status), status) ? emptyCopy(copy) : copy
   }
 
@@ -367,22 +432,17 @@ function tipOf (copy: LogCopy, { firstOffset }: LogStatus): Tip {
   return { ...copy, start: copy.chunks[0]?.start ?? firstOffset, end: copy.chunks.at(-1)?.end ?? firstOffset }
 }
 
+/** Whether the copy lacks less than one read. Deletions distort the estimate by size, and gaps the one by offsets. */
+function isNearEnd ({ chunks }: LogCopy, { end, bytes }: LogStatus): boolean {
+  const last = chunks.at(-1)
+  if (last === undefined) return false
+  return Math.max(bytes - sizeOf(chunks), (end - last.end) * last.bytes / (last.end - last.start)) <
+    copyTuning.readBytes
+}
+
 type Compaction = Pick<LogCopy, 'cleanEnd' | 'purgeEnd'>
 
 /** Returns how far a copy that consists of two parts is certainly compacted, and how far it may be purged. */
 function compactionOf (a: Compaction, b: Compaction): Compaction {
   return { cleanEnd: Math.min(a.cleanEnd, b.cleanEnd), purgeEnd: Math.max(a.purgeEnd ?? 0, b.purgeEnd ?? 0) }
-}
-
-/** Each run adds a small chunk to a quiet partition. Once there are many, this drops them, to be copied as one. */
-async function withoutSmallChunks (copy: LogCopy, log: LogSource): Promise<LogCopy> {
-  const { chunkBytes, smallChunksMax } = copyTuning
-  const chunks = copy.chunks.slice(
-    0,
-    copy.chunks.findLastIndex(({ bytes }) => bytes >= chunkBytes / smallChunksMax) + 1
-  )
-  if (copy.chunks.length - chunks.length <= smallChunksMax) return copy
-  const lastTerm = chunks.length === 0 ? undefined : await log.termAt(chunks.at(-1)!.end - 1 as Offset)
-  if (lastTerm === undefined) return { ...emptyCopy(copy), extended: copy.extended }
-  return { ...copy, chunks, lastTerm, lastCrc: undefined }
 }

@@ -12,7 +12,7 @@ import { getDocument, putDocument, type StoredObject } from '../../storage/objec
 import { dataFolder, draftsFolder, isOwnName, newBackupId, withoutMark } from '../names.ts'
 import { formatFor } from '../manifest-objects.ts'
 import type { ClusterIo } from '../source.ts'
-import type { Store } from '../../storage/objects/store.ts'
+import type { ListedObject, Store } from '../../storage/objects/store.ts'
 import { isDocument, listVersions, type Version, versionName } from '../versions.ts'
 import { findBase } from './base.ts'
 import { copyTuning } from './tuning.ts'
@@ -80,6 +80,8 @@ export class Draft {
   #backedUp: readonly LogCopy[] = []
   #noted = new Set<string>()
   #dueMs = 0
+  /** When the draft was opened, by the store's clock. */
+  #openedMs = -Infinity
 
   private constructor ({ store, clusterId, io, source = 'cluster' }: DraftOptions) {
     this.store = store
@@ -89,7 +91,7 @@ export class Draft {
     this.#stem = draftsFolder(clusterId) + newBackupId(io.clock.wallMs(), io.random)
   }
 
-  /** Saves a new draft, which takes over the intact copies of the newest backup or unfinished run. */
+  /** Saves a new draft, which takes over the copies of the newest backup or unfinished run. */
   static async open (options: DraftOptions): Promise<Draft> {
     for (let attempt = 0; attempt < openAttemptsMax; attempt++) {
       // Pruning reads each draft only once, so other objects need another draft.
@@ -139,6 +141,34 @@ export class Draft {
     this.#dueMs = startMs + Math.max(intervalMs, tookMs / copyTuning.savingShareMax)
   }
 
+  /**
+   * Lists the cluster's data, and drops what is missing, marked or archived, to be uploaded again under new names.
+   * @param wanted  the objects of the manifest that the run is about to write
+   * @returns the other objects that are old enough to be pruned, or undefined if a wanted one is unusable
+   */
+  async dropUnusable (wanted: readonly StoredObject[] = []): Promise<ListedObject[] | undefined> {
+    const wantedNames = new Set(wanted.map(({ name }) => name))
+    const used = new Set([...wantedNames, ...this.#copies.values().flatMap(namesIn)])
+    const [sizes, unusable, old] = [new Map<string, number>(), new Set<string>(), [] as ListedObject[]]
+    for await (const object of this.store.list(dataFolder(this.clusterId))) {
+      const { name, bytes, modifiedMs, isArchived } = object
+      if (isArchived === true || withoutMark(name) !== name) unusable.add(withoutMark(name))
+      else if (used.has(name)) sizes.set(name, bytes)
+      if (!wantedNames.has(name) && this.#openedMs - modifiedMs > copyTuning.abandonedMs) old.push(object)
+    }
+    const isIntact = ({ name, bytes }: StoredObject): boolean => sizes.get(name) === bytes && !unusable.has(name)
+    for (const copy of this.#copies.values()) {
+      const state = copy.state !== undefined && isIntact(copy.state) ? copy.state : undefined
+      const extents = copy.history?.rows.map(({ row: extent, chunks }) => ({
+        row: extent,
+        chunks: chunks.filter(isIntact)
+      }))
+      const history = extents && { ...copy.history!, rows: extents }
+      this.set({ ...copy.chunks.every(isIntact) ? copy : emptyCopy(copy), state, history })
+    }
+    return wanted.every(isIntact) ? old : undefined
+  }
+
   /** Call this once a manifest names the run's objects. A draft that cannot be removed is left to a later run. */
   async remove (): Promise<void> {
     await this.#removeBefore(this.#newestVersion + 1)
@@ -171,12 +201,12 @@ export class Draft {
     this.#copies = new Map(base?.copies.map(copy => [keyOf(copy), copy]))
     await this.save()
     const drafts = await listVersions(this.store, draftsFolder(this.clusterId))
+    this.#openedMs = drafts.get(this.#stem)?.[0]!.modifiedMs ?? -Infinity
     if (base !== undefined) {
       const isPresent = 'stem' in base
         ? drafts.get(base.stem)?.some(({ number }) => number >= base.number) === true
         : (await listBackups(this.store)).some(({ name }) => name === base.name)
       if (!isPresent) return false
-      await this.#dropUnusable()
     }
     // A salvage removes nothing that it has found in the store.
     if (this.#source === 'cluster') {
@@ -187,11 +217,10 @@ export class Draft {
 
   /** Begins with the oldest drafts, because their locks expire first. */
   async #removeDead (drafts: ReadonlyMap<string, readonly Version[]>, endedStem: string | undefined): Promise<void> {
-    const storeNowMs = drafts.get(this.#stem)?.[0]!.modifiedMs ?? -Infinity
     let refusals = 0
     for (const versions of [...drafts.values()].sort((a, b) => a[0]!.modifiedMs - b[0]!.modifiedMs)) {
       const { stem, modifiedMs } = versions[0]!
-      if (stem !== endedStem && storeNowMs - modifiedMs <= copyTuning.abandonedMs) continue
+      if (stem !== endedStem && this.#openedMs - modifiedMs <= copyTuning.abandonedMs) continue
       if (!await this.#tryRemove(versions.map(({ name }) => name).reverse()) && ++refusals === refusalsMax) return
     }
   }
@@ -205,24 +234,5 @@ export class Draft {
       if (content?.source === this.#source && content.after === this.#after) return { ...content, ...version }
     }
     return undefined
-  }
-
-  /** Drops what is missing, marked or archived. The run uploads it again under new names. */
-  async #dropUnusable (): Promise<void> {
-    const [sizes, unusable] = [new Map<string, number>(), new Set<string>()]
-    for await (const { name, bytes, isArchived } of this.store.list(dataFolder(this.clusterId))) {
-      if (isArchived === true || withoutMark(name) !== name) unusable.add(withoutMark(name))
-      else sizes.set(name, bytes)
-    }
-    const isIntact = ({ name, bytes }: StoredObject): boolean => sizes.get(name) === bytes && !unusable.has(name)
-    for (const copy of this.#copies.values()) {
-      const state = copy.state !== undefined && isIntact(copy.state) ? copy.state : undefined
-      const extents = copy.history?.rows.map(({ row: extent, chunks }) => ({
-        row: extent,
-        chunks: chunks.filter(isIntact)
-      }))
-      const history = extents && { ...copy.history!, rows: extents }
-      this.set({ ...copy.chunks.every(isIntact) ? copy : emptyCopy(copy), state, history })
-    }
   }
 }

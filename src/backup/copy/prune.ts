@@ -72,6 +72,8 @@ export interface PruningOptions {
   readonly random?: RandomSource
   /** Gives the objects of removed backups no day of grace. */
   readonly isStoreFull?: boolean
+  /** The data that may be removed if it is unused. By default, pruning lists all of the cluster's data. */
+  readonly oldObjects?: readonly ListedObject[] | undefined
 }
 
 /** The objects of a removed backup, which a restore may still be reading. */
@@ -243,7 +245,7 @@ export class Pruning {
     const unused = manifests.filter(object => object.name.endsWith('.tmp') && mayGo(object))
     for (const { name } of manifests) this.#needed.add(spareOf(name))
     const spares = await this.#listIfAllowed(`${sparesFolder}${this.#backup.clusterId}/`)
-    for (const objects of [spares, this.#store.list(dataFolder(this.#backup.clusterId))]) {
+    for (const objects of [spares, this.#options.oldObjects ?? this.#store.list(dataFolder(this.#backup.clusterId))]) {
       for await (const object of objects) {
         if (mayGo(object) && !this.#needed.has(withoutMark(object.name))) unused.push(object)
       }

@@ -11,7 +11,7 @@ export const copyTuning = {
    * How many extents of the archive are copied at a time, and how many of their chunks that are no larger than a read.
    */
   extentsMax: 16,
-  /** A copy that ends with more small chunks than this has them replaced. This many would fit into one chunk. */
+  /** A copy with more chunks than this that are less than half full has them merged. */
   smallChunksMax: 32,
   /** The shortest time between two saves of a draft. */
   draftIntervalMs: 5000,

@@ -41,6 +41,7 @@ export async function uploadSurvivor (
   }
   const openRun = async (source: string): Promise<{ readonly draft: Draft, readonly copier: Copier }> => {
     const draft = await Draft.open({ store, clusterId, io, source, notes: notesOf(entries.machine.state) })
+    await draft.dropUnusable()
     return { draft, copier: new Copier(draft, { io, onCopied }) }
   }
 

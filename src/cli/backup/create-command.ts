@@ -218,7 +218,7 @@ async function copy (run: Run): Promise<CreatedBackup> {
 }
 
 /** Reports a finished backup to the user and to the cluster, and then removes old ones. */
-async function report (run: Run, { manifest, note, uploadedBytes, pauseMs }: CreatedBackup): Promise<void> {
+async function report (run: Run, { manifest, note, uploadedBytes, pauseMs, oldObjects }: CreatedBackup): Promise<void> {
   const { session, store, signal, keep, json } = run
   const { id, clusterId, createdMs, isFinal } = manifest
   const { bytes } = note
@@ -235,7 +235,7 @@ async function report (run: Run, { manifest, note, uploadedBytes, pauseMs }: Cre
     )
   }
   if (keep === undefined) return
-  const pruned = await new Pruning(store, manifest, { signal }).run(keep).catch((error: unknown) => {
+  const pruned = await new Pruning(store, manifest, { signal, oldObjects }).run(keep).catch((error: unknown) => {
     const { text, code } = describeFailure(error)
     const remedy = code === exitCode.damaged ? '; delete that file, which no other backup needs' : ''
     throw new CliError(`backup ${id} is complete, but old backups could not be removed: ${text}${remedy}`, code)

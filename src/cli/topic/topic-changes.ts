@@ -47,16 +47,21 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
   const { before, dryRun = false, json = false } = flags
   const name = requireTopic(config)
   if (before === undefined) throw usageError('select the messages with --before OFFSET or --before TIME')
-  const place: Place = before === largestOffset
+  const listed = listedOffsets(before)
+  const place: Place = before === largestOffset || listed !== undefined
     ? { kind: 'offset', offset: Infinity }
     : parsePlace('--before', before, allowedLimits)
   if (place.kind === 'earliest' || place.kind === 'newest') reject('--before', before, allowedLimits)
 
   const { offsets: ranges } = await cluster.topicWithOffsets(name, topic => chosenPartitions(topic, config.partition))
-  if (place.kind === 'offset') checkOffset(before, place.offset, name, ranges)
+  const unknown = listed?.keys().find(partition => !ranges.has(partition))
+  if (unknown !== undefined) throw usageError(`--before names partition ${unknown}, which is missing or not selected`)
+  if (place.kind === 'offset' && listed === undefined) checkOffset(before, place.offset, name, ranges)
   const fromTime = place.kind === 'time' ? await offsetsFrom(cluster, name, ranges, place.ms) : undefined
+  const limitOf = (partition: number, { end }: OffsetRange): number =>
+    Math.min(end, listed === undefined ? fromTime?.get(partition) ?? offsetOf(place) : listed.get(partition) ?? 0)
   const planned = new Map(
-    Array.from(ranges, ([partition, range]) => [partition, fromTime?.get(partition) ?? limitIn(range, place)] as const)
+    Array.from(ranges, ([partition, range]) => [partition, limitOf(partition, range)] as const)
       .filter(([partition, end]) => end > ranges.get(partition)!.start)
   )
   const warning = dryRun && planned.size > 0 ? await previewDeletion(cluster, name) : undefined
@@ -78,12 +83,26 @@ export async function deleteTopicRecords ({ config, cluster }: Session, flags: T
       ? 'nothing was deleted; run the command again without --dry-run to delete these messages'
       : `deleted messages of ${plural(deletions.length, 'partition')}`
   )
+  // An end moves with new messages, and also when a leader on full disks learns what is committed.
+  const reachesEnd = deletions.some(({ partition, newFirstOffset }) => newFirstOffset >= ranges.get(partition)!.end)
+  if (dryRun && !json && reachesEnd && listed === undefined) {
+    const offsets = deletions.map(({ partition, newFirstOffset }) => `${partition}=${newFirstOffset}`).join(',')
+    printNote(`note: a later run may select more; to delete only these messages, use --before ${offsets}`)
+  }
   if (!json && deletions.some(({ partition, newFirstOffset }) => newFirstOffset < ranges.get(partition)!.end)) {
     printNote(
       'note: disk space returns only with whole segments (segment.bytes, 1 GiB by default), ' +
         'so deleting part of a smaller partition may free nothing'
     )
   }
+}
+
+/** Parses a list such as `0=120,1=75`. Returns undefined for any other text. */
+function listedOffsets (text: string): Map<number, number> | undefined {
+  if (!/^\d+=\d{1,15}(,\d+=\d{1,15})*$/.test(text)) return undefined
+  const pairs = text.split(',').map(pair => pair.split('=').map(Number) as [number, number])
+  const offsets = new Map(pairs)
+  return offsets.size === pairs.length ? offsets : reject('--before', text, 'one offset for each partition')
 }
 
 /** An offset beyond a partition's end empties that partition, so it is refused if it may have been meant as a time. */
@@ -110,10 +129,7 @@ function checkOffset (text: string, offset: number, topic: string, ranges: Reado
   )
 }
 
-/** Returns the first offset to keep, which is at most the partition's end offset. */
-function limitIn ({ end }: OffsetRange, place: Place): number {
-  return place.kind === 'offset' ? Math.min(place.offset, end) : end
-}
+const offsetOf = (place: Place): number => place.kind === 'offset' ? place.offset : Infinity
 
 function asText (deletions: readonly Deletion[]): string {
   const table = new Table(['partition', 'first offset', 'new first offset'])

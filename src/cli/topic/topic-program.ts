@@ -99,7 +99,7 @@ export function addTopicCommands (program: Command): void {
         .option(
           '--before <offset-or-time>',
           'delete below an offset, or up to the first message at or after a time such as 2026-12-31T18:00:00Z; ' +
-            'latest: all messages'
+            'latest: all messages; 0=120,1=75: an offset for each partition'
         )
         .option('--dry-run', 'only show what would be deleted')
         .addHelpText('after', '\nDisk space is freed when a whole segment is deleted.')

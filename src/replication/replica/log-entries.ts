@@ -114,6 +114,18 @@ export class LogEntries<Entry, Machine extends StateMachine<Entry>> implements D
     for (const batch of this.#uncommitted.slice(this.#head)) yield* batch.entries()
   }
 
+  /** Returns a copy in which the waiting batches are applied too. The machine's constructor must need no arguments. */
+  ifCommitted (): Pick<LogEntries<Entry, Machine>, 'appliedEnd' | 'snapshot'> {
+    const copy = new LogEntries<Entry, Machine>(new (this.machine.constructor as new() => Machine)())
+    copy.restore(this.snapshot())
+    // A machine may keep and change parts of its entries.
+    for (const { endOffset, entries } of this.#uncommitted.slice(this.#head)) {
+      copy.add({ endOffset, entries: () => decode<Entry[]>(encodeLarge(entries())), decided: [] })
+    }
+    copy.commit(this.end)
+    return copy
+  }
+
   /**
    * Applies the committed batches.
    * @param out  is told of the progress, because the first commit after a restart may apply megabytes

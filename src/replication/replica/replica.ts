@@ -249,6 +249,14 @@ export class Replica {
   }
 
   /**
+   * Where the entries of earlier terms end, if this replica leads but cannot commit in its own term, as on full disks.
+   * They include all that are committed, and perhaps some that never will be.
+   */
+  get uncommittableEnd (): Offset | undefined {
+    return !this.established && (this.cannotStore || this.isStuck) ? this.#raft?.leading?.termStart : undefined
+  }
+
+  /**
    * Returns how far the log is both committed and safely on the disks of at least `replicasMin` voters. If the group
    * has fewer voters than that, all of them are required. The returned offset is exclusive.
    */
@@ -388,9 +396,14 @@ export class Replica {
     this.#out = out
     // The heartbeats wake all followers anyway, and a backup may read its cut from any of them.
     this.linger.flush(this.#raft!)
-    const { round } = this.#raft!.leading!.readIndex()!
+    const leading = this.#raft!.leading!
+    // A leader that has not committed yet can still learn whether it leads; see `uncommittableEnd`.
+    if (leading.readIndex() === undefined) {
+      leading.readRound++
+      for (const member of leading.progress.keys()) leading.remind(member)
+    }
     this.#settle()
-    return round
+    return leading.readRound
   }
 
   /** The number of the latest leadership check ({@link readIndex}) that a majority has confirmed. Leader only. */

@@ -177,16 +177,37 @@ t.test('a hold that costs space ends only below the minimum of free space', asyn
   }
 })
 
-t.test('a leader that was elected on full disks says why it serves no backup', async t => {
-  const { cluster, leader } = await filled(t)
-  for (const { disk } of cluster.live) {
+/** Fills all disks after a batch was acknowledged that one follower lacks, and of whose commit the other knows nothing. */
+async function electedOnFullDisks (t: Test) {
+  const { cluster, leader: first } = await filled(t)
+  const fill = ({ disk }: Replying): void => {
     disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log') ? 'ENOSPC' : undefined
     disk.freeBytes = async () => 0
   }
-  cluster.produce(leader, ['x'])
-  await cluster.until(() => cluster.leader?.log.rejection === 'full', 'a full replica leads')
-  const { read, errorsOf } = backupOf(cluster, cluster.leader!)
-  t.equal((await read(0, noCut)).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS)
-  t.same(await errorsOf('hold'), [ErrorCode.NOT_ENOUGH_REPLICAS])
-  t.same(await backupOf(cluster, cluster.followers[0]!).errorsOf('hold'), [NOT_LEADER_OR_FOLLOWER])
+  const [behind, other] = cluster.followers as [Replying, Replying]
+  fill(behind)
+  const acknowledged = cluster.produce(first, ['acknowledged'])
+  await cluster.until(() => cluster.respond(first, acknowledged)?.errorCode === NONE, 'the acknowledgement')
+  const end = first.replica.highWatermark
+  fill(other)
+  first.crash(false)
+  await cluster.until(() => cluster.leader?.replica.uncommittableEnd !== undefined, 'a full replica leads', 60_000)
+  t.ok(other.replica.highWatermark < end, 'the leader does not know of the last commit')
+  return { cluster, behind, end, ...backupOf(cluster, other) }
+}
+
+t.test('a leader that was elected on full disks serves a cut with every acknowledged batch', async t => {
+  const { cluster, behind, end, step, errorsOf, read } = await electedOnFullDisks(t)
+  t.match(await read(end - 1, noCut), { errorCode: NONE, end, plan: { offset: end - 1 } })
+  t.same(await errorsOf('hold', 'mark', 'confirm'), [NONE, NONE, NONE])
+  t.match((await step('mark')).bounds, { end, visibleEnd: end })
+  t.match(await read(end - 1), { errorCode: NONE, end, plan: { offset: end - 1 } })
+  t.same(await backupOf(cluster, behind).errorsOf('hold'), [NOT_LEADER_OR_FOLLOWER])
+  t.same(cluster.crashes, [])
+})
+
+t.test('a leader on full disks that is cut off cannot confirm', async t => {
+  const { cluster, errorsOf } = await electedOnFullDisks(t)
+  cluster.links.apart.add(cluster.leader!.member)
+  t.same(await errorsOf('hold', 'mark', 'confirm'), [NONE, NONE, NOT_LEADER_OR_FOLLOWER])
 })

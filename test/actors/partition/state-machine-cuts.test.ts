@@ -1,4 +1,5 @@
 /** The holds of state machines, whose snapshots a backup reads, and the pause of a transaction coordinator. */
+import assert from 'node:assert/strict'
 import t from 'tap'
 import { TransactionCuts } from '../../../src/actors/common/backup/coordinator-cuts.ts'
 import { isBackupMessage } from '../../../src/actors/common/backup/messages.ts'
@@ -19,7 +20,7 @@ function setUp (snapshot = Uint8Array.of(1, 2, 3, 4, 5)) {
     log: { firstOffset: 0, termAt: () => 2, compaction: { cleaned: { cleanEnd: 0 } } },
     snapshot: () => snapshot
   }
-  const entries = { uncommittedCount: 0 }
+  const entries = { uncommittedCount: 0, ifCommitted: () => assert.fail('the leader can commit') }
   const host = {
     isPaused: false,
     deferWrites: (defers: boolean): void => {

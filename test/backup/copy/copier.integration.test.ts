@@ -109,17 +109,6 @@ t.test('older batches are not put before a copy that lacks their tombstones', as
   t.equal(await backUp(t, world), 30 * batchBytes)
 })
 
-t.test('many small chunks are copied again as one', async t => {
-  const world = await withBackup()
-  const uploaded = []
-  for (let i = 0; i < 7; i++) {
-    world.log.term++
-    world.log.append(1)
-    uploaded.push(await backUp(t, world) / batchBytes)
-  }
-  t.same(uploaded, [1, 1, 1, 1, 1, 6, 1])
-})
-
 t.test('missing and damaged objects are named, and the next backup replaces them', async t => {
   for (const prefix of ['10-20', 'state']) {
     const world = await withBackup()

@@ -124,7 +124,9 @@ export class World implements ClusterSource {
   async withCut<Result> (excluded: readonly string[], copy: (cut: Cut) => Promise<Result>): Promise<Result> {
     const cluster = await this.describe()
     const partitions = cluster.partitions.filter(({ topic }) => !excluded.includes(topic)).map(partition => {
-      const log = Object.assign(new FakeLog(), partition.log, { batches: [...partition.log.batches] })
+      const log = Object.assign(new (partition.log.constructor as typeof FakeLog)(), partition.log, {
+        batches: [...partition.log.batches]
+      })
       const [start, end, lastTerm] = [log.firstOffset as Offset, log.end, log.term as Term]
       const starts = { firstOffset: start, logStart: start, visibleStart: start, previousTerm: 1 as Term }
       const bounds = { ...starts, end, visibleEnd: end, lastTerm }
@@ -141,7 +143,7 @@ export class World implements ClusterSource {
     const { place, ...note } = backup.note
     const request = { backup: note, nowMs: this.nowMs, ...this.notesStores && { place } }
     for (const record of decideBackupNote(request, this.metadata).records) this.metadata.apply(record)
-    if (keep !== undefined) await new Pruning(options.store ?? this.store, backup.manifest).run(keep)
+    if (keep !== undefined) await new Pruning(options.store ?? this.store, backup.manifest, backup).run(keep)
     return backup
   }
 

@@ -146,7 +146,18 @@ t.test('merging small chunks loses no tombstone, and a final import merges nothi
   t.equal((await copyOf('table')).chunks.length, 5)
   log.compact(0, 2, 3, 4, 5).write('f')
   await run()
-  t.equal(await stored('table'), '0:gap 1:b 2:gap 6:f')
+  t.equal(await stored('table'), '0:a 1:b 2: 3: 4: 5: 6:f')
+  t.equal((await copyOf('table')).chunks.length, 4, 'three small chunks have become one')
+})
+
+t.test('the start moves into a batch whose chunk the store has lost', async t => {
+  const { kafka, store, run, stored, copyOf } = await openSite(t)
+  const log = kafka.create('table', compacted).write('a').write('b c').write(large('d'))
+  await run()
+  await store.remove((await copyOf('table')).chunks[0]!.name)
+  log.compact(0, 1).start = 2
+  await run()
+  t.equal(await stored('table'), '2:gap 3:d')
 })
 
 t.test('the start moves into a batch that only the copy or only another replica has', async t => {

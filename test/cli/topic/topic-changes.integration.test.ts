@@ -221,6 +221,23 @@ t.test('a compacted topic: the help has an example, describe explains its count,
   t.match(await run(...deletion, '--dry-run'), { code: 0, stdout: /new first offset/ })
 })
 
+t.test('a dry run offers the offsets that delete only what it has shown', async t => {
+  await createTopic(client, 'growing', 3)
+  const produce = async (partition: number): Promise<Output> =>
+    await run('produce', '--topic', 'growing', '--partition', String(partition), '--message', 'x', '--count', '2')
+  const deletion = ['topic', 'delete-records', '--topic', 'growing', '--before']
+  for (const partition of [0, 0, 1]) await produce(partition)
+  t.match(await run(...deletion, 'latest', '--dry-run'), { stderr: /only these messages, use --before 0=4,1=2\n/ })
+  t.notMatch((await run(...deletion, '1', '--dry-run')).stderr, 'only these')
+  for (const partition of [0, 1, 2]) await produce(partition)
+  t.match(await run(...deletion, '0=4,3=1'), { code: 2, stderr: /names partition 3/ })
+  t.match(await run(...deletion, '0=4,0=6'), { code: 2, stderr: /one offset for each partition/ })
+  t.same(JSON.parse((await run(...deletion, '0=4,1=2', '--json')).stdout).partitions, [
+    { partition: 0, firstOffset: 0, newFirstOffset: 4 },
+    { partition: 1, firstOffset: 0, newFirstOffset: 2 }
+  ])
+})
+
 t.test('describe does not call offsets messages', async t => {
   await createTopic(client, 'same', 1, { 'ringmq.dedup': 'content' })
   await run('produce', '--topic', 'same', '--message', 'x', '--count', '10')

@@ -123,7 +123,7 @@ export class BackupRun implements ClusterIo {
       world.note('cut-repeated', 0, () => reason)
       count('cuts-repeated')
     }
-    const { manifest, note } = await createBackup({
+    const { manifest, note, oldObjects } = await createBackup({
       source: new RunningCluster(this, { onRepeat }),
       store,
       io: this,
@@ -133,7 +133,7 @@ export class BackupRun implements ClusterIo {
     for (const broker of losesNote === true ? [] : await this.brokers()) {
       if (await this.request(broker, noteBackup, note).catch(() => undefined) !== undefined) break
     }
-    if (keep !== undefined) await new Pruning(store, manifest, { random: this.random }).run(keep)
+    if (keep !== undefined) await new Pruning(store, manifest, { random: this.random, oldObjects }).run(keep)
     return 'finished'
   }
 

@@ -5,7 +5,8 @@ import { copyTuning } from '../../../src/backup/copy/tuning.ts'
 import { cutLimits } from '../../../src/protocol/domain/cut-steps.ts'
 import { handleBackupRead, handleBackupStep } from '../../../src/net/kafka/requests/admin/backup.ts'
 import { routes } from '../../../src/net/kafka/routes.ts'
-import { override } from '../mutations/mutation.ts'
+import { Replica } from '../../../src/replication/replica/replica.ts'
+import { override, overrideGetter } from '../mutations/mutation.ts'
 import { adjust, undoAll } from '../undo.ts'
 import type { BackupsShape } from './backup-shape.ts'
 
@@ -20,6 +21,11 @@ export function tuneBackups (shape: BackupsShape | undefined): () => void {
     adjust(clusterWaits.retry, { msMax: 200 }),
     adjust(clusterWaits.repeat, { firstMs: 200 }),
     adjust(shareLimits, { windowMax: 6, parkAfterMs: 0 }),
+    // The models know only committed entries, so a leader on full disks serves a cut only if it has no others.
+    overrideGetter(Replica.prototype, 'uncommittableEnd', truth =>
+      function (this: Replica) {
+        return truth.call(this) === this.highWatermark ? this.highWatermark : undefined
+      }),
     // A broker loads these handlers on their first request, which takes real time.
     override(routes, 'backupRead', () => handleBackupRead),
     override(routes, 'backupStep', () => handleBackupStep)

@@ -1,22 +1,37 @@
 /** The part of the group and transaction coordinators in backups. Each contributes a snapshot of its table. */
 import { cutLimits } from '../../../protocol/domain/cut-steps.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
+import type { LogEntries, StateMachine } from '../../../replication/replica/log-entries.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { Cuts, type Hold, reply } from './cuts.ts'
 import type { BackupCheck, BackupMessage, BackupStep } from './messages.ts'
 
+type Entries = Pick<LogEntries<unknown, StateMachine<unknown>>, 'uncommittedCount' | 'ifCommitted'>
+
 export class CoordinatorCuts extends Cuts {
+  protected readonly entries: Entries
+
+  constructor (replica: Replica, entries: Entries) {
+    super(replica)
+    this.entries = entries
+  }
+
   mark (hold: Hold): boolean {
-    hold.bounds = this.appliedBounds()
-    hold.snapshot = this.replica.snapshot()
+    const { replica } = this
+    // Such a leader has proposed nothing, but an earlier one may have acknowledged the entries that wait here.
+    const presumed = replica.uncommittableEnd === undefined ? undefined : this.entries.ifCommitted()
+    hold.bounds = this.appliedBounds(presumed?.appliedEnd)
+    hold.snapshot = presumed === undefined
+      ? replica.snapshot()
+      : replica.state.snapshot(presumed.appliedEnd, undefined, presumed.snapshot())
     return true
   }
 }
 
 export interface CoordinatorDependencies {
   readonly host: { deferWrites(defers: boolean, out: Outbox): void }
-  readonly entries: { readonly uncommittedCount: number }
+  readonly entries: Entries
 }
 
 /**
@@ -31,7 +46,7 @@ export class TransactionCuts extends CoordinatorCuts {
   #nextPauseAtMs = -Infinity
 
   constructor (replica: Replica, dependencies: CoordinatorDependencies) {
-    super(replica)
+    super(replica, dependencies.entries)
     this.#dependencies = dependencies
   }
 
@@ -50,12 +65,13 @@ export class TransactionCuts extends CoordinatorCuts {
   }
 
   override mark (hold: Hold): boolean {
-    return (this.#dependencies.entries.uncommittedCount === 0 || !this.isPaused()) && super.mark(hold)
+    const isSettled = this.entries.uncommittedCount === 0 || this.replica.uncommittableEnd !== undefined
+    return (isSettled || !this.isPaused()) && super.mark(hold)
   }
 
-  /** Whether the table is still as in the snapshot. If so, it does not matter whether the pause has ended early. */
+  /** Whether the snapshot has all that the table has. If so, it does not matter whether the pause has ended early. */
   isUnchanged ({ bounds }: Hold): boolean {
-    return bounds?.end === this.replica.state.appliedEnd
+    return bounds !== undefined && this.replica.state.appliedEnd! <= bounds.end
   }
 
   protected override step (request: BackupStep, out: Outbox, now: number): void {

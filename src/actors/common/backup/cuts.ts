@@ -109,17 +109,10 @@ export abstract class Cuts {
     return () => replica.role !== 'leader' || replica.confirmedRound >= round
   }
 
-  /** Whether the replica believes that it leads, and knows all that earlier leaders have committed. */
+  /** Whether the replica believes that it leads, and can serve all that earlier leaders have committed. */
   protected get leads (): boolean {
-    const { role, established, readable } = this.replica
-    return role === 'leader' ? established : readable
-  }
-
-  /** The error of a replica for which {@link leads} is false. A new leader that cannot commit may stay so for long. */
-  protected get refusal (): number {
-    const { role, isStuck, cannotStore } = this.replica
-    const cannotCommit = role === 'leader' && (isStuck || cannotStore)
-    return cannotCommit ? ErrorCode.NOT_ENOUGH_REPLICAS : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    const { role, established, readable, uncommittableEnd } = this.replica
+    return role === 'leader' ? established || uncommittableEnd !== undefined : readable
   }
 
   /** Compaction removes tombstones only where the leader allows it and an earlier round has removed the values. */
@@ -132,7 +125,7 @@ export abstract class Cuts {
     const hold = this.holds.get(cutId)
     if (step === 'survey') return reply(request, ErrorCode.NONE, out, { survey: this.survey(request) })
     if (step === 'release') this.release(cutId, out)
-    else if (step === 'hold' && !this.leads) return reply(request, this.refusal, out)
+    else if (step === 'hold' && !this.leads) return reply(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     else if (step !== 'hold' && hold === undefined) return reply(request, ErrorCode.RESOURCE_NOT_FOUND, out)
     else if (step === 'hold' || step === 'renew') this.hold(cutId, out, now)
     else return this.#beginWait(hold!, request, out)
@@ -202,8 +195,7 @@ export abstract class Cuts {
   }
 
   /** Returns the bounds of a state machine's log, which a snapshot replaces entirely. */
-  protected appliedBounds (): CutBounds {
-    const end = this.replica.state.appliedEnd!
+  protected appliedBounds (end = this.replica.state.appliedEnd!): CutBounds {
     const lastTerm = this.termBefore(end) ?? 0
     return {
       firstOffset: end,

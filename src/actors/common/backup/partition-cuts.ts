@@ -18,6 +18,8 @@ export interface PartitionDependencies {
   /** `floorBytes` is the free disk space below which the partition rejects new jobs or delayed messages. */
   readonly pending: { readonly floorBytes: number, readonly scheduleCount: number | undefined }
   readonly state: {
+    /** Jobs and delayed messages keep the files from this offset on, with or without a hold. */
+    readonly keptFrom: number
     readonly compactions: { readonly last: { readonly cleanTo: number } }
     readonly starts: { readonly committed: number }
     readonly archive: { readonly known: Pick<ListedHistory, 'generation' | 'rows'> } | undefined
@@ -52,7 +54,7 @@ export class PartitionCuts extends Cuts {
   }
 
   mark (hold: Hold): boolean {
-    const { log, highWatermark: end } = this.replica
+    const [{ log }, end] = [this.replica, this.#end]
     hold.bounds = {
       firstOffset: hold.firstOffset,
       previousTerm: this.termBefore(hold.firstOffset) ?? 0,
@@ -65,6 +67,10 @@ export class PartitionCuts extends Cuts {
     // The log's start can move after the hold, so only the extents of this moment are sure to reach it.
     hold.history = this.#history()
     return true
+  }
+
+  get #end (): Offset {
+    return this.replica.uncommittableEnd ?? this.replica.highWatermark
   }
 
   #history (): ListedHistory {
@@ -83,7 +89,8 @@ export class PartitionCuts extends Cuts {
     super.check(message, out, now)
     const { log } = this.replica
     // A hold that keeps no expired segment costs no space, so a broker with a full disk can still be backed up.
-    if (!this.isHolding || log.readableSegments.length === log.segments.length) return
+    const expiredEnd = Math.min(log.logStartOffset, this.#dependencies.state.keptFrom)
+    if (!this.isHolding || expiredEnd < (log.segments[1]?.base ?? Infinity)) return
     const freeBytesMin = cutLimits.freeBytesMin + this.#dependencies.pending.floorBytes
     out.effect({
       run: post => {
@@ -102,9 +109,9 @@ export class PartitionCuts extends Cuts {
   }
 
   protected override readLog ({ cutId, fromFollower, isHistory, offset, end: wantedEnd, bytesMax }: BackupRead): Found {
-    const { log, highWatermark } = this.replica
+    const { log } = this.replica
     const hold = this.holds.get(cutId)
-    if (cutId === noCut && fromFollower !== true && !this.leads) return { errorCode: this.refusal }
+    if (cutId === noCut && fromFollower !== true && !this.leads) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
     if (cutId !== noCut && hold?.bounds === undefined) return { errorCode: ErrorCode.RESOURCE_NOT_FOUND }
     const history = hold?.history ?? this.#history()
     if (isHistory === true) {
@@ -115,7 +122,7 @@ export class PartitionCuts extends Cuts {
       )
       return { errorCode: ErrorCode.NONE, data: encode({ ...history, rows: extents }) }
     }
-    const end = hold?.bounds?.end ?? highWatermark
+    const end = hold?.bounds?.end ?? this.#end
     const readEnd = Math.min(wantedEnd, end)
     // Followers can commit a batch before the leader has written it.
     if (offset < readEnd && offset >= log.durableEndOffset) return { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }

@@ -220,3 +220,38 @@ t.test('backups pause the coordinator', async t => {
   t.match(shard.respond(leader, commit), { errorCode: 0 }, 'a release ends the pause')
   await cluster.close()
 })
+
+t.test('a coordinator that was elected on full disks gives a backup the last acknowledged commit', async t => {
+  const shard = new Shard()
+  const { cluster } = shard
+  const { producerId, epoch } = await shard.call(init)
+  await shard.call({ ...join, producerId, epoch })
+  await cluster.even()
+  const fill = ({ disk }: Node<State>): void => {
+    disk.fault = (operation, path) => operation === 'write' && path.endsWith('.log') ? 'ENOSPC' : undefined
+    disk.freeBytes = async () => 0
+  }
+  const [behind, next] = cluster.followers as [Node<State>, Node<State>]
+  fill(behind)
+  shard.reaches = false
+  t.match(await shard.call({ ...end, producerId, epoch }), { errorCode: 0 })
+  const committed = cluster.leader!.state.snapshot()
+  fill(next)
+  cluster.leader!.crash(false)
+  await cluster.until(() => next.replica.uncommittableEnd !== undefined, 'a full replica leads', 60_000)
+  const applied = next.state.snapshot()
+  t.notSame(applied, committed, 'it has not applied the commit')
+
+  const ask = async (message: object): Promise<any> => {
+    const correlation = shard.ask(next, { cutId: 1, ...message })
+    await cluster.until(() => shard.respond(next, correlation) !== undefined, 'the reply')
+    return shard.respond(next, correlation)
+  }
+  for (const step of ['hold', 'mark', 'resume', 'confirm']) {
+    t.match(await ask({ kind: 'backup-step', step }), { errorCode: 0 }, step)
+  }
+  const { data } = await ask({ kind: 'backup-read', isSnapshot: true, offset: 0, bytesMax: 10_000 })
+  t.ok(Buffer.from(data).includes(Buffer.from(committed)), 'the snapshot has the commit')
+  t.same(next.state.snapshot(), applied, 'its own table is unchanged')
+  await cluster.close()
+})
