@@ -88,20 +88,25 @@ t.test('brokers that know each other by name, and listen on names, form their cl
   Object.assign(dns, { lookup: nameServer })
   t.teardown(() => Object.assign(dns, { lookup }))
   const run = async (runsHere: boolean): Promise<void> => {
-    const brokers = await Promise.all(ports.map(async (port, index) =>
-      await startBroker({
-        nodeId: `b${index}`,
-        dataDir: join(folder, `b${index}`),
-        port: 0,
-        threads: 1,
-        loggingLevel: 'fatal',
-        bindAddr: `clients${index}.mq.test`,
-        advertisedAddr: '127.0.0.1',
-        raftAddr: index === 0 ? `127.0.0.1:${port}` : endpoints[index]!,
-        advertisedRaftAddr: endpoints[index]!,
-        discoveryEndpoints: endpoints
-      }, { runsHere })
-    ))
+    const brokers = await Promise.all(
+      ports.map(async (port, index) =>
+        await startBroker(
+          {
+            nodeId: `b${index}`,
+            dataDir: join(folder, `b${index}`),
+            port: 0,
+            threads: 1,
+            loggingLevel: 'fatal',
+            bindAddr: `clients${index}.mq.test`,
+            advertisedAddr: '127.0.0.1',
+            raftAddr: index === 0 ? `127.0.0.1:${port}` : endpoints[index]!,
+            advertisedRaftAddr: endpoints[index]!,
+            discoveryEndpoints: endpoints
+          },
+          { runsHere }
+        )
+      )
+    )
     try {
       for (const { port } of brokers) await until(async () => (await fetch(`http://127.0.0.1:${port}/ready`)).ok)
     } finally {

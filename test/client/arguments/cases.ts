@@ -157,8 +157,16 @@ export const clientCases: Cases<ClientScene> = {
   'DelayedProducer.reschedule': steps(waiting, delayed(topic => [...byKey(topic), new Date(laterMs)]), readDelayed),
   'DelayedProducer.release': steps(sendOne({ ...conditions(), delay: '1h', hold: '1h' }), delayed(byKey), readDelayed),
   'DelayedProducer.cancelNamed': steps(waiting, delayed(byKey), readDelayed),
-  'DelayedProducer.rescheduleNamed': steps(waiting, delayed(topic => [...byKey(topic), new Date(laterMs)]), readDelayed),
-  'DelayedProducer.releaseNamed': steps(sendOne({ ...conditions(), delay: '1h', hold: '1h' }), delayed(byKey), readDelayed),
+  'DelayedProducer.rescheduleNamed': steps(
+    waiting,
+    delayed(topic => [...byKey(topic), new Date(laterMs)]),
+    readDelayed
+  ),
+  'DelayedProducer.releaseNamed': steps(
+    sendOne({ ...conditions(), delay: '1h', hold: '1h' }),
+    delayed(byKey),
+    readDelayed
+  ),
   'DelayedProducer.setSchedule': steps(delayed(topic => ['name', message(topic), yearly()]), readSchedule),
   'DelayedProducer.pauseSchedule': steps(scheduled, delayed(byName), readSchedule),
   'DelayedProducer.resumeSchedule': steps(scheduled, delayed(byName), readSchedule),

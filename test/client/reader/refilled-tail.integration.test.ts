@@ -103,7 +103,10 @@ t.test("a stale epoch in another client's commit is no loss, nor is one that the
   t.ok(leaderEpoch > stale, 'the leader has changed')
   const committed = async (groupId: string) =>
     await fromCoordinator(async () => {
-      const { topics } = await raw.call(offsetFetch, 7, { groupId, topics: [{ name: 'numbers', partitionIndexes: [0] }] })
+      const { topics } = await raw.call(offsetFetch, 7, {
+        groupId,
+        topics: [{ name: 'numbers', partitionIndexes: [0] }]
+      })
       return topics[0]!.partitions[0]!
     })
   const hidden = { committedOffset: kept.length, committedLeaderEpoch: -1, fetchedEpoch: -1 }
