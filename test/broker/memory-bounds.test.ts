@@ -51,16 +51,18 @@ t.test('the budget ends just below the lowest memory.high and the swap that the 
   const limits = { 'slice/memory.high': 512, 'slice/unit/memory.high': 600, 'slice/unit/memory.max': 1024 }
   const swap = { '/proc/meminfo': `SwapTotal: ${4096 * 1024} kB\n` }
   const margin = 32
-  const cases: Array<[string, Record<string, number | string>, number, boolean]> = [
-    ['a machine without swap', {}, 512 - margin, true],
-    ['a slice without swap', { ...swap, 'slice/memory.swap.max': 0 }, 512 - margin, true],
-    ['a swappiness of 0', { ...swap, '/proc/sys/vm/swappiness': '0\n' }, 512 - margin, true],
-    ['little swap', { ...swap, 'slice/unit/memory.swap.max': 100 }, 512 + 100 - margin, true],
-    ['ample swap', swap, 1024 - 128, false],
-    ['a hard limit nearby', { 'slice/unit/memory.max': 520 }, 520 - 96, true]
+  const cases: Array<[string, Record<string, number | string>, number, number]> = [
+    ['a machine without swap', {}, 512 - margin, 0],
+    ['a slice without swap', { ...swap, 'slice/memory.swap.max': 0 }, 512 - margin, 0],
+    ['a swappiness of 0', { ...swap, '/proc/sys/vm/swappiness': '0\n' }, 512 - margin, 0],
+    ['little swap', { ...swap, 'slice/unit/memory.swap.max': 100 }, 512 + 100 - margin, 0],
+    ['ample swap', swap, 1024 - 128, 512 + 4096 - 1024],
+    ['swap that ends at the hard limit', { ...swap, 'slice/memory.swap.max': 512 }, 1024 - 128, 0],
+    ['a hard limit nearby', { 'slice/unit/memory.max': 520 }, 520 - 96, 0]
   ]
-  for (const [title, files, budget, countsSwap] of cases) {
-    t.has(setUp({ ...limits, ...files }).bounds(), { budgetBytes: budget * mib, countsSwap }, title)
+  for (const [title, files, budget, uncounted] of cases) {
+    const wanted = { budgetBytes: budget * mib, uncountedSwapBytes: uncounted * mib }
+    t.has(setUp({ ...limits, ...files }).bounds(), wanted, title)
   }
   t.equal(setUp(limits, { memoryLimitBytes: '512MiB' }).budget(), 512 - 96, 'memory_limit gives a full reserve')
   t.has(setUp(limits, { memoryReserveBytes: 0 }).bounds(), { ceilingBytes: 1024 * mib, budgetBytes: 1024 * mib })
@@ -69,5 +71,5 @@ t.test('the budget ends just below the lowest memory.high and the swap that the 
 t.test('the soft limit of version 1 changes nothing', async t => {
   const { bounds } = setUp({ '/proc/self/cgroup': '4:memory:/unit\n', 'memory/unit/memory.soft_limit_in_bytes': 512 })
   t.same(bounds(), setUp({}).bounds())
-  t.has(bounds(), { ceilingBytes: totalmem(), countsSwap: false })
+  t.has(bounds(), { ceilingBytes: totalmem(), uncountedSwapBytes: Infinity })
 })

@@ -94,6 +94,14 @@ t.test('a running broker follows the files of its cgroup', async t => {
   await shows(new RegExp(`^ringmq_memory_limit_bytes ${1024 * mib}$`, 'm'))
   limit('high', 800)
   await shows(room)
+
+  // The backlog stays below the hard limit, but would stall once it has used up the swap.
+  write('proc/meminfo', `SwapTotal: ${1024 * 2048} kB\n`)
+  write('proc/self/status', `RssAnon: ${1024 * 790} kB\nVmSwap: ${1024 * 2045} kB\n`)
+  await shows(budget(1024 - 128))
+  await shows(full)
+  write('proc/self/status', `RssAnon: ${1024 * 790} kB\nVmSwap: ${1024 * 1500} kB\n`)
+  await shows(room)
 })
 
 t.test('a reserve takes at most half, and none is taken from a soft limit', async t => {

@@ -24,8 +24,8 @@ export interface MemoryBounds {
   /** The memory that a broker which started now would plan with. A soft limit lowers it. */
   readonly plannedBytes: number
   readonly isLimited: boolean
-  /** Whether memory that was swapped out counts as used. */
-  readonly countsSwap: boolean
+  /** Memory that was swapped out counts as used, except for this much. */
+  readonly uncountedSwapBytes: number
 }
 
 /** Returns a function that reads the current bounds, or repeats the last ones if no file descriptor is free. */
@@ -45,9 +45,10 @@ export function watchBounds ({ config, reserveOf }: Sizing, machine: Machine, re
     const marginBytes = Math.min(reserveBytes, marginOf(ceilingBytes))
     const budgetBytes = Math.max(ceilingBytes / 2, Math.min(limitBytes - reserveBytes, ceilingBytes - marginBytes))
     const isLimited = ceilingBytes < totalBytes
-    // Where `memory.high` moves a backlog into ample swap, the hard limit is never reached, however large that backlog.
-    const countsSwap = isLimited && (ceilingBytes < limitBytes || highBytes >= limitBytes)
-    return { limitBytes, ceilingBytes, budgetBytes, plannedBytes, isLimited, countsSwap }
+    // `memory.high` keeps a backlog below the hard limit by moving it into swap, so it may grow until that is used up.
+    const surplusBytes = highBytes < limitBytes ? Math.max(0, highBytes + swapBytes - limitBytes) : 0
+    const uncountedSwapBytes = isLimited ? surplusBytes : Infinity
+    return { limitBytes, ceilingBytes, budgetBytes, plannedBytes, isLimited, uncountedSwapBytes }
   }
 
   let last = boundsOf(readText)

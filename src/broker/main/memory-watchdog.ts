@@ -129,7 +129,7 @@ export function watchMemory (
     const consoleBytes = consoleProcess?.pid === undefined ? 0 : anonymousBytes(consoleProcess.pid)
     board.publishBytes(
       'outside',
-      consoleBytes + kernel.sockets + kernel.other + (bounds.countsSwap ? swappedBytes() : 0)
+      consoleBytes + kernel.sockets + kernel.other + Math.max(0, swappedBytes() - bounds.uncountedSwapBytes)
     )
     const usedBytes = ownBytes() + board.bytes('outside')
     const { fullness, isCollecting } = judge
