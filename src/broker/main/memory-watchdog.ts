@@ -15,10 +15,12 @@ import { smallMemoryBytes } from '../reactor/thread-budgets.ts'
 import type { MemoryBounds } from './memory-bounds.ts'
 
 const periodMsMin = 50
-/** Heaps have their own limit, and the process's limit may be lowered at any time. */
-const periodMsMax = 1000
-/** The kernel's limits and accounts are read this often. It is below the longest period, as timers may fire early. */
-const kernelEveryMs = 900
+/** Heaps have their own limit, and the process's may be lowered at any time, so pauses are long only at rest. */
+const periodMsMax = { active: 1000, resting: 5000 }
+/** The broker rests while it has room, and has grown by less than this since the limits were last read. */
+const restingGrowthBytes = 2 ** 20
+/** Timers may fire early, so the kernel's limits and accounts are due after this share of a period. */
+const dueShare = 0.9
 /** Memory counts as short for this long after the brink, or all the waiting clients would be let in at once. */
 const recoveryMs = 30_000
 /** The next measurement comes before memory that grows this fast could need attention. */
@@ -95,8 +97,12 @@ export function watchMemory (
   /** Whether the warning of a throttling limit is still to come. */
   let willWarn = false
   let bounds = readBounds()
+  let boundsRead = { atMs: -Infinity, usedBytes: 0 }
+  let swapBytes = 0
   let readKernel: ReturnType<typeof watchKernelMemory>
 
+  const isResting = (): boolean =>
+    judge.fullness === 'room' && judge.reading.usedBytes < boundsRead.usedBytes + restingGrowthBytes
   const boundsFields = () => ({ limit: formatBytes(bounds.ceilingBytes), budget: formatBytes(bounds.budgetBytes) })
 
   function applyBounds (): void {
@@ -107,7 +113,9 @@ export function watchMemory (
     readKernel = watchKernelMemory(bounds.isLimited)
   }
 
-  function followBounds (): void {
+  function followBounds (nowMs: number): void {
+    if (nowMs - boundsRead.atMs < dueShare * periodMsMax[isResting() ? 'resting' : 'active']) return
+    boundsRead = { atMs: nowMs, usedBytes: judge.reading.usedBytes }
     const before = bounds
     bounds = readBounds()
     if (isDeepStrictEqual(bounds, before)) return
@@ -122,15 +130,13 @@ export function watchMemory (
 
   function measure (): void {
     const nowMs = systemClock.monotonicMs()
-    if (nowMs - kernel.atMs >= kernelEveryMs) {
-      followBounds()
-      kernel = { ...readKernel(connections()), atMs: nowMs }
-    }
+    followBounds(nowMs)
+    const isKernelDue = nowMs - kernel.atMs >= dueShare * periodMsMax.active
+    if (isKernelDue) kernel = { ...readKernel(connections()), atMs: nowMs }
+    if (bounds.isLimited && (isKernelDue || swapBytes > 0)) swapBytes = swappedBytes()
     const consoleBytes = consoleProcess?.pid === undefined ? 0 : anonymousBytes(consoleProcess.pid)
-    board.publishBytes(
-      'outside',
-      consoleBytes + kernel.sockets + kernel.other + Math.max(0, swappedBytes() - bounds.uncountedSwapBytes)
-    )
+    const countedSwapBytes = Math.max(0, swapBytes - bounds.uncountedSwapBytes)
+    board.publishBytes('outside', consoleBytes + kernel.sockets + kernel.other + countedSwapBytes)
     const usedBytes = ownBytes() + board.bytes('outside')
     const { fullness, isCollecting } = judge
     judge.observe(nowMs, usedBytes, kernel.sockets)
@@ -151,7 +157,8 @@ export function watchMemory (
       judge.reading.heapPercent > judgeLimits.heap.watched
     if (isBusy) board.ring()
     const calmMs = isBusy ? 0 : (Math.min(board.bytes('early'), bounds.budgetBytes) - usedBytes) / growthBytesPerMs
-    const delayMs = Math.min(periodMsMax, Math.floor(calmMs))
+    const longestMs = periodMsMax[isResting() && judge.reading.heapPercent < 10 ? 'resting' : 'active']
+    const delayMs = Math.min(longestMs, Math.floor(calmMs))
     timer = realTimers.setTimeout(measure, Math.max(periodMsMin, delayMs)).unref()
   }
 

@@ -19,7 +19,9 @@ export const softMemoryLimit = (read = readText): number => Math.min(...readLimi
 export function hardMemoryLimit (read = readText): number {
   const { folders, isVersion1 } = memoryGroups(read)
   // Only version 1 tells the limits of ancestors that a container cannot see, such as that of a task in Amazon's ECS.
-  const stat = isVersion1 ? folders.reduceRight((text, folder) => text || read(`${folder}/memory.stat`), '') : ''
+  // That file is slow to read where it sums up many cgroups. Only the true root has `cgroup.sane_behavior`.
+  const hasHidden = isVersion1 && read(`${folders[0]}/cgroup.sane_behavior`) === ''
+  const stat = hasHidden ? folders.reduceRight((text, folder) => text || read(`${folder}/memory.stat`), '') : ''
   const inherited = field(stat, 'hierarchical_memory_limit') || Infinity
   return Math.min(inherited, ...readLimits(read, 'max', 'limit_in_bytes'))
 }
@@ -53,7 +55,7 @@ function readLimits (read: typeof readText, version2Name: string, version1Name?:
   const name = isVersion1 ? version1Name : version2Name
   if (name === undefined) return []
   return folders.map(folder => Number.parseInt(read(`${folder}/memory.${name}`)))
-    // Of these limits, only that of swap can be 0 for a process that runs.
+    // A swap limit of 0 forbids swapping. No budget fits into any other limit of 0, so that is ignored.
     .map(bytes => bytes > 0 || (bytes === 0 && name === 'swap.max') ? bytes : Infinity)
 }
 

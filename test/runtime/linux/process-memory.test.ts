@@ -68,3 +68,10 @@ t.test('version 1 tells the limit of a parent that the container cannot see', as
   })
   t.equal(memoryLimit(read, 0), 4096)
 })
+
+t.test('the costly statistics of version 1 are not read if all ancestors are visible', async t => {
+  const paths: string[] = []
+  const read = readerOf('4:memory:/\n', { 'memory/cgroup.sane_behavior': '0\n' })
+  hardMemoryLimit(path => (paths.push(path), read(path)))
+  t.same(paths.filter(path => path.endsWith('memory.stat')), [])
+})
