@@ -50,12 +50,12 @@ t.test('a limit that cannot be read stays', async t => {
 t.test('the budget ends just below the lowest memory.high and the swap that the process may use', async t => {
   const limits = { 'slice/memory.high': 512, 'slice/unit/memory.high': 600, 'slice/unit/memory.max': 1024 }
   const swap = { '/proc/meminfo': `SwapTotal: ${4096 * 1024} kB\n` }
-  const margin = 32
+  const below = (ceiling: number): number => ceiling - 32 - ceiling / 16
   const cases: Array<[string, Record<string, number | string>, number, number]> = [
-    ['a machine without swap', {}, 512 - margin, 0],
-    ['a slice without swap', { ...swap, 'slice/memory.swap.max': 0 }, 512 - margin, 0],
-    ['a swappiness of 0', { ...swap, '/proc/sys/vm/swappiness': '0\n' }, 512 - margin, 0],
-    ['little swap', { ...swap, 'slice/unit/memory.swap.max': 100 }, 512 + 100 - margin, 0],
+    ['a machine without swap', {}, below(512), 0],
+    ['a slice without swap', { ...swap, 'slice/memory.swap.max': 0 }, below(512), 0],
+    ['a swappiness of 0', { ...swap, '/proc/sys/vm/swappiness': '0\n' }, below(512), 0],
+    ['little swap', { ...swap, 'slice/unit/memory.swap.max': 100 }, below(512 + 100), 0],
     ['ample swap', swap, 1024 - 128, 512 + 4096 - 1024],
     ['swap that ends at the hard limit', { ...swap, 'slice/memory.swap.max': 512 }, 1024 - 128, 0],
     ['a hard limit nearby', { 'slice/unit/memory.max': 520 }, 520 - 96, 0]

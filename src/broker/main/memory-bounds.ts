@@ -10,10 +10,11 @@ import {
 import type { Machine, Sizing } from './sizing.ts'
 
 /**
- * The budget ends just below a throttling limit, because a full reserve would refuse backlogs that fit. The margin
- * leaves room for the program's code, which the kernel would otherwise drop and read again all the time.
+ * The budget ends closer to a throttling limit than to a hard one, because a full reserve would refuse backlogs that
+ * fit. The stall begins some 15 MiB below the limit, where the kernel drops the program's code and reads it again all
+ * the time. A broker in 512 MiB also exceeds its budget by about 30 MiB until a collection shows that it is full.
  */
-const marginOf = (ceilingBytes: number): number => Math.max(32 * 2 ** 20, ceilingBytes / 32)
+const marginOf = (ceilingBytes: number): number => 32 * 2 ** 20 + ceilingBytes / 16
 
 export interface MemoryBounds {
   /** The lowest hard limit, or else the machine's memory. */
