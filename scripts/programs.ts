@@ -212,6 +212,12 @@ export const trials: Readonly<Record<string, Program>> = {
     command: 'test/trials/growth/run.ts',
     short: '--part alone --load keyed-delays,unread-fetches --threads 1'
   },
+  cgroups: {
+    about: 'fills a broker with jobs in real cgroups, whose memory limits are lowered and raised',
+    command: 'test/trials/cgroups/run.ts',
+    short: 'changes',
+    needs: ['root', 'memory cgroups', 'the right to mount']
+  },
   'rolling-upgrade': {
     about: 'upgrades three brokers of the last version under load, with a way back before the last one',
     command: 'test/trials/rolling-upgrade/run.ts',

@@ -26,7 +26,7 @@ jobs:
     timeout-minutes: 360
     container:
       image: node:24.24.0-bookworm
-      options: --privileged --init --shm-size 2g
+      options: --privileged --cgroupns host --init --shm-size 2g
     steps:
       - uses: actions/checkout@v5
         with:

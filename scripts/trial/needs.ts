@@ -23,6 +23,7 @@ const probes = {
   mmdebstrap: 'which mmdebstrap',
   root: 'test "$(id -u)" = 0',
   'the right to mount': 'unshare --mount mount -t tmpfs tmpfs /tmp',
+  'memory cgroups': 'test -w /sys/fs/cgroup/memory/tasks || grep -w memory /sys/fs/cgroup/cgroup.subtree_control',
   'loop devices': 'losetup --find',
   'network namespaces': 'unshare --net ip link || unshare --map-root-user --net ip link',
   "Git's history": 'test "$(git rev-parse --is-shallow-repository)" = false'

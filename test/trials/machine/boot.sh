@@ -21,7 +21,7 @@ install_checkout() {
     cp -a node_modules package-lock.json "$checkout"
   fi
   rm -rf "$checkout"/{dist,deploy,ringmq-*.tgz}
-  cp -a package.json dist deploy Dockerfile .dockerignore "$folder/load.mjs" "$checkout"
+  cp -a package.json dist deploy Dockerfile .dockerignore "$folder"/{load,cgroups}.mjs "$checkout"
   if $PREINSTALL; then sed -i '/^RUN npm install/d' "$checkout/Dockerfile"; fi
   npm pack --silent --ignore-scripts --pack-destination "$checkout" > /dev/null
 }
@@ -63,7 +63,7 @@ install_trial() {
 After=multi-user.target
 [Service]
 User=root
-Environment=LOAD=$LOAD
+Environment=LOAD=$LOAD CASES=$CASES
 WorkingDirectory=/root
 ExecStart=/bin/sh -c "bash guest.sh $* > /dev/ttyS0 2>&1; poweroff -f"
 END

@@ -1,11 +1,15 @@
-/** Bundles load.ts, because the emulator would need minutes to strip the types of all that it imports. */
+/** Bundles the machine's programs, because the emulator would need minutes to strip the types of their imports. */
 import { join } from 'node:path'
 import { build } from 'esbuild'
 
-export async function bundleLoad (outfile: string): Promise<void> {
+export async function bundleLoads (outdir: string): Promise<void> {
   await build({
-    entryPoints: [join(import.meta.dirname, 'load.ts')],
-    outfile,
+    entryPoints: {
+      load: join(import.meta.dirname, 'load.ts'),
+      cgroups: join(import.meta.dirname, '../cgroups/cases.ts')
+    },
+    outdir,
+    outExtension: { '.js': '.mjs' },
     bundle: true,
     format: 'esm',
     platform: 'node',

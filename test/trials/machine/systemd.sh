@@ -91,6 +91,13 @@ part_slice() {
   systemctl stop ringmq; systemctl --quiet revert ringmq
 }
 
+part_cgroups() {
+  fallocate --length 256M /swap && chmod 600 /swap && mkswap --quiet /swap && swapon /swap
+  check 'the broker keeps within cgroups of version 2' '' \
+    sh -c "cd /opt/ringmq && node cgroups.mjs ${CASES//,/ } > /dev/ttyS0 2>&1"
+  swapoff /swap; rm /swap
+}
+
 part_other_folder() {
   local login; install_service
   install --directory --owner ringmq /srv/ringmq
