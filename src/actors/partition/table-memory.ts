@@ -111,7 +111,7 @@ export class TableMemory {
       if (store === undefined) continue
       const { slots } = store
       bytes[slots.jobs === undefined ? 'waiting_messages' : 'jobs'] += slots.memoryBytes +
-        outcomeBytes * store.outcomes.count
+        slots.optional.allTextMemory + outcomeBytes * store.outcomes.count
       if (slots.jobs === undefined) outcomes.push(store.outcomes)
       else if (leads) bytes.jobs += leaderJobBytes * slots.end
       // A follower must keep room to become the leader.

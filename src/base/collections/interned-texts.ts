@@ -27,6 +27,11 @@ export class InternedTexts {
     return this.#byNumber[number]?.text ?? ''
   }
 
+  /** Whether the string with this number has several references. */
+  isShared (number: number): boolean {
+    return (this.#byNumber[number]?.uses ?? 0) > 1
+  }
+
   /** Adds a reference to the string, and returns the string's number. The empty string is always 0. */
   add (text: string): number {
     if (text === '') return 0

@@ -24,6 +24,7 @@ interface Column {
 const bits = Array.from({ length: 53 }, (_, tag) => 2 ** tag)
 const lowestBit = (word: number): number => 31 - Math.clz32(word & -word)
 const lowestTag = (tags: number): number => (tags | 0) === 0 ? 32 + lowestBit(tags / 2 ** 32) : lowestBit(tags | 0)
+const memoryOf = (column: Column | undefined): number => (column?.texts?.bytes ?? 0) + 128 * (column?.texts?.count ?? 0)
 
 export class OptionalTable {
   /** The number of values in all columns. */
@@ -58,7 +59,10 @@ export class OptionalTable {
 
   /** Estimates the bytes of memory that all strings of this field use, including object overhead. */
   textMemory (name: TextColumn): number {
-    return this.textBytes(name) + 128 * this.textCount(name)
+    return memoryOf(this.#columns[columnTags[name]])
+  }
+  get allTextMemory (): number {
+    return this.#columns.reduce((sum, column) => sum + memoryOf(column), 0)
   }
 
   /** Returns the optional fields of a message or job, or undefined if none is set. */
@@ -69,10 +73,12 @@ export class OptionalTable {
     return columns
   }
 
-  forEach (slot: number, visit: (tag: number, value: number | string) => void): void {
+  /** `isShared` tells whether the value is a string that other slots have too. */
+  forEach (slot: number, visit: (tag: number, value: number | string, isShared: boolean) => void): void {
     for (let tags = this.#tags.get(slot); tags !== 0; tags -= bits[lowestTag(tags)]!) {
       const { values, texts } = this.#columns[lowestTag(tags)]!
-      visit(lowestTag(tags), texts?.text(values.get(slot)) ?? values.get(slot))
+      const value = values.get(slot)
+      visit(lowestTag(tags), texts?.text(value) ?? value, texts?.isShared(value) === true)
     }
   }
 

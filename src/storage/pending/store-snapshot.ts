@@ -30,6 +30,8 @@ import { type SlotColumns, type PendingSlots, SlotState } from './slots.ts'
 
 /** One call of `step` serializes at most this many messages or jobs, to block the thread for only a few ms. */
 const stepSlots = 8192
+/** A step ends early once its new texts are this long, because encoding takes about four times their memory. */
+const stepTextLength = 1 << 19
 const stepOutcomes = 32_768
 const headNumbers = 4
 const upTo8 = (bytes: number): number => bytes + 7 & ~7
@@ -108,9 +110,12 @@ export class SnapshotWriter {
   readonly #fileOf = new Map<number, number>()
   #rare: Rare[] = []
   #optional: number[] = []
-  /** Maps each string to its index in the file's string table. `#texts` has the strings new in this `step` call. */
+  /** The index in the file's string table of each string that several slots have. */
   readonly #textNumbers = new Map<string, number>()
+  #textCount = 0
+  /** The strings that are new in this step, and their total length. */
   #texts: string[] = []
+  #textLength = 0
   /** Maps each tube's name to the number by which the file's slots refer to it. */
   readonly #tubes = new Map<string, number>()
   #next = 0
@@ -130,11 +135,11 @@ export class SnapshotWriter {
     this.#columns = new Columns(new ArrayBuffer(columnsBytes(slots, holdsJobs)), 0, slots, holdsJobs)
   }
 
-  /** Serializes the next `stepSlots` slots. @returns whether all slots are done */
+  /** Serializes the next slots. @returns whether all slots are done */
   step (): boolean {
     const { slots } = this.#store
     const end = Math.min(this.#capacity, this.#next + stepSlots)
-    for (; this.#next < end; this.#next++) {
+    for (; this.#next < end && this.#textLength < stepTextLength; this.#next++) {
       const state = slots.state(this.#next)
       // Messages of open transactions are left out, because replaying the log after the snapshot adds them again.
       if (state !== 0 && (state !== SlotState.open || this.#isMoving)) this.#add(slots, this.#next)
@@ -146,7 +151,8 @@ export class SnapshotWriter {
     this.#rare = []
     this.#optional = []
     this.#texts = []
-    return end === this.#capacity
+    this.#textLength = 0
+    return this.#next === this.#capacity
   }
 
   /** Returns the snapshot or its next part. After loading, the log must be replayed up to where the store is now. */
@@ -206,13 +212,18 @@ export class SnapshotWriter {
   }
 
   #addOptional (slots: PendingSlots, slot: number, index: number): void {
-    slots.optional.forEach(slot, (tag, value) => {
-      if (typeof value === 'string' && !this.#textNumbers.has(value)) {
-        this.#textNumbers.set(value, this.#textNumbers.size)
-        this.#texts.push(value)
-      }
-      this.#optional.push(index, tag, typeof value === 'string' ? this.#textNumbers.get(value)! : value)
+    slots.optional.forEach(slot, (tag, value, isShared) => {
+      this.#optional.push(index, tag, typeof value === 'string' ? this.#numberOf(value, isShared) : value)
     })
+  }
+
+  #numberOf (text: string, isShared: boolean): number {
+    const known = isShared ? this.#textNumbers.get(text) : undefined
+    if (known !== undefined) return known
+    if (isShared) this.#textNumbers.set(text, this.#textCount)
+    this.#texts.push(text)
+    this.#textLength += text.length
+    return this.#textCount++
   }
 
   #addJob (

@@ -113,6 +113,26 @@ t.test('optional columns survive a store snapshot and new slot numbers', async t
   t.equal(loaded.slots.optional.textCount('key'), new Set([1, count % 3]).size)
 })
 
+t.test('long texts make the parts of a snapshot no larger, and a shared one is written once', async t => {
+  const count = 3000
+  const optional = (id: number) => ({ trace: String(id).padEnd(1000), key: 'shared'.padEnd(200) })
+  const store = jobStore(entries => {
+    for (let id = 1; id <= count; id++) entries.putJob(id, { ...job, optional: optional(id) }, 0)
+  })
+  t.ok(store.slots.optional.allTextMemory > 1000 * count)
+  const [writer, sizes] = [new SnapshotWriter(store, false, true), [] as number[]]
+  let reader: SnapshotReader | undefined
+  for (let isLast = false; !isLast;) {
+    isLast = writer.step()
+    const part = writer.finish()
+    sizes.push(part.length)
+    reader = new SnapshotReader(part, true, reader)
+    while (!reader.step());
+  }
+  t.ok(Math.max(...sizes) < 600_000 && sizes.reduce((sum, size) => sum + size) < 1100 * count)
+  for (const id of [1, 1700, count]) t.strictSame(optionalOf(reader!.store, id), optional(id))
+})
+
 t.test('a replacement owns its key once it waits, and keeps it when its predecessor ends', async t => {
   const log = new WrittenLog()
   const old = log.put([10])

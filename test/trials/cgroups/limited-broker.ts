@@ -21,7 +21,8 @@ const job = { tube: 'backlog', priority: 0, ttrMs: 60_000, body: Buffer.from('1'
 function ladenJob (serial: number) {
   const id = String(serial).padEnd(250, 'x')
   const key = String(serial % 90_000).padEnd(200, 'x')
-  return { ...job, key, delayMs: 86_400_000, ...serial < 250_000 ? { debounceId: id } : { ownId: id } }
+  const trace = String(serial).padEnd(1000, 'x')
+  return { ...job, key, trace, delayMs: 86_400_000, ...serial < 250_000 ? { debounceId: id } : { ownId: id } }
 }
 
 export interface Start {

@@ -49,8 +49,9 @@ export const replayLimits = {
   unsavedBytesMax: 1 << 20,
   /** At shutdown, stores with at most this many items are saved in parallel, so that their fsyncs overlap. */
   smallSlotsMax: 8192,
-  /** A larger store is saved in parts. */
-  wholeSlotsMax: 8192
+  /** A store with more slots or text is saved in parts. */
+  wholeSlotsMax: 8192,
+  wholeTextBytesMax: 1 << 20
 }
 const stepMs = 1
 /** Writing and loading a slot's idempotency key takes as long as this many slots without one. */
@@ -318,7 +319,9 @@ export class LogReplay {
   }
 
   get #needsParts (): boolean {
-    return this.store.slots.end > replayLimits.wholeSlotsMax && this.#featureLevel() >= levelFor.storeInParts
+    const { end, optional } = this.store.slots
+    const isLarge = end > replayLimits.wholeSlotsMax || optional.allTextMemory > replayLimits.wholeTextBytesMax
+    return isLarge && this.#featureLevel() >= levelFor.storeInParts
   }
 
   #wouldForget (end: number): boolean {
