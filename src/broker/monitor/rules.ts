@@ -143,7 +143,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       ...own,
       severity: 'critical',
       condition: 'A broker knows no active controller',
-      remedy: 'Start the missing brokers, or repair the network. Until then, topics and users cannot change.',
+      remedy: 'Start the missing brokers, or repair the network. Until then, topics and users cannot change, and ' +
+        'partitions that lack a majority serve nothing. /cluster/status names the brokers and partitions.',
       promql: 'ringmq_controller_known == 0',
       check: above('hasNoController', 0),
       summary: broker => `Broker ${broker} knows no active controller`

@@ -14,6 +14,9 @@ import { slotCounts } from '../../protocol/domain/message-slots.ts'
 export interface ClusterStatus {
   /** The active controller, null while none is known. */
   readonly controller: NodeId | null
+  /** Without a controller: the fields that nobody updates, and a sentence that says so. */
+  readonly lastKnown?: readonly string[]
+  readonly note?: string
   readonly featureLevel: number
   readonly brokers: readonly BrokerLine[]
   readonly partitions: number
@@ -63,16 +66,24 @@ export interface PartitionLine {
   readonly removing?: readonly NodeId[]
 }
 
+const withoutController = {
+  lastKnown: ['state', 'unfit', 'behind', 'isr', 'underReplicated', 'reassigning'],
+  note: 'This broker knows no controller, so the fields in "lastKnown" may be outdated. It cannot tell whether an ' +
+    '"unreachable" broker is down or only cut off from it, and counts the partitions of such a broker as leaderless.'
+}
+
 /** @param down  the peers that this broker's links report as down. They correct metadata that no controller updates. */
+function unreachableBrokers ({ controller, brokers }: ClusterImage, down?: ReadonlySet<MemberId>): Set<NodeId> {
+  return new Set(brokers.filter(({ member }) => controller === noNode && down?.has(member)).map(({ nodeId }) => nodeId))
+}
+
 export function clusterStatus (
   cluster: ClusterImage,
   topics: Iterable<TopicImage>,
-  down: ReadonlySet<MemberId> = new Set()
+  down?: ReadonlySet<MemberId>
 ): ClusterStatus {
   const controller = cluster.controller === noNode ? null : cluster.controller
-  const unreachable = new Set(
-    cluster.brokers.filter(({ member }) => controller === null && down.has(member)).map(({ nodeId }) => nodeId)
-  )
+  const unreachable = unreachableBrokers(cluster, down)
   const counts = new Map<NodeId, { replicas: number, leaders: number, behind: number }>(
     cluster.brokers.map(({ nodeId }) => [nodeId, { replicas: 0, leaders: 0, behind: 0 }])
   )
@@ -111,7 +122,8 @@ export function clusterStatus (
     ...unfit && { unfit },
     ...counts.get(nodeId)!
   })).sort((a, b) => a.nodeId - b.nodeId)
-  return { controller, featureLevel: cluster.featureLevel, brokers, ...sums, topics: lines }
+  const doubt = controller === null && withoutController
+  return { controller, ...doubt, featureLevel: cluster.featureLevel, brokers, ...sums, topics: lines }
 }
 
 /** The numbers of unhealthy partitions among those that have a replica on this broker. */
@@ -122,9 +134,13 @@ export interface OwnPartitions {
   readonly underReplicated: number
 }
 
-export function ownPartitions (cluster: ClusterImage, topics: Iterable<TopicImage>): OwnPartitions {
+export function ownPartitions (
+  cluster: ClusterImage,
+  topics: Iterable<TopicImage>,
+  down?: ReadonlySet<MemberId>
+): OwnPartitions {
   const { self } = cluster
-  const live = liveBrokers(cluster)
+  const live = liveBrokers(cluster).difference(unreachableBrokers(cluster, down))
   const counts = { leaderless: 0, underReplicated: 0 }
   for (const { partitions } of topics) {
     for (const partition of partitions) {
@@ -159,8 +175,12 @@ export function replicasBehind (cluster: ClusterImage, topics: Iterable<TopicIma
 }
 
 /** Counts the partitions of the whole cluster that have no live leader, like Kafka's OfflinePartitionsCount. */
-export function offlinePartitions (cluster: ClusterImage, topics: Iterable<TopicImage>): number {
-  const live = liveBrokers(cluster)
+export function offlinePartitions (
+  cluster: ClusterImage,
+  topics: Iterable<TopicImage>,
+  down?: ReadonlySet<MemberId>
+): number {
+  const live = liveBrokers(cluster).difference(unreachableBrokers(cluster, down))
   let count = 0
   for (const { partitions } of topics) count += partitions.filter(({ leader }) => !live.has(leader)).length
   return count

@@ -124,7 +124,8 @@ export class BrokerPages implements HttpPages {
     ])
     const isController = metadata.cluster.controller === broker.nodeId
     const slots = orderedSlots(isController ? metadata.topics() : [], config.metricsTopics)
-    const partitions = { ...this.ownPartitions(), offline: offlinePartitions(metadata.cluster, metadata.topics()) }
+    const offline = offlinePartitions(metadata.cluster, metadata.topics(), this.#options.down)
+    const partitions = { ...this.ownPartitions(), offline }
     const commands = await this.#options.jobCommands()
     const names = { api: (key: number) => apiOf(key)?.name, command: (index: number) => commands[index] }
     return await metricsPage(counters, names, {
@@ -151,9 +152,9 @@ export class BrokerPages implements HttpPages {
   }
 
   ownPartitions (): OwnPartitions {
-    const { isAlone, total } = this.#options
+    const { isAlone, total, down } = this.#options
     const { metadata } = this.#gateway
-    const counts = ownPartitions(metadata.cluster, metadata.topics())
+    const counts = ownPartitions(metadata.cluster, metadata.topics(), down)
     // Without a quorum of controllers, the metadata cannot be updated and may list leaders that are gone. So also count
     // the local replicas that know of no leader.
     return isAlone ? counts : { ...counts, leaderless: Math.max(counts.leaderless, total(metrics.leaderlessReplicas)) }

@@ -116,7 +116,7 @@ export async function metricsPage (
   )
   addGauge(
     'ringmq_under_replicated_partitions',
-    'Partitions led here that have a replica out of sync',
+    'Partitions led here that have a replica out of sync. Those without a leader count as offline instead',
     partitions.underReplicated
   )
   for (const [index, { kind, name, help }] of topicMetricList.entries()) {

@@ -30,6 +30,8 @@ t.test('without a majority, no stopped broker leads, and commands say what is un
   await brokers.stop(2)
   await until(async () => (await brokers.status(0)).controller === null)
   await t.resolves(until(async () => (await leaders()).join() === [...lost, ...kept].join()))
+  const page = await (await fetch(`http://${last.address}/metrics`)).text()
+  t.ok(Number(/^ringmq_offline_partitions (\d+)/m.exec(page)![1]) >= lost.length, 'the metric counts them')
 
   const run = async (line: string) =>
     await runHere(t, [...line.split(' '), '--broker', last.address, '--timeout', '3s'])

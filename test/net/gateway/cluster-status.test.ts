@@ -76,6 +76,12 @@ t.test('without a controller, a broker that cannot be reached leads nothing', as
   t.equal(status.leaderless, 1)
   t.match(status.brokers.filter(({ unreachable }) => unreachable), [{ nodeId: 3, leaders: 0 }])
   t.equal(clusterStatus(cluster, topics, down).leaderless, 0, 'a controller knows better than one link')
+  t.ok(status.lastKnown?.includes('state'))
+  t.equal(clusterStatus(cluster, topics, down).lastKnown, undefined)
+  const own = { ...cluster, self: 1 as never }
+  const alone = { ...own, controller: -1 as never }
+  t.same([own, alone].map(image => offlinePartitions(image, topics, down)), [0, 1], 'the metrics agree')
+  t.same([own, alone].map(image => ownPartitions(image, topics, down).leaderless), [0, 1])
 })
 
 t.test('a replica that is just being added is not missed yet', async t => {
@@ -104,7 +110,13 @@ t.test('what a broker says of the partitions that it holds', async t => {
 })
 
 t.test('an empty cluster', async t => {
-  t.strictSame(clusterStatus(clusterImage([], { controller: -1 as never, featureLevel: 0 }), []), {
+  const { lastKnown, note, ...status } = clusterStatus(
+    clusterImage([], { controller: -1 as never, featureLevel: 0 }),
+    []
+  )
+  t.ok(lastKnown?.includes('state'))
+  t.match(note, /knows no controller/)
+  t.strictSame(status, {
     controller: null,
     featureLevel: 0,
     brokers: [],

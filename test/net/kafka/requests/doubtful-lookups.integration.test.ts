@@ -1,14 +1,15 @@
 /** How a broker whose metadata is in doubt gets clients to ask another. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import type { MemberId } from '../../../../src/base/ids.ts'
+import { noNode } from '../../../../src/actors/controller/messages.ts'
+import type { MemberId, NodeId } from '../../../../src/base/ids.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { findCoordinator } from '../../../../src/protocol/apis/find-coordinator.ts'
 import { metadata } from '../../../../src/protocol/apis/metadata.ts'
 import type { Outage } from '../../../../src/replication/replica/link-messages.ts'
 import { until } from '../../../support/until.ts'
-import { brokerImage, clusterImage, NetworkKit } from '../../network-kit.ts'
+import { brokerImage, clusterImage, NetworkKit, ownNode, partitionImage } from '../../network-kit.ts'
 
 t.setTimeout(600_000)
 
@@ -74,4 +75,20 @@ t.test('librdkafka loses its connection only over a coordinator, and a client th
   await until(() =>
     kcat.call(findCoordinator, 4, { keyType: 1, coordinatorKeys: ['id'] }).then(() => false, () => kcat.isClosed)
   )
+})
+
+t.test('without a controller, a leader that this broker cannot reach is named only if it needs no majority', async t => {
+  const images = [[2, 1, 3], [2]].map(replicas => partitionImage({ leader: 2, replicas, isr: replicas }))
+  const leaders = async (controller: NodeId, outage?: Outage): Promise<number[]> => {
+    const cluster = clusterImage([1, 2, 3].map(id => brokerImage(id)), { controller })
+    const outages = new Map(outage && [[brokerImage(2).member, outage]])
+    const client = await (await NetworkKit.open(t, { cluster, images, network: { outages } })).connect(t)
+    const { topics } = await client.call(metadata, 12, { topics: null })
+    return topics[0]!.partitions.map(({ leaderId }) => leaderId)
+  }
+  t.same(await leaders(noNode, 'silent'), [-1, 2], 'frozen or cut off')
+  t.same(await leaders(noNode, 'unclear'), [-1, 2], 'stopped, and then silent')
+  t.same(await leaders(noNode, 'absent'), [-1, -1], 'stopped')
+  t.same(await leaders(noNode), [2, 2], 'reachable during an election')
+  t.same(await leaders(ownNode, 'silent'), [2, 2], 'a controller knows better than one link')
 })

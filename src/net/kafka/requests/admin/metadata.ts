@@ -192,9 +192,11 @@ function describePartition (
   const { term, leader, isr, offline } = partition
   // If the leader's broker is considered down (fenced), report no leader, so that clients wait for the next one.
   const broker = metadata.broker(leader)
-  // Nobody is fenced without a controller. A leader that is only silent stays, because clients may still reach it.
+  // Nobody is fenced without a controller, so this broker's own links decide. If a silent leader still has a majority,
+  // the brokers of that majority name it. A sole replica needs no other broker, and clients may still reach it.
+  const outage = broker && metadata.cluster.controller === noNode ? options.outages?.get(broker.member) : undefined
   const isUp = broker?.fenced === false &&
-    (metadata.cluster.controller !== noNode || options.outages?.get(broker.member) !== 'absent')
+    (outage === undefined || (outage !== 'absent' && partition.replicas.length === 1))
   const isLed = isUp && onListener(broker, listener) !== undefined
   const namesListener = isUp && (api.name !== 'metadata' || version >= listenerErrorVersion)
   return {
