@@ -292,7 +292,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const known = api.serves(apiVersion)
     const software: string = known ? codec!.readRequest(frame).clientSoftwareName : ''
     if (known) session.introduce(software)
-    if (known && session.clientId === null) session.promptable = promptable(session, software, correlationId)
+    if (known && session.clientId === null) session.promptable = promptable(session, software)
     const exchange = new Exchange(session, api, known ? apiVersion : 0, correlationId, this.gateway.now)
     session.begin(exchange)
     this.metrics.add(metrics.requests, 1, apiIndex(api.key))

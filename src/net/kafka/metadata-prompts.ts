@@ -6,10 +6,12 @@
  * - librdkafka loses the connections of consumers and idempotent producers, except at the live broker with the highest
  *   id. It then drops the silent broker with all its requests.
  * - franz-go loses a connection only while that carries a request, because it reopens an idle one without a lookup.
- * - Java loses only its bootstrap connection. The SDK needs no help, and KafkaJS would fail calls.
+ * - Java loses none. It would often ask the silent broker, and a timeout during a refresh makes it back off for longer
+ *   than it takes to reconnect there (`NetworkClient.handleServerDisconnect`). It then tries no other for minutes.
+ * - The SDK needs no help, and KafkaJS would fail calls.
  * A retriable error would not reach a client that sends nothing while it waits, and would stop a healthy partition in
- * franz-go. A client may still ask the frozen broker. Java then waits another 30 s, librdkafka 10 s for each new
- * connection, and a group of franz-go up to 80 s in all. `npm run trial half-failures` measures these pauses.
+ * franz-go. A client may still ask the frozen broker, as it would in Kafka. `npm run trial half-failures` measures the
+ * pauses in both.
  */
 import type { MemberId } from '../../base/ids.ts'
 import type { AnyApi, RequestOf } from '../../protocol/api.ts'
@@ -24,13 +26,10 @@ const producerIdAt = 43
 const reason = 'another broker is silent, so the client should refresh its metadata'
 
 /** Called for the ApiVersions request that opens a connection. Returns undefined if the connection must stay open. */
-export function promptable (session: Session, software: string, correlationId: number): Promptable | undefined {
+export function promptable (session: Session, software: string): Promptable | undefined {
   const state = { retriesSafely: false, closesAtNextRequest: false }
   if (session.isLibrdkafka) return { client: 'librdkafka', ...state }
-  if (software === 'kgo') return { client: 'franz-go', ...state }
-  // Java numbers the requests of all its connections together, and needs two to learn of any broker. So this is its
-  // bootstrap connection, which it no longer uses. It needs the others to get metadata from a healthy broker.
-  return session.isJava && correlationId < 2 ? { client: 'java', ...state } : undefined
+  return software === 'kgo' ? { client: 'franz-go', ...state } : undefined
 }
 
 /** Learns from a request whether its connection may be closed. Returns true if it has closed the connection. */
@@ -86,18 +85,14 @@ export class MetadataPrompts {
 
 function prompt (session: Session, isLastBroker: boolean): void {
   const state = session.promptable
-  const isIdle = session.openExchanges === 0
   switch (state?.client) {
-    case 'java':
-      if (isIdle) session.end(reason)
-      break
     case 'librdkafka':
       // It needs one working connection to ask on. Without any, it would also report all brokers as down.
       if (state.retriesSafely && !isLastBroker) session.end(reason)
       break
     case 'franz-go':
       // It refreshes its metadata only if it loses a request with the connection.
-      if (state.retriesSafely && !isIdle) session.end(reason)
+      if (state.retriesSafely && session.openExchanges > 0) session.end(reason)
       else state.closesAtNextRequest = state.retriesSafely
       break
     case undefined:

@@ -57,7 +57,7 @@ export interface SavedLogin {
 
 /** What metadata-prompts.ts knows about a connection that it may close. It is plain data, for moves between threads. */
 export interface Promptable {
-  readonly client: 'java' | 'librdkafka' | 'franz-go'
+  readonly client: 'librdkafka' | 'franz-go'
   /** Whether the client has shown itself to be a consumer or an idempotent producer, which both retry safely. */
   retriesSafely: boolean
   closesAtNextRequest: boolean

@@ -51,15 +51,13 @@ async function setUp (t: Test, outage: Outage | undefined, fields: Partial<Clust
 
 t.test('only connections whose loss is harmless are closed', async t => {
   const { connect, fence } = await setUp(t, 'silent')
-  const introduceJava: Use = client =>
-    client.call(apis.apiVersions, 3, { clientSoftwareName: java, clientSoftwareVersion: '1' })
   const closed = {
-    "Java's bootstrap connection": await connect(java, lookUp),
     "librdkafka's consumer": await connect('librdkafka', lookUp, consume),
     "librdkafka's idempotent producer": await connect('confluent-kafka-python', sendIdempotent)
   }
   const kept = {
-    'a later connection of Java': await connect('', introduceJava, consume),
+    "Java's bootstrap connection": await connect(java, lookUp),
+    "Java's consumer": await connect(java, consume),
     'a client that may yet send without idempotence': await connect('librdkafka', lookUp),
     'a producer without idempotence': await connect('librdkafka', consume, sendPlain, consume),
     'a member of a share group': await connect('librdkafka', consume, acknowledge),
