@@ -75,6 +75,11 @@ export class ProxyNetwork implements Network {
     for (const pipe of this.#pipes) this.#steer(pipe)
   }
 
+  /** Ends the connections between a broker and its peers. */
+  disconnect (broker: number): void {
+    for (const { from, to, near } of this.#pipes) if (from === broker || to === broker) near.destroy()
+  }
+
   async heal (): Promise<void> {
     this.#blocked.clear()
     for (const pipe of this.#pipes) this.#steer(pipe)

@@ -110,8 +110,10 @@ export interface KafkaOptions {
   readonly listeners?: ReadonlyArray<{ readonly name: string, readonly protocol: string, readonly port: number }>
   /** The JVM's flags, apart from the heap size. By default those of Kafka's own start script. */
   readonly javaFlags?: readonly string[]
-  /** Its place in a cluster, whose only controller is node 1. By default it is node 1, on free ports. */
+  /** Its place in a cluster, whose only controller is node 1 without `voters`. By default node 1, on free ports. */
   readonly member?: { readonly id: number, readonly port: number, readonly controllerPort: number }
+  /** The controller ports of nodes 1, 2 and so on, if each member is a controller too. */
+  readonly voters?: readonly number[]
   /** The class path of plugins. */
   readonly plugins?: readonly string[]
   /** Whether it runs {@link olderKafkaVersion}. */
@@ -143,6 +145,7 @@ export async function startKafka (
     listeners = [],
     javaFlags = startScriptFlags,
     member,
+    voters,
     plugins = [],
     isOlder = false,
     zooKeeperPort
@@ -152,7 +155,7 @@ export async function startKafka (
   const classpath = [isOlder ? await olderKafkaClasspath() : await kafkaClasspath(), ...plugins].join(':')
   const { id, port, controllerPort } = member ?? { id: 1, port: await freePort(), controllerPort: await freePort() }
   const isKraft = zooKeeperPort === undefined
-  const isController = isKraft && id === 1
+  const isController = isKraft && (id === 1 || voters !== undefined)
   const all = [
     { name: 'PLAINTEXT', protocol: 'PLAINTEXT', port },
     { name: 'CONTROLLER', protocol: 'PLAINTEXT', port: controllerPort },
@@ -162,7 +165,9 @@ export async function startKafka (
     .map(({ name, port }) => `${name}://127.0.0.1:${port}`).join(',')
   const quorum = [
     `process.roles=${isController ? 'broker,controller' : 'broker'}`,
-    `controller.quorum.bootstrap.servers=127.0.0.1:${controllerPort}`,
+    voters === undefined
+      ? `controller.quorum.bootstrap.servers=127.0.0.1:${controllerPort}`
+      : `controller.quorum.voters=${voters.map((port, index) => `${index + 1}@127.0.0.1:${port}`).join()}`,
     'controller.listener.names=CONTROLLER'
   ]
   const fresh = !existsSync(join(dataDir, 'log', 'meta.properties'))
@@ -195,7 +200,7 @@ export async function startKafka (
       classpath,
       kafkaTool.storage,
       'format',
-      isController ? '--standalone' : '--no-initial-controllers',
+      ...voters === undefined ? [isController ? '--standalone' : '--no-initial-controllers'] : [],
       '--cluster-id',
       'cmluZ21xLWJlbmNoLXBlZQ',
       '-c',

@@ -38,6 +38,8 @@ const table = {
     cause: cut,
     begin: ({ network }, victim) => withPeers(victim, peer => network.blockConnections(victim, peer))
   },
+  // Each side takes the other for stopped.
+  'firewall-rejects': { cause: cut, begin: (stage, victim) => stage.reject(victim) },
   'cut-from-one': { cause: cut, isBetween: true, begin: cutLink },
   flapping: {
     cause: /\blink\b/,

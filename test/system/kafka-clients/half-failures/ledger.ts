@@ -1,5 +1,7 @@
 /** What one client has achieved, and when. */
 export const partitions = 30
+/** The topics of the load, with their numbers of partitions. */
+export const topics = { load: partitions, payments: 3, reminders: 3 }
 export const kinds = ['sends', 'deliveries', 'commits', 'transactions', 'delayed', 'jobs'] as const
 export type Kind = typeof kinds[number]
 
@@ -55,6 +57,10 @@ export class Ledger {
   failed (error: unknown): void {
     const text = String(error).replaceAll(/\d+/g, 'N').slice(0, 160)
     this.errors.set(text, (this.errors.get(text) ?? 0) + 1)
+  }
+
+  get errorLines (): string[] {
+    return [...this.errors].map(([text, count]) => `${this.name}, ${count} times: ${text}`)
   }
 
   done (kind: Kind): ReadonlySet<number> {

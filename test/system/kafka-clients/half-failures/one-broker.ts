@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { groupsTopic, jobsTopic, transactionsTopic } from '../../../../src/protocol/domain/internal-topics.ts'
 import { type FaultName, faults } from './faults.ts'
+import type { Ledger } from './ledger.ts'
 import { type Stage, stepMsMax } from './stage.ts'
 
 /**
@@ -20,6 +21,11 @@ export const roles = {
 }
 export type Role = keyof typeof roles
 
+export function servesPrograms (role: Role): boolean {
+  const { victim, coordinators, data } = roles[role]
+  return victim === coordinators || victim === data
+}
+
 export const seconds = (ms: number): string => ms === Infinity ? 'not yet' : `${(ms / 1000).toFixed(1)} s`
 
 export async function failOneBroker (
@@ -30,7 +36,7 @@ export async function failOneBroker (
 ): Promise<void> {
   const { cluster, ledgers } = stage
   const fault = faults[name]
-  const victim = await arrange(stage, role)
+  const victim = await arrange(stage, role, name === 'frozen' && servesPrograms(role))
   const peer = (victim + 2) % 3
   const epochsBefore = await stage.epochs()
   const beganMs = performance.now()
@@ -38,16 +44,7 @@ export async function failOneBroker (
   const suspects = (fault.isBetween === true ? [victim, peer] : [victim]).map(index => cluster.nodes[index]!.name)
   const alert = awaitAlert(stage, suspects, fault.cause)
   const { epochs, changedAtMs, isAtRest } = await awaitRest(stage, epochsBefore, alert)
-  const late: string[] = []
-  for (const ledger of ledgers) {
-    const times = ledger.kinds.map(kind => {
-      const tookMs = ledger.resumedAtMs(kind) - beganMs
-      const pause = tookMs === Infinity ? '' : ` (last pause ${seconds(ledger.lastPauseMs(kind))})`
-      if (tookMs > ledger.goalMs) late.push(`${ledger.name}'s ${kind}${pause}`)
-      return `${kind} ${tookMs < 0 ? '-' : seconds(tookMs)}`
-    })
-    note(`${ledger.name} (goal ${seconds(ledger.goalMs)}): ${times.join(', ')}`)
-  }
+  const late = notePauses(ledgers, beganMs, note)
   for (const line of stage.errors) note(line)
   note(
     `watched for ${seconds(performance.now() - beganMs)}; leader epochs rose by ${epochs - epochsBefore}, last after ${
@@ -60,17 +57,38 @@ export async function failOneBroker (
   assert.ok(isAtRest, 'the leaders did not come to rest')
 }
 
-/** Places the leaders, starts the load, and returns the victim. */
-async function arrange (stage: Stage, role: Role): Promise<number> {
-  const { victim, coordinators, data, jobs } = roles[role]
+/** Notes when each kind of work resumed, and returns the kinds that missed their goal. */
+export function notePauses (ledgers: readonly Ledger[], beganMs: number, note: (line: string) => void): string[] {
+  const late: string[] = []
+  for (const ledger of ledgers) {
+    const times = ledger.kinds.map(kind => {
+      const tookMs = ledger.resumedAtMs(kind) - beganMs
+      const pause = tookMs === Infinity ? '' : ` (last pause ${seconds(ledger.lastPauseMs(kind))})`
+      if (tookMs > ledger.goalMs) late.push(`${ledger.name}'s ${kind}${pause}`)
+      return `${kind} ${tookMs < 0 ? '-' : seconds(tookMs)}`
+    })
+    note(`${ledger.name} (goal ${seconds(ledger.goalMs)}): ${times.join(', ')}`)
+  }
+  return late
+}
+
+/** Returns the index of the broker that leads a partition in a role. */
+export function leaderIn (role: Role, controller: number, topic: string, partition: number): number {
+  const { coordinators, data, jobs } = roles[role]
   const places = { [groupsTopic.name]: coordinators, [transactionsTopic.name]: coordinators, [jobsTopic.name]: jobs }
+  return (controller + (places[topic] ?? data ?? partition)) % 3
+}
+
+/** Places the leaders, starts the load, and returns the victim. */
+async function arrange (stage: Stage, role: Role, willFreeze: boolean): Promise<number> {
+  const { victim } = roles[role]
   // The start of the clients can pause a small machine for long enough to cause elections.
   for (let attempt = 0, placedFor = -1; attempt < 6; attempt++) {
     await stage.cluster.isWhole()
     const controller = await stage.cluster.controller() ?? 0
-    await stage.place((topic, partition) => (controller + (places[topic] ?? data ?? partition)) % 3)
+    await stage.place((topic, partition) => leaderIn(role, controller, topic, partition))
     if (controller === placedFor) return (controller + victim) % 3
-    if (attempt === 0) await stage.startLoad((controller + victim) % 3)
+    if (attempt === 0) await stage.startLoad((controller + victim) % 3, willFreeze)
     placedFor = controller
   }
   throw new Error('the controller keeps moving without a fault')

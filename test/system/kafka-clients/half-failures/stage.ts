@@ -1,6 +1,6 @@
 /** Three brokers whose disks and links can fail, with chosen leaders, and with clients at work. */
 import assert from 'node:assert/strict'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -10,15 +10,16 @@ import { Cluster as Connections } from '../../../../src/client/cluster/cluster.t
 import { coordinatorOf } from '../../../../src/client/cluster/coordinator.ts'
 import { RingMQ } from '../../../../src/index.ts'
 import { Cluster } from '../../../support/cluster.ts'
+import { freePort } from '../../../support/ports.ts'
 import { SlowDisk } from '../../cluster/disks.ts'
 import { ProxyNetwork } from '../../../support/proxy-network.ts'
-import { kinds, Ledger, partitions } from './ledger.ts'
-import { programs, programWork, startProgram } from './programs.ts'
+import { kinds, Ledger, topics } from './ledger.ts'
+import { goalOf, type ProgramName, programs, startPrograms } from './programs.ts'
 import { SdkLoad } from './sdk-load.ts'
 
 export interface Settings {
   /** The clients that work beside the SDK. */
-  readonly programs: ReadonlyArray<keyof typeof programs>
+  readonly programs: readonly ProgramName[]
   /** The messages per second of all clients together. */
   readonly rate: number
   /** The time within which the SDK must resume. The others also get their request timeout. */
@@ -45,8 +46,8 @@ export class Stage {
   /** The client through which the trial sets up and inspects the cluster. */
   client!: RingMQ
   sdk!: SdkLoad
+  #folder!: string
   readonly #cleanUps: Array<() => unknown> = []
-  readonly #commands: string[][] = []
 
   private constructor (settings: Settings) {
     this.settings = settings
@@ -70,8 +71,8 @@ export class Stage {
 
   async #open (): Promise<void> {
     const { threads, root } = this.settings
-    for (const name of this.settings.programs) this.#commands.push(await programs[name].command())
-    const folder = await mkdtemp(join(tmpdir(), 'ringmq-half-failures-'))
+    for (const name of this.settings.programs) await programs[name].command()
+    const folder = this.#folder = await mkdtemp(join(tmpdir(), 'ringmq-half-failures-'))
     this.atEnd(() => rm(folder, { recursive: true, force: true }))
     const network = this.network = await ProxyNetwork.open(3)
     this.atEnd(() => network.close())
@@ -82,12 +83,16 @@ export class Stage {
       folder,
       root,
       flags,
-      each: index => ({ env: this.disks[index]!.env })
+      each: index => {
+        const { env } = this.disks[index]!
+        const NODE_OPTIONS = `${env.NODE_OPTIONS} --require=${join(import.meta.dirname, 'firewall.cjs')}`
+        return { env: { ...env, NODE_OPTIONS, FIREWALL_RULES: join(folder, `firewall-${index}`) } }
+      }
     })
     this.atEnd(() => this.cluster.close())
     this.client = new RingMQ({ brokers: this.cluster.addresses })
     this.atEnd(() => this.client.close({ timeout: '1s' }))
-    for (const [name, count] of Object.entries({ load: partitions, payments: 3, reminders: 3 })) {
+    for (const [name, count] of Object.entries(topics)) {
       await this.client.admin().ensureTopic({ name, partitions: count, replicas: 3 })
     }
   }
@@ -119,21 +124,35 @@ export class Stage {
     })
   }
 
+  /** Ends the connections between a broker and its peers, and refuses new ones in both directions. */
+  async reject (victim: number): Promise<void> {
+    const closed = await freePort()
+    for (const { index } of this.cluster.nodes) {
+      const rejected = this.network.places.filter((_, other) => (other === victim) !== (index === victim))
+      const rules = rejected.map(({ toldRaftAddress }) => [toldRaftAddress.split(':')[1], closed])
+      await writeFile(join(this.#folder, 'draft'), JSON.stringify(Object.fromEntries(rules)))
+      await rename(join(this.#folder, 'draft'), join(this.#folder, `firewall-${index}`))
+    }
+    this.network.disconnect(victim)
+  }
+
   /** Starts the clients with the broker `first` at the head of their lists, and waits until all their work runs. */
-  async startLoad (first: number): Promise<void> {
+  async startLoad (first: number, isFrozen = false): Promise<void> {
     const { goalMs, gapMs, programs: names } = this.settings
     const rate = Math.ceil(this.settings.rate / (names.length + 1))
     const brokers = [...new Set([this.cluster.addresses[first]!, ...this.cluster.addresses])]
     this.ledgers.push(new Ledger('sdk', kinds, goalMs, gapMs))
     this.sdk = new SdkLoad(brokers, rate, this.ledgers[0]!)
     this.atEnd(() => this.sdk.close())
-    const members = names.map((name, index) => {
-      const ledger = new Ledger(name, programWork, goalMs + programs[name].requestTimeoutMs, gapMs)
-      this.ledgers.push(ledger)
-      const member = startProgram(this.#commands[index]!, brokers, rate, ledger)
-      this.atEnd(() => member.close())
-      return member
+    const started = await startPrograms(names, {
+      brokers,
+      rate,
+      gapMs,
+      goalMs: name => goalOf(name, goalMs, isFrozen)
     })
+    const members = started.map(({ member }) => member)
+    this.ledgers.push(...started.map(({ ledger }) => ledger))
+    for (const member of members) this.atEnd(() => member.close())
     const problem = (): string =>
       `${this.unsteady.join()} run steadily; ${
         [...this.errors, ...members.flatMap(({ failure }) => failure ?? [])].join()
@@ -146,9 +165,7 @@ export class Stage {
   }
 
   get errors (): string[] {
-    return this.ledgers.flatMap(({ name, errors }) =>
-      [...errors].map(([text, count]) => `${name}, ${count} times: ${text}`)
-    )
+    return this.ledgers.flatMap(({ errorLines }) => errorLines)
   }
 
   /** Returns the sum of all partitions' leader epochs, which grows with each change of a leader. */
