@@ -1,5 +1,5 @@
 /** A client in a process of its own, that tells what happens line by line. */
-import { type ChildProcessByStdio, spawn } from 'node:child_process'
+import { type ChildProcess, type ChildProcessByStdio, spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
@@ -13,6 +13,8 @@ export interface MemberProcess {
   readonly env?: Readonly<Record<string, string>>
   /** How it is asked to leave: by a signal, or by the end of its input. */
   readonly leave: NodeJS.Signals | 'end-of-input'
+  /** Called with the new process. */
+  readonly spawned?: (child: ChildProcess) => void
   /** Called with each line of its output and errors. */
   readonly read: (line: string, member: Member) => void
 }
@@ -21,12 +23,13 @@ export interface MemberProcess {
  * Starts a program that joins a group. Closing the member ends the program in its own way, and by force after 30
  * seconds.
  */
-export function memberProcess ({ command, args, env, leave, read }: MemberProcess): Member {
+export function memberProcess ({ command, args, env, leave, spawned, read }: MemberProcess): Member {
   const child = spawn(command, args, {
     stdio: ['pipe', 'pipe', 'pipe'],
     env: { ...process.env, ...env }
   }) as ChildProcessByStdio<Writable, Readable, Readable>
   adopt(child)
+  spawned?.(child)
   const gone = once(child, 'close').catch(() => {})
   let closing = false
   let tail = ''

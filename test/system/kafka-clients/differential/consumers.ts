@@ -2,6 +2,7 @@
  * Real consumers. Four of them follow all topics of a system through the whole run, each with a group of its own. They
  * print `message TOPIC OFFSET` for what they deliver, and `end TOPIC OFFSET` when they have reached a topic's end.
  */
+import type { ChildProcess } from 'node:child_process'
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { lightJavaFlags } from '../../../support/programs/jvm.ts'
@@ -16,7 +17,7 @@ import { interpreter, preparePython } from '../python.ts'
 import type { Brokers } from './brokers.ts'
 import type { Fact } from './facts.ts'
 import { listRecords, type Received } from './reading.ts'
-import type { Isolation } from './requests.ts'
+import { Isolation } from './requests.ts'
 import type { Topic } from './topic.ts'
 
 interface Program {
@@ -24,6 +25,8 @@ interface Program {
   readonly isolation: Isolation
   readonly command: string
   readonly args: readonly string[]
+  /** The signal at which it prints its state and goes on. Go cannot, so its programs print their stacks at the end. */
+  readonly dumpsAt?: NodeJS.Signals
 }
 
 export async function prepareConsumers (): Promise<Program[]> {
@@ -33,13 +36,22 @@ export async function prepareConsumers (): Promise<Program[]> {
       name: 'java',
       isolation: 'committed',
       command: 'java',
-      args: ['-Xmx128m', ...lightJavaFlags, '-cp', `${await javaClasses()}:${await kafkaClasspath()}`, 'Follow']
+      args: [
+        '-Xmx128m',
+        ...lightJavaFlags,
+        `-Dlog4j2.configurationFile=${join(import.meta.dirname, 'java-log.xml')}`,
+        '-cp',
+        `${await javaClasses()}:${await kafkaClasspath()}`,
+        'Follow'
+      ],
+      dumpsAt: 'SIGQUIT'
     },
     {
       name: 'librdkafka',
       isolation: 'committed',
       command: interpreter,
-      args: [join(import.meta.dirname, '../python/confluent_follow.py')]
+      args: [join(import.meta.dirname, '../python/confluent_follow.py')],
+      dumpsAt: 'SIGUSR1'
     },
     ...['franz-go', 'kafka-go'].map((name): Program => ({
       name,
@@ -54,10 +66,12 @@ export class Consumer {
   readonly #name: string
   readonly #isolation: Isolation
   readonly #member: Member
+  readonly #dumpsAt: NodeJS.Signals | undefined
+  #child!: ChildProcess
   readonly #progress: ReadonlyMap<string, { readonly delivered: number[], end: number }>
 
   constructor (
-    { name, isolation, command, args }: Program,
+    { name, isolation, command, args, dumpsAt }: Program,
     brokers: Brokers,
     topics: readonly string[],
     folder: string
@@ -65,15 +79,19 @@ export class Consumer {
     this.#name = name
     this.#isolation = isolation
     this.#progress = new Map(topics.map(topic => [topic, { delivered: [], end: -1 }]))
+    this.#dumpsAt = dumpsAt
+    const log = join(folder, `${name}-on-${brokers.name}`)
     this.#member = memberProcess({
       command,
       args: [...args, brokers.addresses.join(), name, ...topics],
-      leave: 'SIGKILL',
+      env: { DEBUG_LOG: `${log}.debug.log` },
+      leave: dumpsAt === undefined ? 'SIGQUIT' : 'SIGKILL',
+      spawned: child => (this.#child = child),
       read: line => {
         const [event, topic, offset] = line.split(' ')
         if (event === 'message') this.#progress.get(topic!)!.delivered.push(Number(offset))
         else if (event === 'end') this.#progress.get(topic!)!.end = Number(offset)
-        else appendFileSync(join(folder, `${name}-on-${brokers.name}.log`), `${line}\n`)
+        else appendFileSync(`${log}.log`, `${line}\n`)
       }
     })
   }
@@ -93,6 +111,19 @@ export class Consumer {
         ? `${ledger.entries.length - ledger.countBelow(committed)} entries`
         : `${endOffset - committed}`
     }).map(([name, value]) => ({ kind: `${this.#name}: ${name}`, value }))
+  }
+
+  /** Returns the offset from which it should fetch next, as far as its output shows. */
+  positionIn (topic: string): number {
+    const { delivered, end } = this.#progress.get(topic)!
+    return Math.max(end, (delivered.at(-1) ?? -1) + 1)
+  }
+
+  /** Makes the program print its state to its log, and returns what is known of it here. */
+  dump (topic: string): { group: string, isolationLevel: number, position: number } {
+    if (this.#dumpsAt !== undefined) this.#child.kill(this.#dumpsAt)
+    const isolationLevel = Isolation[this.#isolation]
+    return { group: this.#name, isolationLevel, position: this.positionIn(topic), ...this.#progress.get(topic) }
   }
 
   /** Only the readers of committed messages tell when they have started, by reaching the end of an empty topic. */

@@ -73,6 +73,7 @@ export class Pair {
       this.#hasFailed = true
       this.#report.fail(this, error as Error)
     }
+    await this.#report.saveEvidence(this)
   }
 
   /** Compares until the systems agree. It waits only briefly for kinds of difference that were already reported. */

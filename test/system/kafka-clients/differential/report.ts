@@ -12,9 +12,14 @@ export class Report {
   /** The number of compared steps of each kind. Creations and restarts are compared too, but are not counted. */
   readonly steps = new Map<string, number>()
   readonly #continues: boolean
+  readonly #save: (topic: string) => Promise<unknown>
+  /** The topics with a difference that was printed, but whose evidence is not saved yet. */
+  readonly #unsaved = new Set<string>()
 
-  constructor (continues: boolean) {
+  /** @param save  saves the evidence about a topic */
+  constructor (continues: boolean, save: (topic: string) => Promise<unknown>) {
     this.#continues = continues
+    this.#save = save
   }
 
   get isOver (): boolean {
@@ -42,12 +47,19 @@ export class Report {
       }
       increment(this.differences, kind)
     }
-    if (lines.length > 0) print(pair, lines)
+    if (lines.length === 0) return
+    print(pair, lines)
+    this.#unsaved.add(pair.name)
   }
 
   fail (pair: Pair, error: Error): void {
     increment(this.differences, 'a step failed')
     print(pair, [error.message])
+    this.#unsaved.add(pair.name)
+  }
+
+  async saveEvidence ({ name }: Pair): Promise<void> {
+    if (this.#unsaved.delete(name)) await this.#save(name)
   }
 }
 

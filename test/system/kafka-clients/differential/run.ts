@@ -33,6 +33,10 @@
  * messages may get different abort markers, but must end at the same position, and must never deliver an aborted
  * message.
  *
+ * At a difference, the trial keeps its folder with the data and the logs. `evidence-TOPIC-on-SYSTEM.txt` then has each
+ * consumer's position, and each broker's view of the partition, the groups and the connections. The consumers' logs
+ * have Java's requests and threads, librdkafka's statistics, and the stacks of the Go programs.
+ *
  * The full run takes about ten minutes. CI takes 32 steps without a restart.
  */
 import { resolve } from 'node:path'

@@ -10,6 +10,7 @@ import { seededRandom } from '../../../../src/base/prng.ts'
 import { until } from '../../../support/until.ts'
 import { kafkaBrokers, ringmqBrokers } from './brokers.ts'
 import { Consumer, prepareConsumers } from './consumers.ts'
+import { saveEvidence } from './evidence.ts'
 import { Pair, type System } from './pair.ts'
 import { Report } from './report.ts'
 import { allBrokers, restartOf, Steps } from './steps.ts'
@@ -35,7 +36,7 @@ export async function runDifferential (options: TrialOptions): Promise<void> {
   const kafka: System = { brokers: await kafkaBrokers(folder), consumers: [] }
   const ringmq: System = { brokers: await ringmqBrokers(folder, root), consumers: [] }
   const systems = [kafka, ringmq]
-  const report = new Report(continues)
+  const report = new Report(continues, topic => Promise.all(systems.map(one => saveEvidence(folder, one, topic))))
   const names = Array.from({ length: topics }, (_, index) => `topic-${index}`)
   const pairs = names.map(name => new Pair(name, kafka, ringmq, report))
   try {
