@@ -109,6 +109,11 @@ export const trials: Readonly<Record<string, Program>> = {
     short: '--steps 16 --topics 4 --restarts 0',
     needs: clients
   },
+  'one-key': {
+    about: 'compares with Apache Kafka how fast confluent-kafka drains one key of a share group',
+    command: 'test/system/kafka-clients/share/one-key.ts',
+    needs: clients
+  },
   'secured-kafka': {
     about: 'runs the SDK and the CLI against a secured Apache Kafka',
     command: 'test/system/kafka-clients/secured-kafka.ts',
