@@ -30,7 +30,7 @@ import { readBurstMs, ReadThrottle } from '../storage/log/reading/read-throttle.
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import type { SegmentReader } from '../storage/log/reading/segment-reader.ts'
 import { coldFolderOf } from '../storage/disk/data-directory.ts'
-import { type Decompress, findTimestamp } from '../storage/log/reading/timestamp-search.ts'
+import { type Decompress, findTimestamp, SearchDamage } from '../storage/log/reading/timestamp-search.ts'
 import { withUnpacked } from '../protocol/record/codecs/unpack.ts'
 import { ArchiveLoader } from './archive/archive-loader.ts'
 import { topicCatalog } from './partitions/topic-catalog.ts'
@@ -549,7 +549,10 @@ class Reactor {
       forget: directory => reader.forget(directory),
       findTimestamp: (plan, done) => {
         findTimestamp(this.#io.disk, plan, this.#decompress)
-          .then(found => done(undefined, found), error => done(error, undefined))
+          .then(
+            found => done(undefined, found),
+            error => done(error, undefined, error instanceof SearchDamage ? error.offset : undefined)
+          )
       }
     }
   }

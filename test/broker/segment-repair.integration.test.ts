@@ -1,5 +1,5 @@
 /** Real brokers find a flipped bit in an old segment, repair it if they can, and tell the operator. */
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync, statSync, truncateSync } from 'node:fs'
 import t from 'tap'
 import type { RingMQ } from '../../src/index.ts'
 import { runHere } from '../cli/in-process.ts'
@@ -54,6 +54,27 @@ t.test('in a cluster', async t => {
     t.has(await runHere(t, ['backup', 'create', '--store', store, '--broker', addresses[0]!]), { code: 0 })
     await heals(id)
     t.has(await runHere(t, ['backup', 'verify', '--store', store]), { code: 0 })
+  })
+
+  await t.test('a search by time does not skip a truncated or deleted segment', async t => {
+    for (const [topic, damage] of Object.entries({ cut: truncateSync, gone: rmSync })) {
+      const id = await create(client, topic, 3)
+      const path = segmentPaths(dataDirs[await leaderOf(topic)]!, id)[0]!
+      const { size } = statSync(path)
+      damage(path)
+      const line = [
+        'group',
+        'reset-offsets',
+        topic,
+        '--topic',
+        topic,
+        '--to-datetime',
+        '2001-01-01T00:00:00Z',
+        '--json'
+      ]
+      t.match((await runHere(t, [...line, '--broker', addresses[0]!])).stdout, /"(after|newOffset|to)": ?0\b/)
+      await eventually(t, () => statSync(path, { throwIfNoEntry: false })?.size, size)
+    }
   })
 
   await t.test('with the same damage in all copies, a reader fails after its timeout', async t => {

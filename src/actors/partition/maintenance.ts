@@ -349,7 +349,7 @@ export class Maintenance {
   #canSaveSnapshot (): boolean {
     const { log, highWatermark } = this.#replica
     return this.#snapshot !== undefined && this.#snapshot.offset <= log.durableEndOffset &&
-      this.#snapshot.offset <= highWatermark
+      this.#snapshot.offset <= highWatermark && !log.damage.distrustsState
   }
 
   /** Hands over the unsaved snapshot if it can be saved now. A restart replays the log only from the snapshot on. */

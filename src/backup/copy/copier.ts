@@ -10,7 +10,7 @@
 import type { Offset, Term } from '../../base/ids.ts'
 import { isGap } from '../../protocol/record/gap-batch.ts'
 import { baseOffsetOf, crcOf, nextOffsetOf } from '../../protocol/record/record-batch.ts'
-import { BackupError, unlessUnreadable, unlessUnusable } from '../../storage/objects/backup-error.ts'
+import { BackupError, unlessUnusable } from '../../storage/objects/backup-error.ts'
 import { batchesOf, type Chunk, intactStart, isTimeless, trimBatches } from '../../storage/objects/batches.ts'
 import type { PartitionCopy, PartitionName } from '../manifest.ts'
 import { getObject, putObject, sha256Of, sizeOf, type StoredObject } from '../../storage/objects/objects.ts'
@@ -65,6 +65,8 @@ export class Copier {
   readonly #mergesInMemory = new Semaphore(copyTuning.chunksMax)
   /** The chunks that this run has uploaded, or has compared with the log. */
   readonly #confirmed = new WeakSet<Chunk>()
+  /** The logs that a merge could not read. Each further try might wait for a minute. */
+  readonly #unreadLogs = new WeakSet<LogSource>()
   #failure: unknown
   #nextReadMs = -Infinity
 
@@ -205,9 +207,12 @@ export class Copier {
   /** Uploads neighbours as one chunk. Returns undefined if neither the log nor the store has one of them intact. */
   async #join ({ log, ...name }: SourcePartition, group: readonly Chunk[]): Promise<Chunk | undefined> {
     const [{ start }, { end }] = [group[0]!, group.at(-1)!]
-    const filled = await this.#fillChunk(name, log, { ...emptyCopy(name), start, end: start }, end).catch(
-      unlessUnreadable
-    )
+    const filled = this.#unreadLogs.has(log)
+      ? undefined
+      : await this.#fillChunk(name, log, { ...emptyCopy(name), start, end: start }, end).catch((error: unknown) => {
+        if (!(error instanceof BackupError)) throw error
+        this.#unreadLogs.add(log)
+      })
     const bytes = filled === undefined ? Buffer.alloc(sizeOf(group)) : Buffer.concat(filled.parts, sizeOf(group))
     filled?.release()
     let isWhole = true

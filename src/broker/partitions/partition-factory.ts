@@ -174,6 +174,7 @@ export class PartitionFactory {
     const open = async (handedOver?: Handover['snapshot']): ReturnType<ReactorLogs['open']> =>
       await logs.open(topicId, partition, config, state, {
         topic,
+        hasOthers,
         markers,
         handedOver,
         onExpired: (expired, limits) => {

@@ -53,6 +53,7 @@ export interface ReactorLogsOptions {
 
 interface LogOwner {
   readonly topic?: string
+  readonly hasOthers?: boolean
   readonly onExpired?: OnExpired
   readonly markers?: LogLossMarkers
   readonly handedOver?: ProducerStates | undefined
@@ -83,7 +84,7 @@ export class ReactorLogs {
     partition: number,
     config: LogConfig,
     state: ReplicaState,
-    { topic, onExpired, handedOver, markers = this.markers(topicId, partition) }: LogOwner = {}
+    { topic, hasOthers, onExpired, handedOver, markers = this.markers(topicId, partition) }: LogOwner = {}
   ): ReturnType<typeof Log.open> {
     const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: counters } = this.#options
     const replay = { ...state.replay(), handedOver }
@@ -109,9 +110,11 @@ export class ReactorLogs {
       onDamage: (damage, isClosed) => {
         counters.add(metrics.damagedSegments)
         const which = isClosed ? 'a closed' : 'the newest'
-        logger.error({ ...name, ...damage }, `${which} segment is damaged on disk; see docs/operations/damaged-data.md`)
+        const fields = { ...name, partition: `${topic ?? topicId}-${partition}`, ...damage }
+        logger.error(fields, `${which} segment is damaged on disk; see docs/operations/damaged-data.md`)
       },
       visibleStartIn,
+      hasOthers,
       unmarked: this.#unmarked,
       onRepaired: () => logger.info({ topic, partition }, 'replaced the files of a log after a failed sync'),
       onLoss: async loss => {

@@ -172,7 +172,7 @@ export class PlacedReplica {
         this.#assign(placement, out, now)
         return true
       case 'transfer-leader':
-        if (this.#replica.role !== 'leader') return true
+        if (this.#replica.role !== 'leader' || this.#replica.repair.wouldReturn(placement.to, now)) return true
         this.#planned.to = placement.to
         this.#beginDrain(out, now)
         return true

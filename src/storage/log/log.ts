@@ -409,7 +409,7 @@ export class Log extends ReadableLog {
 
   /** Saves a snapshot of the pending messages. Its offset must be committed and durable. Failing only slows startup. */
   saveStore (part: StorePart, out: EffectSink): void {
-    if (this.#writer.canSave && !this.#jobs.has('rows')) {
+    if (this.#writer.canSave && !this.#jobs.has('rows') && !this.damage.distrustsState) {
       this.#jobs.start('rows', out, () => this.#files.saveStore(part))
     }
   }
@@ -435,7 +435,7 @@ export class Log extends ReadableLog {
   async saveLastStore (part: StorePart): Promise<void> {
     this.compaction.stop()
     await this.#jobs.settled('all')
-    if (this.#writer.canSave) await this.#files.saveStore(part).catch(ignoreDiskFull)
+    if (this.#writer.canSave && !this.damage.distrustsState) await this.#files.saveStore(part).catch(ignoreDiskFull)
   }
 
   /** Returns the newest valid snapshot of the table of pending messages; undefined if there is none. */

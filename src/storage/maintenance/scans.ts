@@ -3,7 +3,7 @@
  * damage while other copies still exist. Large scans run on other threads; see shared-scans.ts.
  */
 import type { Logger } from '../../base/logging/logger.ts'
-import type { Disk } from '../disk/disk.ts'
+import { type Disk, isMissing } from '../disk/disk.ts'
 import type { Log } from '../log/log.ts'
 import { scanFile, type Scan, type ScanRequest } from '../log/recovery/scan.ts'
 import { Scrubber, type ScrubProgress } from '../log/recovery/scrub.ts'
@@ -151,15 +151,19 @@ export class Scans {
   }
 
   /** Checks the next range of a log. Returns false if the log is fully checked. */
-  async #step ({ log, scrubber }: Scrubbed): Promise<boolean> {
+  async #step ({ name, log, scrubber }: Scrubbed): Promise<boolean> {
     const request = scrubber.next(log)
     if (request === undefined) return false
     this.#earned -= Math.max(readBytesMin, bytesOf(request))
-    const result = await this.scan(request).catch(() => undefined)
+    const result = await this.scan(request).catch((error: unknown) => {
+      // Retention or compaction may have just removed the file.
+      if (!isMissing(error)) this.#logger.warn({ partition: name, error }, 'cannot verify a closed segment')
+      return undefined
+    })
     const damage = scrubber.done(request, result)
     // An unreadable block may lie anywhere in the range, and a failed read may succeed the next time.
     if (damage !== undefined && result === undefined) log.damage.suspect(damage.offset, bytesOf(request))
-    else if (damage !== undefined) log.damage.note(damage)
+    else if (damage !== undefined) log.damage.note(damage, true)
     return true
   }
 }

@@ -7,6 +7,7 @@ import { copyTuning } from '../../../src/backup/copy/tuning.ts'
 import type { Manifest } from '../../../src/backup/manifest.ts'
 import { objectsOf } from '../../../src/backup/manifest-objects.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
+import { BackupError } from '../../../src/storage/objects/backup-error.ts'
 import { sizeOf } from '../../../src/storage/objects/objects.ts'
 import { batchBytes, dayMs, intercepted, metadataBytes, shrinkChunks, World } from './kit.ts'
 
@@ -158,6 +159,16 @@ t.test('a run that merges', async t => {
     const { content } = world.log
     world.log.batches[12]![80]! ^= 1
     t.same(await world.restored((await backUp(world)).manifest), content)
+  })
+
+  await t.test('cannot read the log, and takes the chunks from the store', async t => {
+    const world = await due()
+    const read = world.log.read.bind(world.log)
+    world.log.read = async (...args) => {
+      if (args[0] < 15) throw new BackupError('unreachable', 'the segment is missing')
+      return await read(...args)
+    }
+    t.match(await backUp(world), { ranges: after, downloads: 5 })
   })
 
   for (const isCompacted of [false, true]) {

@@ -267,6 +267,7 @@ export class Node<State extends DerivedState = DerivedState> {
         bootId: `boot ${this.#boot}`,
         onLoss: async () => await markers.write('maybe'),
         visibleStartIn,
+        hasOthers: this.cluster.initial.voters.length > 1,
         keptFrom: () => replicaState.keptFrom
       }, replay)
       if (opened.state === 'damaged') throw new Error(opened.damage.reason)

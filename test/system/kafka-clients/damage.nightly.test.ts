@@ -1,5 +1,7 @@
 /** Bits flip in old segments of three broker processes under load, and nobody but the brokers does anything about it. */
+import { spawn } from 'node:child_process'
 import { openSync, readSync, statSync } from 'node:fs'
+import { createInterface } from 'node:readline'
 import { setTimeout } from 'node:timers/promises'
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
@@ -8,8 +10,9 @@ import { damagedPaths, flipBit, flipText, segmentPaths } from '../../support/bit
 import { Cluster } from '../../support/cluster.ts'
 import { openNetwork } from '../../support/network.ts'
 import { lightJavaFlags } from '../../support/programs/jvm.ts'
-import { runKafkaTool } from '../../support/programs/kafka.ts'
+import { kafkaClasspath } from '../../support/programs/kafka.ts'
 import { eventually, until } from '../../support/until.ts'
+import { javaClasses } from './java.ts'
 
 t.setTimeout(1_800_000)
 const folder = t.testdir()
@@ -47,25 +50,32 @@ async function send (topic: string, numbers: number[]): Promise<void> {
   ]))
 }
 
-async function readWithSdk (topic: string): Promise<string[]> {
+async function readWithSdk (topic: string, damage: () => Promise<void>): Promise<string[]> {
   const keys: string[] = []
+  await damage()
   await using consumer = client.consumer({ group: topic, topics: [topic] })
   for await (const { key } of consumer) if (String(key) !== 'hot' && keys.push(String(key)) === count) break
   return keys
 }
 
-/** Java's consumer does not fetch a damaged batch again, so it is restarted as a supervisor would. */
-async function readWithJava (topic: string, end: number): Promise<string[]> {
-  for (let starts = 1;; starts++) {
-    const { stdout } = await runKafkaTool('consoleConsumer', [
-      ...['--bootstrap-server', cluster.addresses.join(), '--topic', topic, '--partition', '0', '--offset', 'earliest'],
-      ...['--max-messages', `${end}`, '--timeout-ms', '60000', '--formatter-property', 'print.key=true']
-    ], { javaFlags: lightJavaFlags, heapMegabytes: 256 }).catch(() => ({ stdout: '' }))
-    const keys = stdout.match(/^<\d+>/gm) ?? []
-    if (keys.length < count && starts < 5) continue
-    t.comment(`${topic}: Java has started ${starts} times`)
-    return keys.slice(0, count)
+/**
+ * The consumer waits until it has joined, or the background check would be first. After a damaged batch, it fetches
+ * again only when it has refreshed its metadata, so it does that more often than every five minutes.
+ */
+async function readWithJava (topic: string, damage: () => Promise<void>): Promise<string[]> {
+  const args = [...lightJavaFlags, '-cp', `${await javaClasses()}:${await kafkaClasspath()}`, 'Persist']
+  const settings = [`group.id=java-${topic}`, 'metadata.max.age.ms=3000']
+  const java = spawn('java', [...args, cluster.addresses.join(), topic, textOf(count - 1), ...settings], {
+    stdio: ['pipe', 'pipe', 'ignore'],
+    timeout: 300_000
+  })
+  const lines: string[] = []
+  for await (const line of createInterface(java.stdout)) {
+    if (line === 'joined') await damage().then(() => java.stdin.end())
+    else lines.push(line)
   }
+  t.comment(`${topic}: Java has thrown ${lines.filter(line => line.startsWith('error')).length} times`)
+  return lines.filter(line => line.startsWith('<'))
 }
 
 const damageAlerts = async (which: 'firing' | 'past', sinceMs = 0) =>
@@ -89,13 +99,16 @@ for (const [kind, config] of Object.entries(kinds)) {
       const loaded = (async () => {
         while (load.isOn) await setTimeout(20).then(sendMore)
       })()
-      for (const [round, read] of [readWithSdk, () => readWithJava(topic, 2 * count)].entries()) {
-        const [leader, sinceMs] = [(await cluster.leaderOf(topic, 0))!, Date.now()]
+      for (const [round, read] of [readWithSdk, readWithJava].entries()) {
+        const sinceMs = Date.now()
         const before = await metric(cluster.addresses, 'repaired_segments_total')
-        for (const step of steps) {
-          flipText(cluster.nodes[(leader + step) % 3]!.dataDir, id, `v${textOf(300 + 1200 * step + round)}`)
+        const damage = async (): Promise<void> => {
+          const leader = (await cluster.leaderOf(topic, 0))!
+          for (const step of steps) {
+            flipText(cluster.nodes[(leader + step) % 3]!.dataDir, id, `v${textOf(300 + 1200 * step + round)}`)
+          }
         }
-        t.same(await read(topic), all)
+        t.same(await read(topic, damage), all)
         await eventually(
           t,
           async () => await metric(cluster.addresses, 'repaired_segments_total') - before,

@@ -12,9 +12,11 @@ import type { ArchiveChunk, ArchiveExtent } from '../../../protocol/domain/archi
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import {
   planTimestampSearch,
+  SearchDamage,
   type TimestampFound,
   type TimestampPlan
 } from '../../../storage/log/reading/timestamp-search.ts'
+import { stepBytes } from '../../../storage/log/repair/sound-batches.ts'
 import { segmentPath } from '../../../storage/log/segments/segment.ts'
 import { baseOffsetOf, isHidden, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
 import { type CacheEntry, coldLimits } from './cold-cache.ts'
@@ -75,9 +77,10 @@ export class ColdSearches {
       this.#runningCount++
       const result = await run().then(
         found => ({ errorCode: ErrorCode.NONE, found }),
-        error => ({
-          errorCode: error instanceof NotYet ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.KAFKA_STORAGE_ERROR
-        })
+        error => {
+          if (error instanceof SearchDamage) log.damage.suspect(error.offset, stepBytes)
+          return { errorCode: error instanceof NotYet ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.KAFKA_STORAGE_ERROR }
+        }
       )
       this.#runningCount--
       // Deletions may have removed the result, or the files and objects that the search needed.

@@ -93,9 +93,10 @@ export function readBodies (
       const done = (): void => {
         if (--left === 0) post(finished)
       }
-      for (const [i, { pieces, parts }] of files.entries()) {
+      for (const [i, { segment, pieces, parts }] of files.entries()) {
         const plan = plans[i]
-        if (plan === undefined) {
+        // If the segment has disappeared, the plan names the one before it, which has other bodies at those positions.
+        if (plan?.segmentBase !== segment) {
           done()
           continue
         }

@@ -7,6 +7,7 @@ import { noPartition, openPartition, seemsEmpty } from '../../gateway/metadata-c
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Requester } from '../../gateway/requests-in-flight.ts'
+import type { ActorId } from '../../../base/ids.ts'
 import type { ActorRequest } from '../../gateway/actor-request.ts'
 import { distinctBy, mergedBy } from './distinct.ts'
 import { undeliverableCode } from './undeliverable.ts'
@@ -29,7 +30,7 @@ export interface PartitionRequests<
   /** Fills in a result that makes an internal topic's partition look empty. By default the result is an error. */
   ofEmpty?(requested: Requested, result: PartitionResult): void
   /** Fills in the result from a reply, and calls `done` now or later. */
-  onReply(reply: Reply, result: PartitionResult, done: () => void): void
+  onReply(reply: Reply, result: PartitionResult, done: () => void, actor: ActorId): void
   /** Builds the response; `{ topics }` by default. */
   respond?(topics: ReadonlyArray<{ readonly name: string, readonly partitions: readonly PartitionResult[] }>): unknown
 }
@@ -57,6 +58,7 @@ export function askPartitions<
       partitions: distinctBy(partitions, ({ index }) => index)
     }))
   const results: PartitionResult[] = []
+  const actors: ActorId[] = []
   let open = 1
   const settle = (): void => {
     if (--open > 0) return
@@ -71,7 +73,7 @@ export function askPartitions<
   const requester: Requester = {
     handleResponse: (part, reply) => {
       const result = results[part]!
-      if (reply.kind !== 'undeliverable') return requests.onReply(reply, result, settle)
+      if (reply.kind !== 'undeliverable') return requests.onReply(reply, result, settle, actors[part]!)
       result.errorCode = undeliverableCode(reply as Undeliverable)
       settle()
     }
@@ -96,6 +98,7 @@ export function askPartitions<
       else if (target.actor === noActor) result.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
       else {
         open++
+        actors[part] = target.actor
         correlations.push(
           context.gateway.request(requester, part, target.actor, requests.request(one), 0, deadlineMs)
         )

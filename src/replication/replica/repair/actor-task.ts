@@ -44,6 +44,15 @@ export class ActorTask {
     })
   }
 
+  sleep (ms: number): Promise<void> {
+    return this.inActor(out =>
+      new Promise(resolve => {
+        this.#step = () => resolve()
+        out.timer(ms, stepDue)
+      })
+    )
+  }
+
   /** Resolves to the reply, which may be `undeliverable`. Its bytes are copied, because the actor only borrows them. */
   ask<M extends Request> (to: ActorId, body: NoInfer<RequestBody<M>>, deadlineMs: number): Promise<Reply> {
     return this.inActor(out =>

@@ -14,13 +14,19 @@
  * at least as far as its own. The result is what an interrupted round of its own would have left.
  */
 import type { MemberId, Offset } from '../../../base/ids.ts'
-import { batchBytesOf, batchHeaderBytes, crcOf, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
+import {
+  batchBytesOf,
+  batchHeaderBytes,
+  crcOf,
+  isTransactional,
+  nextOffsetOf
+} from '../../../protocol/record/record-batch.ts'
 import type { Hole } from '../../../storage/log/repair/segment-rebuilds.ts'
 import { endedAt, type SoundBatches, soundStart, stepBytes } from '../../../storage/log/repair/sound-batches.ts'
 import type { Segment } from '../../../storage/log/segments/segment.ts'
 import { cleanEndOf } from '../compaction-generations.ts'
 import type { BatchesRead } from './messages.ts'
-import type { RepairedReplica } from './options.ts'
+import type { RepairedReplica, RepairOutcome } from './options.ts'
 
 /** Resolves to undefined if the member does not reply. */
 export type AskMember = (member: MemberId, offset: Offset, bytesMax: number) => Promise<BatchesRead | undefined>
@@ -29,13 +35,12 @@ export type AskMember = (member: MemberId, offset: Offset, bytesMax: number) => 
 export class NoCopy extends Error {
   override name = 'NoCopy'
   readonly hole: Hole
-  /** Whether one has returned a version that was compacted differently. */
-  readonly hasOtherVersion: boolean
+  readonly outcome: RepairOutcome
 
-  constructor (hole: Hole, hasOtherVersion: boolean) {
+  constructor (hole: Hole, outcome: RepairOutcome) {
     super(`no replica has returned offset ${hole.offset}`)
     this.hole = hole
-    this.hasOtherVersion = hasOtherVersion
+    this.outcome = outcome
   }
 }
 
@@ -52,6 +57,7 @@ export class IntactCopies {
   #purgeTo: number
   /** How far all batches before the next adopted one are compacted. */
   #cleanEnd = 0
+  #refusedFrom = Infinity
 
   constructor (replica: RepairedReplica, ask: AskMember) {
     const { configuration: { voters, outgoing, learners }, self, state } = this.#replica = replica
@@ -59,6 +65,15 @@ export class IntactCopies {
     this.#members = [...new Set([...voters, ...outgoing, ...learners])].filter(member => member !== self)
     this.#cleanTo = state.cleanTo
     this.#purgeTo = state.purgeTo
+  }
+
+  /** Below this offset, some replica may have removed tombstones and transaction markers. */
+  get purgeTo (): number {
+    return this.#purgeTo
+  }
+
+  refuseTransactionsFrom (offset: number): void {
+    this.#refusedFrom = offset
   }
 
   /** Asks all other members for one batch, and returns those that have it intact. */
@@ -115,10 +130,11 @@ export class IntactCopies {
       const selected = read && await select(read.sound, read.reply)
       hasOtherVersion ||= read !== undefined
       if (selected === undefined) continue
+      if (hasTransactions(selected.bytes, this.#refusedFrom)) throw new NoCopy(hole, 'lost-name')
       this.#members = [member, ...this.#members.filter(other => other !== member)]
       return selected
     }
-    throw new NoCopy(hole, hasOtherVersion)
+    throw new NoCopy(hole, hasOtherVersion ? 'other-version' : 'no-copy')
   }
 
   async #read (member: MemberId, offset: Offset, end: number, bytesMax: number) {
@@ -130,6 +146,13 @@ export class IntactCopies {
     const sound = endedAt(found, end)
     return sound.end === offset ? undefined : { reply, sound }
   }
+}
+
+function hasTransactions (batches: Uint8Array, from: number): boolean {
+  for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
+    if (nextOffsetOf(batches, at) > from && isTransactional(batches, at)) return true
+  }
+  return false
 }
 
 /** Whether damaged bytes were this batch, because they still have either its checksum or what that covers. */

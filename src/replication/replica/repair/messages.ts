@@ -3,6 +3,7 @@
  * 18, and changes nothing. A late or repeated reply is safe, because it describes the log of the moment at which its
  * batches were located, and the requester checks their checksums, offsets and terms.
  */
+import type { Message } from '../../../base/effect.ts'
 import { integerOf, isBoolean, isBytes } from '../../../base/encoding/guards.ts'
 import type { Offset } from '../../../base/ids.ts'
 import type { Reply, Request } from '../../../runtime/actor.ts'
@@ -15,6 +16,8 @@ export interface ReadBatches extends Request {
   readonly offset: Offset
   /** The first batch is returned even if it is larger. */
   readonly bytesMax: number
+  /** The requester, if an earlier attempt of its repair has failed. Otherwise it is 0. */
+  readonly stuckMember: number
 }
 
 export interface BatchesRead extends Reply {
@@ -30,10 +33,19 @@ export interface BatchesRead extends Reply {
   readonly purgeTo: number
 }
 
+/** A search by time on the same broker has failed at this offset. */
+export interface DamageSeen extends Message {
+  readonly kind: 'damage-seen'
+  readonly offset: number
+}
+
 export const remoteRepairKinds: RemoteKinds = new Map([
   [
     'read-batches',
-    remoteKind<ReadBatches>({ offset: integerOf(0), bytesMax: integerOf(1, stepBytes) }, 'batches-read')
+    remoteKind<ReadBatches>(
+      { offset: integerOf(0), bytesMax: integerOf(1, stepBytes), stuckMember: integerOf(0) },
+      'batches-read'
+    )
   ],
   [
     'batches-read',

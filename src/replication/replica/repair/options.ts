@@ -18,7 +18,7 @@ export interface RepairedReplica {
 }
 
 /** `readable` means that the damage has gone by itself, and `busy` that other work on the log must end first. */
-export type RepairOutcome = 'repaired' | 'readable' | 'busy' | 'no-copy' | 'other-version' | 'full'
+export type RepairOutcome = 'repaired' | 'readable' | 'busy' | 'no-copy' | 'other-version' | 'lost-name' | 'full'
 
 export interface RepairReport {
   readonly outcome: Exclude<RepairOutcome, 'busy'> | 'old-cluster' | 'failed'

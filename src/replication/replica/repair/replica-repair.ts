@@ -9,15 +9,16 @@ import type { MemberId, Offset } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ReadPlan } from '../../../storage/log/log.ts'
 import type { Suspect } from '../../../storage/log/repair/damaged-segments.ts'
-import { soundStart } from '../../../storage/log/repair/sound-batches.ts'
+import { soundStart, stepBytes } from '../../../storage/log/repair/sound-batches.ts'
 import type { Segment } from '../../../storage/log/segments/segment.ts'
+import { noMember } from '../../raft/configuration.ts'
 import { cleanEndOf } from '../compaction-generations.ts'
 import { trimmedTo } from '../entries.ts'
 import type { AskPartition } from '../link-messages.ts'
 import type { ReplicaOptions } from '../options.ts'
 import { ActorTask } from './actor-task.ts'
 import type { AskMember } from './intact-copies.ts'
-import type { BatchesRead, ReadBatches } from './messages.ts'
+import type { BatchesRead, DamageSeen, ReadBatches } from './messages.ts'
 import type { RepairedReplica } from './options.ts'
 import { type HandOver, SegmentRepair } from './segment-repair.ts'
 import { StalledReaders, stallTickMs } from './stalled-readers.ts'
@@ -26,12 +27,14 @@ import type { Hint } from './thread-repairs.ts'
 type RepairMessage =
   { readonly kind: 'repair-wanted' | 'repair-due' | 'repair-ended' | 'readers-due' } |
   { readonly kind: 'batches-loaded', readonly request: ReadBatches, readonly reply: BatchesRead } |
-  ReadBatches
+  ReadBatches |
+  DamageSeen
 
 const retry = { firstMs: 100, msMax: 10_000 }
 /** An attempt may copy much before it fails, so the next one waits at least this many times as long as it took. */
 const pauseFactor = 4
 const replyMs = 5000
+const stuckMs = 1.5 * retry.msMax
 /** No client gets more in one fetch, unless that is a single batch. */
 const hintBytesMax = 8 << 20
 const noBytes = new Uint8Array(0)
@@ -49,6 +52,8 @@ export class ReplicaRepair {
   #hasRepaired = false
   /** Whether known damage waits for a timer. New damage does not. */
   #isPaused = false
+  /** The last member that has said that it cannot repair itself. */
+  #stuck = { member: noMember as number, untilMs: 0 }
 
   constructor (replica: RepairedReplica, options: ReplicaOptions) {
     this.#replica = replica
@@ -57,6 +62,11 @@ export class ReplicaRepair {
 
   get isWorking (): boolean {
     return this.#task !== undefined
+  }
+
+  /** Whether a member would hand the leadership straight back, because only this replica is intact. */
+  wouldReturn (member: MemberId, now: number): boolean {
+    return member === this.#stuck.member && now < this.#stuck.untilMs && this.#replica.log.damage.count === 0
   }
 
   start (out: Outbox, handOver: HandOver): void {
@@ -84,10 +94,14 @@ export class ReplicaRepair {
     const message = any as RepairMessage
     switch (message.kind) {
       case 'read-batches':
+        if (message.stuckMember !== noMember) this.#stuck = { member: message.stuckMember, untilMs: now + stuckMs }
         this.#load(message, out)
         return true
       case 'batches-loaded':
         out.tell(message.request.replyTo, message.reply)
+        return true
+      case 'damage-seen':
+        this.#hint({ offset: message.offset as Offset, bytes: stepBytes }, 'repeated')
         return true
       case 'readers-due':
         this.#isTicking = false
@@ -202,7 +216,8 @@ export class ReplicaRepair {
     const { peers, group, repair: { repairs, isSupported, onRepair } } = this.#options
     const ask: AskMember = async (to: MemberId, offset, bytesMax) => {
       if (isSupported() !== true) return undefined
-      const body = { kind: 'read-batches', offset, bytesMax }
+      const stuckMember = repair.reported === undefined ? noMember : this.#replica.self
+      const body = { kind: 'read-batches', offset, bytesMax, stuckMember }
       const request = { kind: 'ask-partition', to, group, body, waitMs: replyMs } as const
       const reply = await task.ask<AskPartition>(peers, request, 2 * replyMs)
       return reply.kind === 'batches-read' ? reply as BatchesRead : undefined
@@ -214,7 +229,7 @@ export class ReplicaRepair {
       outcome => ({ outcome: outcome === 'no-copy' ? noCopy : outcome }),
       (error: unknown) => ({ outcome: 'failed' as const, error })
     )
-    this.#hasRepaired ||= result.outcome === 'repaired'
+    this.#hasRepaired ||= result.outcome === 'repaired' || result.outcome === 'readable'
     if (result.outcome === 'readable') this.#segments.delete(segment)
     if (task.signal.aborted || result.outcome === 'busy' || result.outcome === repair.reported) return
     repair.reported = result.outcome

@@ -22,6 +22,8 @@ import type { ThreadRepairs } from './thread-repairs.ts'
 /** Begins a transfer of the leadership. */
 export type HandOver = (to: MemberId, out: Outbox, now: number) => void
 
+const handOver = { pollMs: 20, pollsMax: 50 }
+
 export class SegmentRepair {
   /** The outcome that was last reported. */
   reported: string | undefined
@@ -56,15 +58,26 @@ export class SegmentRepair {
     const holders = await copies.survey(damage.offset)
     // Without any other copy, a closed segment is still worth one try, because the fault may lie in its index alone.
     if (holders.length === 0 && (this.#unfilled !== undefined || segment.base >= log.closedEnd)) return 'no-copy'
-    await task.inActor((out, now) => {
+    const handsOver = await task.inActor((out, now) => {
       // A successor with damage of its own is better only if this replica cannot repair itself.
       const successor = holders.find(({ isDamaged }) => !isDamaged) ?? (this.#unfilled && holders[0])
-      if (successor !== undefined && this.#replica.role === 'leader') this.#handOver(successor.member, out, now)
+      const handsOver = successor !== undefined && this.#replica.role === 'leader'
+      if (handsOver) this.#handOver(successor.member, out, now)
       if (segment === log.segments.at(-1)) log.endSegment(out)
       log.compaction.stop()
+      return handsOver
     })
+    // Some repairs need a follower, and the controller may have returned the leadership by the next attempt.
+    for (let polls = 0; handsOver && polls < handOver.pollsMax && this.#replica.role === 'leader'; polls++) {
+      await task.sleep(handOver.pollMs)
+    }
     const isClosed = segment.base < log.closedEnd && log.rebuilds.endOf(segment) <= log.highWatermark
     if (!isClosed || log.compaction.isRunning || this.#repairs.isCopying) return 'busy'
+    // The offsets may have been in a file of their own, to which pending messages and `.aborted` files refer.
+    const extendsFrom = damage.position > 0 && damage.position === segment.size ? damage.offset : Infinity
+    const hasPending = this.#replica.state.keptFrom < Math.min(log.rebuilds.endOf(segment), log.snapshotOffset)
+    if (extendsFrom < Infinity && hasPending) return 'lost-name'
+    copies.refuseTransactionsFrom(extendsFrom)
     this.#repairs.isCopying = true
     try {
       return await this.#patchOrAdopt(task, copies) ? 'repaired' : 'busy'
@@ -72,7 +85,7 @@ export class SegmentRepair {
       if (error instanceof Interruption || isDiskFull(error)) return 'full'
       if (!(error instanceof NoCopy)) throw error
       this.offset = error.hole.offset
-      return error.hasOtherVersion ? 'other-version' : 'no-copy'
+      return error.outcome
     } finally {
       this.#repairs.isCopying = false
     }
@@ -87,12 +100,14 @@ export class SegmentRepair {
     } catch (error) {
       if (!(error instanceof NoCopy)) throw error
       this.#unfilled = error.hole
-      if (!error.hasOtherVersion) throw error
+      if (error.outcome !== 'other-version') throw error
     }
     // As for a compaction, a snapshot must cover the segments, and no backup or pending message may need them. A leader
-    // that has not compacted up to `purgeTo` must send the same version of its log throughout its term.
+    // that has not compacted up to `purgeTo` must send the same version of its log throughout its term. A start from
+    // the older snapshot needs the transaction markers after it.
     const maySwap = (): boolean =>
       log.rebuilds.endOf(this.#segment) <= Math.min(state.keptFrom, log.snapshotOffset) &&
+      Math.min(log.rebuilds.endOf(this.#segment), copies.purgeTo) <= log.oldestSnapshotOffset &&
       (this.#replica.role === 'follower' || state.purgeTo <= cleanEndOf(log))
     for (const segment of copies.beginAdoption(this.#segment)) {
       if (!maySwap() || !await this.#rebuild(task, segment, { keepsOwn: false, fill: copies.adopt }, maySwap)) {

@@ -189,9 +189,10 @@ export class Reading {
       if (this.#passed.bytes >= passedBytesMax) return this.#finish(undefined)
     }
     if (this.#plan.forReplica !== undefined && this.#keptBytes === 0 && this.#completeLast(at, count)) return
+    if (this.#position + at + size > this.#end) return this.#finishEarly()
     if (size > this.#maxBytes && !this.#minOneBatch) return this.#finish(undefined)
     if (at + size > count) {
-      if (count < this.#wanted || this.#position + at + size > this.#end) return this.#finishEarly()
+      if (count < this.#wanted) return this.#finishEarly()
       const wanted = this.#buffer!.sizeClass < 0 ? size : Math.max(size, this.#maxBytes)
       return this.#again(at, Math.min(wanted, this.#end - this.#position - at), true)
     }

@@ -4,6 +4,7 @@ import { CompressionError } from '../../../protocol/record/compression.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
+  BatchFault,
   batchHeaderBytes,
   codecOf,
   isControl,
@@ -11,13 +12,14 @@ import {
   leaderEpochOf,
   maxTimestampOf,
   nextOffsetOf,
-  recordCountOf
+  recordCountOf,
+  validateStoredBatch
 } from '../../../protocol/record/record-batch.ts'
 import { readRecords, RecordError, timestampOf } from '../../../protocol/record/records.ts'
 import { type Disk, ignoreMissing } from '../../disk/disk.ts'
 import { segmentSpanMax } from '../segments/offset-index.ts'
 import { walkBatches } from '../recovery/scan.ts'
-import { offsetOfName, type Segment, segmentPath } from '../segments/segment.ts'
+import { copyPath, offsetOfName, type Segment, segmentPath } from '../segments/segment.ts'
 import { readOffsetIndex, readTimeIndex } from '../segments/segment-files.ts'
 
 /** The limit on attempts of one search. A search is repeated if compaction replaces a segment while it runs. */
@@ -28,6 +30,8 @@ interface SegmentView {
   readonly fileId: number
   /** The number of bytes written to the file. */
   readonly size: number
+  /** The offset at which the file must end, if the segment is closed. */
+  readonly end?: Offset | undefined
   /** The segment's largest timestamp; undefined if it must be read from the segment's time index file. */
   readonly maxTimestamp: number | undefined
   /** The position at which the search begins, if the segment's indexes were in memory. */
@@ -53,6 +57,17 @@ export interface TimestampFound {
   readonly leaderEpoch: number
 }
 
+/** A search has met damage. If it went on, its result could skip messages. */
+export class SearchDamage extends Error {
+  override name = 'SearchDamage'
+  readonly offset: Offset
+
+  constructor (offset: Offset) {
+    super(`the batch at offset ${offset} is damaged or missing`)
+    this.offset = offset
+  }
+}
+
 /** Lends a batch's decompressed records to `use`. `codec` is bits 0-2 of the batch's attributes. */
 export type Decompress = <Result>(codec: number, stored: Uint8Array, use: (payload: Uint8Array) => Result) => Result
 
@@ -70,17 +85,21 @@ export function planTimestampSearch (
   startOffset: Offset,
   endOffset: Offset
 ): TimestampPlan {
-  // Skip empty segments and those outside `[startOffset, endOffset)`. Files can remain below the log start.
-  const searched = segments.filter(({ base, writtenSize }, index) =>
-    base < endOffset && writtenSize > 0 && (segments[index + 1]?.base ?? Infinity) > startOffset
-  )
+  // Skip unwritten segments and those outside `[startOffset, endOffset)`. Files can remain below the log start.
+  const searched = segments.flatMap((segment, index) => {
+    const next = segments[index + 1]?.base
+    const end = segment.writtenSize === segment.size ? next : undefined
+    const isWanted = segment.base < endOffset && (next ?? Infinity) > startOffset
+    return isWanted && (segment.writtenSize > 0 || end !== undefined) ? { segment, end } : []
+  })
   return {
     directory,
     timestamp,
     startOffset,
     endOffset,
-    segments: searched.map(segment => ({
+    segments: searched.map(({ segment, end }) => ({
       base: segment.base,
+      end,
       fileId: segment.fileId,
       size: segment.writtenSize,
       maxTimestamp: segment.maxTimestamp,
@@ -98,7 +117,7 @@ export function planTimestampSearch (
  * undefined if there is none.
  *
  * @param decompress  without it, a compressed batch yields its base offset, which may be too early but never too late
- * @throws if I/O fails
+ * @throws SearchDamage, or if I/O fails
  */
 export async function findTimestamp (
   disk: Disk,
@@ -107,7 +126,9 @@ export async function findTimestamp (
 ): Promise<TimestampFound | undefined> {
   for (let attempt = 1, { segments } = plan; attempt <= attemptsMax; attempt++) {
     const searching = findAsPlanned(disk, { ...plan, segments }, decompress)
-    const found = await searching.catch(ignoreMissing)
+    const found = await searching.catch((error: unknown) =>
+      error instanceof SearchDamage ? undefined : ignoreMissing(error)
+    )
     // Compaction may have replaced a segment file during the search. Accept the result only if no searched file
     // changed.
     const searched = plan.timestamp === Infinity
@@ -116,7 +137,10 @@ export async function findTimestamp (
         maxTimestamp >= plan.timestamp && base <= (found?.offset ?? Infinity)
       )
     if (await areCurrent(disk, plan.directory, searched)) return await searching
-    segments = await currentViews(disk, plan.directory, segments)
+    const current = await currentViews(disk, plan.directory, segments)
+    const lost = await findLost(disk, plan.directory, segments, searched, current)
+    if (lost !== undefined) throw new SearchDamage(Math.max(lost.base, plan.startOffset) as Offset)
+    segments = current
   }
   throw new Error(`the segments in ${plan.directory} keep changing`)
 }
@@ -154,6 +178,26 @@ async function currentViews (disk: Disk, directory: string, views: readonly Segm
     )
   }
   return current
+}
+
+/**
+ * Returns a searched segment whose file has gone without a reason. Compaction would have replaced the one before it,
+ * and retention would have removed that one, and the indexes too.
+ */
+async function findLost (
+  disk: Disk,
+  directory: string,
+  planned: readonly SegmentView[],
+  searched: readonly SegmentView[],
+  current: readonly SegmentView[]
+): Promise<SegmentView | undefined> {
+  const gone = searched.find(view => !current.some(({ base }) => base === view.base))
+  if (gone === undefined) return undefined
+  const before = planned[planned.indexOf(gone) - 1]
+  const isLost = before === undefined
+    ? await disk.stat(segmentPath(directory, gone.base, 'timeindex')) !== undefined
+    : await areCurrent(disk, directory, [before]) && await disk.stat(copyPath(directory, before.base)) === undefined
+  return isLost ? gone : undefined
 }
 
 async function findFirst (plan: Search): Promise<TimestampFound | undefined> {
@@ -212,14 +256,21 @@ async function maxTimestampIn (plan: Search, view: SegmentView, below: number): 
 async function findIn (plan: Search, view: SegmentView): Promise<TimestampFound | undefined> {
   const { disk, directory, timestamp } = plan
   let start = view.start
+  let next = view.base
   if (start === undefined) {
     const times = await readTimeIndex(disk, directory, view.base)
     if (view.maxTimestamp === undefined && times.lastTimestamp < timestamp && times.count > 0) return undefined
     const index = await readOffsetIndex(disk, directory, view.base, segmentSpanMax)
     start = index.floorPosition(times.searchStart(timestamp))
+    next = index.floorOffset(times.searchStart(timestamp))
   }
   let found: TimestampFound | undefined
   await walkBatches(disk, segmentPath(directory, view.base, 'log'), start, view.size, (bytes, at) => {
+    if (next >= plan.endOffset) return false
+    // Damage below the log's start does not matter, so it must not stop the search.
+    const isIntact = validateStoredBatch(bytes, at, at + batchBytesOf(bytes, at)) === BatchFault.none
+    if (!isIntact && nextOffsetOf(bytes, at) > plan.startOffset) throw new SearchDamage(next)
+    next = nextOffsetOf(bytes, at) as Offset
     if (baseOffsetOf(bytes, at) >= plan.endOffset) return false
     if (maxTimestampOf(bytes, at) < timestamp || nextOffsetOf(bytes, at) <= plan.startOffset || isControl(bytes, at)) {
       return true
@@ -227,6 +278,7 @@ async function findIn (plan: Search, view: SegmentView): Promise<TimestampFound 
     found = findRecord(bytes, at, plan)
     return found === undefined
   })
+  if (found === undefined && next < Math.min(view.end ?? next, plan.endOffset)) throw new SearchDamage(next)
   return found
 }
 

@@ -38,7 +38,7 @@ export type Opened<Log> =
   /** A damaged log must not be served; see {@link LogDamage}. */
   { readonly state: 'damaged', readonly damage: LogDamage }
 
-export interface LogOptions extends Pick<DamageOptions, 'onDamage'> {
+export interface LogOptions extends Pick<DamageOptions, 'onDamage' | 'hasOthers'> {
   /** The log's folder, which is created if it is missing. */
   readonly directory: string
   readonly disk: Disk
@@ -138,6 +138,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     boot: wasSuspect ? 0 : boot,
     markedEnd,
     onLoss: options.onLoss,
+    hasOthers: options.hasOthers,
     scan: options.scan ?? (request => scanFile(disk, request)),
     wallMs: options.clock.wallMs()
   })
@@ -158,7 +159,8 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     }
   }
   const unlogged = await readUnlogged(disk, directory, names)
-  const knownDamage = { saved: await readDamage(disk, directory, names), replayed: replayDamage }
+  const { lost = [] } = recovered
+  const knownDamage = { saved: await readDamage(disk, directory, names), replayed: replayDamage, lost }
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions, options.savesSpans)
   await visibility.load(recovered, config.archive?.isEnabled === true ? replay?.archivedEnd?.() : undefined)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)

@@ -29,19 +29,21 @@ import { checkpointPath, type FoundCheckpoint, type LogPoint, readCheckpoint } f
 import { type Cleaned, cleanedName, neverCleaned, readCleaned } from '../compaction/cleaned-file.ts'
 import { LeaderEpochs } from '../leader-epochs.ts'
 import { type LogLoss, type LossOptions, reportLoss } from './log-loss.ts'
-import { OffsetIndex, offsetEntryBytes } from '../segments/offset-index.ts'
+import { OffsetIndex } from '../segments/offset-index.ts'
 import { type Scan, type ScanResult, walkBatches } from './scan.ts'
 import {
   cutFile,
   cutIndexes,
+  hasIndexes,
   removeSegments,
   saveIndexes,
   readOffsetIndex,
   readTimeIndex
 } from '../segments/segment-files.ts'
 import { finishSwaps } from '../compaction/segment-swap.ts'
+import { recreateLost } from '../repair/lost-segments.ts'
 import { Segment, segmentPath } from '../segments/segment.ts'
-import { TimeIndex, timeEntryBytes } from '../segments/time-index.ts'
+import { TimeIndex } from '../segments/time-index.ts'
 
 export const epochsFormatVersion = 1
 
@@ -72,6 +74,8 @@ export interface RecoveredLog {
   /** The number of bytes truncated from a torn tail. It is 0 if they were all zeros, or are reported in `loss`. */
   readonly cutBytes: number
   readonly loss: LogLoss | undefined
+  /** The segments whose files were missing. */
+  readonly lost?: readonly LogDamage[]
 }
 
 export interface RecoveryOptions extends LossOptions {
@@ -81,6 +85,7 @@ export interface RecoveryOptions extends LossOptions {
   readonly boot: number
   readonly scan: Scan
   readonly wallMs: number
+  readonly hasOthers?: boolean | undefined
 }
 
 class DamageError extends Error {
@@ -111,6 +116,7 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
   if (bases.length === 0) return await newLog(options)
 
   const checkpoint = await readCheckpoint(disk, directory, options.boot)
+  const lost = await recreateLost(options, bases, checkpoint?.state.logStartOffset)
   const epochs = await readEpochs(options, bases, checkpoint)
   const trusted = checkpoint?.trusted
   const newest = bases.at(-1)!
@@ -168,7 +174,7 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
   epochs.truncate(logEndOffset)
   const logStartOffset = Math.max(bases[0]!, Math.min(checkpoint?.state.logStartOffset ?? 0, logEndOffset)) as Offset
   const cleaned = names.includes(cleanedName) ? await readCleaned(disk, directory) : neverCleaned
-  return { segments, epochs, checkpoint, cleaned, logStartOffset, logEndOffset, scannedBytes, cutBytes, loss }
+  return { segments, epochs, checkpoint, cleaned, logStartOffset, logEndOffset, scannedBytes, cutBytes, loss, lost }
 }
 
 /**
@@ -308,18 +314,6 @@ async function newLog (options: RecoveryOptions): Promise<RecoveredLog> {
     cutBytes: 0,
     loss: undefined
   }
-}
-
-/**
- * Whether a closed segment's index files are complete. Closing a segment adds one extra entry to its time index, so
- * that index must be one entry longer than the offset index. Incomplete indexes are rebuilt, because a search by time
- * would miss the records that they do not cover.
- */
-async function hasIndexes (disk: Disk, directory: string, base: Offset): Promise<boolean> {
-  const [offsets, times] = await Promise.all(
-    (['index', 'timeindex'] as const).map(kind => disk.stat(segmentPath(directory, base, kind)))
-  )
-  return times !== undefined && times.size / timeEntryBytes === (offsets?.size ?? 0) / offsetEntryBytes + 1
 }
 
 const hasAnyIndex = (names: readonly string[]): boolean => names.some(name => name.endsWith('index'))

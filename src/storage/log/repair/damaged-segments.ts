@@ -9,12 +9,12 @@ import { join } from 'node:path'
 import { decode, encode } from '../../../base/encoding/msgpack.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { readChecked, writeChecked } from '../../disk/checked-file.ts'
-import { type Disk, ignoreMissing } from '../../disk/disk.ts'
+import type { Disk } from '../../disk/disk.ts'
 import type { LogFiles } from '../log-files.ts'
 import type { LogDamage } from '../recovery/recovery.ts'
 import { readOffsetIndex } from '../segments/segment-files.ts'
 import { type Segment, segmentPath } from '../segments/segment.ts'
-import { readSound, stepBytes } from './sound-batches.ts'
+import { openOrNothing, readSound, stepBytes } from './sound-batches.ts'
 
 const [fileName, formatVersion] = ['damage', 1]
 /** Further suspects are dropped. Whoever cannot read their data names them again. */
@@ -23,7 +23,9 @@ const suspectsMax = 16
 export interface DamageOptions {
   readonly disk: Disk
   readonly directory: string
-  /** Called once for each segment that turns out to be damaged while the log is open. */
+  /** Whether the partition has other replicas, from which damage can be repaired. */
+  readonly hasOthers?: boolean | undefined
+  /** Called when a segment turns out to be damaged, and again at each pass of the background check. */
   readonly onDamage?: (damage: LogDamage, isClosed: boolean) => void
 }
 
@@ -33,10 +35,11 @@ export interface Suspect {
   readonly bytes: number
 }
 
-/** What the opening of a log has read in the file, and found in its replay. */
+/** What the opening of a log has read in the file, and has found itself. */
 export interface KnownDamage {
   readonly saved: readonly LogDamage[]
   readonly replayed: LogDamage | undefined
+  readonly lost: readonly LogDamage[]
 }
 
 export async function readDamage (disk: Disk, directory: string, names: readonly string[]): Promise<LogDamage[]> {
@@ -56,11 +59,12 @@ export class DamagedSegments {
   /** What the file lists. */
   #saved: readonly LogDamage[]
 
-  constructor (options: DamageOptions, files: LogFiles, { saved, replayed }: KnownDamage) {
+  constructor (options: DamageOptions, files: LogFiles, { saved, replayed, lost }: KnownDamage) {
     this.#options = options
     this.#files = files
     this.#saved = saved
     for (const damage of saved) this.#add(damage)
+    for (const damage of lost) this.note(damage, true)
     if (replayed !== undefined) this.note(replayed)
     this.replayedAt = replayed?.offset
   }
@@ -73,6 +77,11 @@ export class DamagedSegments {
   get segments (): Segment[] {
     for (const segment of this.#found.keys()) if (!this.#files.segments.includes(segment)) this.#found.delete(segment)
     return [...this.#found.keys()]
+  }
+
+  /** Whether the owner's state must not be saved, because it will be built again after a repair. */
+  get distrustsState (): boolean {
+    return this.#options.hasOthers === true && (this.replayedAt ?? -1) >= this.#files.startOffset
   }
 
   get isSaved (): boolean {
@@ -90,12 +99,12 @@ export class DamagedSegments {
   }
 
   /** Records damage, unless its segment has left the log. Only the latest place in each segment is kept. */
-  note (damage: LogDamage): void {
+  note (damage: LogDamage, reportsAgain = false): void {
     const before = this.count
     this.#add(damage)
-    if (this.count === before) return
-    this.#options.onDamage?.(damage, damage.segmentBase < this.#files.writing.base)
-    this.onWork?.()
+    const isNew = this.count > before
+    if (isNew || reportsAgain) this.#options.onDamage?.(damage, damage.segmentBase < this.#files.writing.base)
+    if (isNew) this.onWork?.()
   }
 
   #add (damage: LogDamage): void {
@@ -125,7 +134,7 @@ export class DamagedSegments {
       const { base, version } = segment
       const entries = segment.index ?? await readOffsetIndex(disk, directory, base, segment.size)
       let [position, next] = [entries.floorPosition(offset), entries.floorOffset(offset)]
-      const file = await disk.open(segmentPath(directory, base, 'log'), 'read').catch(ignoreMissing)
+      const file = await openOrNothing(disk, segmentPath(directory, base, 'log'))
       try {
         while (next < end && (bytes > 0 || next <= offset)) {
           stop.throwIfAborted()
@@ -133,7 +142,10 @@ export class DamagedSegments {
           const sound = await readSound(file, position, expected, Math.min(bytes, stepBytes))
           // Retention, compaction or a truncation may have changed the file under the read.
           if (segment.isReplaced || segment.version !== version || !files.segments.includes(segment)) return undefined
-          if (sound.end === next) return { segmentBase: base, position, offset: next, reason: 'a batch is invalid' }
+          const reason = file === undefined
+            ? 'the file is missing or cannot be opened'
+            : 'a batch is invalid or missing'
+          if (sound.end === next) return { segmentBase: base, position, offset: next, reason }
           position += sound.bytes.length
           if (sound.end > offset) bytes -= sound.bytes.length
           next = sound.end

@@ -5,14 +5,14 @@
 import type { EffectSink } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/ids.ts'
 import { batchBytesOf } from '../../../protocol/record/record-batch.ts'
-import { type DiskFile, ignoreMissing } from '../../disk/disk.ts'
+import type { DiskFile } from '../../disk/disk.ts'
 import { cleanerSpace, type CompactedLog } from '../compaction/log-compaction.ts'
 import { Interruption } from '../compaction/round.ts'
 import { SegmentCopy } from '../compaction/segment-copy.ts'
 import type { Output } from '../compaction/segment-swap.ts'
 import type { LogOptions } from '../recovery/log-opening.ts'
 import { copyPath, type Segment, segmentPath } from '../segments/segment.ts'
-import { readOrNothing, readSound, type SoundBatches } from './sound-batches.ts'
+import { openOrNothing, readOrNothing, readSound, type SoundBatches } from './sound-batches.ts'
 
 /** A place for which the copy needs another replica's batches. */
 export interface Hole {
@@ -106,7 +106,7 @@ export class SegmentRebuilds {
 
   async #open ({ base }: Segment): Promise<DiskFile | undefined> {
     const { disk, directory } = this.#options
-    return await disk.open(segmentPath(directory, base, 'log'), 'read').catch(ignoreMissing)
+    return await openOrNothing(disk, segmentPath(directory, base, 'log'))
   }
 
   async #readRemains (segment: Segment, position: number, count: number): Promise<Uint8Array> {

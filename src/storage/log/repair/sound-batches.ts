@@ -14,7 +14,7 @@ import {
   validateStoredBatch
 } from '../../../protocol/record/record-batch.ts'
 import { readAt } from '../../disk/checked-file.ts'
-import type { DiskFile } from '../../disk/disk.ts'
+import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { type LeaderEpoch, termLookup } from '../leader-epochs.ts'
 
 export const stepBytes = 1 << 20
@@ -76,8 +76,17 @@ export async function readSound (
 
 /** Whether a batch can end at `position`. One wrong bit in its length must not make the broker allocate a gigabyte. */
 async function isPlausible (file: DiskFile, position: number, offset: number, { end }: Expected): Promise<boolean> {
-  if (position > (await file.stat()).size) return false
+  const { size } = await file.stat()
+  if (position >= size) return position === size
   return offset === end || baseOffsetOf(await readOrNothing(file, position, batchHeaderBytes), 0) === offset
+}
+
+/** Returns undefined if the file is at fault. @throws if the process lacks descriptors or memory */
+export async function openOrNothing (disk: Disk, path: string): Promise<DiskFile | undefined> {
+  return await disk.open(path, 'read').catch((error: NodeJS.ErrnoException) => {
+    if (['EMFILE', 'ENFILE', 'ENOMEM', undefined].includes(error.code)) throw error
+    return undefined
+  })
 }
 
 /** A missing file and an unreadable block yield no bytes, because both are damage. */

@@ -178,6 +178,18 @@ export async function removeSegments (disk: Disk, directory: string, segments: r
   await disk.syncFolder(directory)
 }
 
+/**
+ * Whether a closed segment's index files are complete. Closing a segment adds one extra entry to its time index, so
+ * that index must be one entry longer than the offset index. Incomplete indexes are rebuilt, because a search by time
+ * would miss the records that they do not cover.
+ */
+export async function hasIndexes (disk: Disk, directory: string, base: Offset): Promise<boolean> {
+  const [offsets, times] = await Promise.all(
+    (['index', 'timeindex'] as const).map(kind => disk.stat(segmentPath(directory, base, kind)))
+  )
+  return times !== undefined && times.size / timeEntryBytes === (offsets?.size ?? 0) / offsetEntryBytes + 1
+}
+
 /** Reads a segment's offset index up to the position `end`. A missing file gives an empty index. */
 export async function readOffsetIndex (disk: Disk, directory: string, base: Offset, end: number): Promise<OffsetIndex> {
   const bytes = await readWhole(disk, segmentPath(directory, base, 'index'))

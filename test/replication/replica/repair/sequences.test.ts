@@ -144,6 +144,12 @@ const losses: Record<string, (node: Replying, path: string, position: number) =>
   'is removed': ({ disk }, path) => {
     disk.remove(path)
   },
+  'cannot be opened': ({ disk }, path) => {
+    disk.fault = (operation, other) => {
+      if (operation === 'rename' && other === path) disk.fault = undefined
+      return operation === 'open' && other === path ? 'EIO' : undefined
+    }
+  },
   'cannot be read': ({ disk }, path) => {
     disk.fault = (operation, other) => {
       if (operation === 'rename' && other === path) disk.fault = undefined
@@ -221,7 +227,12 @@ t.test('the disk has no room for the copy, so the leader only hands over until i
   flip(node, 10)
   suspect(node, 10)
   await reported(cluster, node, 'full')
-  t.not(await cluster.elected(), node)
+  const successor = await cluster.elected()
+  t.not(successor, node)
+  await cluster.run(30_000)
+  successor.tell({ kind: 'transfer-leader', to: node.member })
+  await cluster.run(500)
+  t.equal(cluster.leader, successor, 'the leadership does not return meanwhile')
   node.disk.capacity = Infinity
   await repaired(t, cluster, node)
 })
@@ -284,6 +295,29 @@ t.test('a replica is killed, and meets the damage when it replays its log', asyn
     await cluster.run(3000)
     t.same([node.state.describeProducers(), cluster.difference(), node.replica.hasLogLoss], [right, undefined, false])
   }
+  await cluster.close()
+})
+
+t.test('the state from a damaged replay is never saved, although the repair takes long', async t => {
+  const cluster = new PartitionCluster({ config: { segmentBytesMax: 200, retentionMs: -1 } })
+  const leader = await cluster.elected()
+  const produce = async (producerId: number): Promise<void> => {
+    cluster.produce(leader, ['value'], { producerId, producerEpoch: 0, baseSequence: 0 })
+    await cluster.run(500)
+  }
+  for (let producerId = 0; producerId < 10; producerId++) await produce(producerId)
+  const node = cluster.followers[0]!
+  flip(node, 4, fields.magic)
+  node.crash(false)
+  node.disk.fault = (operation, path) => operation === 'open' && path.endsWith('.log.new') ? 'EIO' : undefined
+  node.start()
+  await produce(10)
+  await cluster.run(700_000)
+  t.ok(leader.log.snapshotOffset > 4 && node.log.snapshotOffset <= 4)
+  node.disk.fault = undefined
+  await cluster.until(() => node.crashes.splice(0).length > 0, 'the restart', 90_000)
+  await cluster.run(3000)
+  t.same(node.state.describeProducers(), leader.state.describeProducers())
   await cluster.close()
 })
 

@@ -1,5 +1,6 @@
 /** ListOffsets, OffsetForLeaderEpoch, DeleteRecords and DescribeProducers: the offsets and producers of partitions. */
 import {
+  type DamageSeen,
   type EpochEnded,
   type ListedOffset,
   offsetQuery,
@@ -56,7 +57,7 @@ export const handleListOffsets: Handler<'listOffsets'> = (
     ofEmpty: ({ timestamp }, result) => {
       if (boundaries.includes(timestamp)) result.offset = 0
     },
-    onReply: (reply, result, done) => {
+    onReply: (reply, result, done, actor) => {
       const { errorCode, offset, leaderEpoch, plan, timestamp = -1 } = reply as ListedOffset
       // Before version 5, clients give up on OFFSET_NOT_AVAILABLE, so they get another error on which they retry.
       result.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5
@@ -66,7 +67,8 @@ export const handleListOffsets: Handler<'listOffsets'> = (
       result.offset = offset
       result.timestamp = timestamp
       if (plan === null) return done()
-      context.reader.findTimestamp(plan, (error, found) => {
+      context.reader.findTimestamp(plan, (error, found, damagedAt) => {
+        if (damagedAt !== undefined) context.gateway.tell<DamageSeen>(actor, { kind: 'damage-seen', offset: damagedAt })
         if (error !== undefined) result.errorCode = ErrorCode.KAFKA_STORAGE_ERROR
         if (found !== undefined) {
           result.offset = found.offset
