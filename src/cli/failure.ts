@@ -4,7 +4,7 @@ import { lostMajorityAdvice } from '../protocol/domain/controller-refusals.ts'
 import { ConfigError } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'
 import { AccessError } from '../client/errors/access-error.ts'
-import { BrokerError, isDenial } from '../client/errors/broker-error.ts'
+import { BrokerError, isDenial, outageHint } from '../client/errors/broker-error.ts'
 import { ConnectionError, silentPortAdvice } from '../client/errors/connection-error.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import { commandLine, type TargetFlags } from './command-line.ts'
@@ -207,6 +207,13 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
       return `no coordinator was available within ${timeoutMs} ms (${error.code}); its brokers may be down, which ` +
         `${command('cluster status')} shows, or it may be full, which ${command('alerts list')} shows; ` +
         'otherwise try again, or use a longer --timeout'
+    case 'NOT_LEADER_OR_FOLLOWER':
+    case 'LEADER_NOT_AVAILABLE': {
+      const causes = place.isCluster === false
+        ? 'the broker may still be loading, or its files may be damaged; its log says which'
+        : 'the leader may still be loading, or it or a majority of the brokers may be down'
+      return `the broker rejected the request: ${error.message.replace(outageHint, '')} (${error.code}); ${causes}`
+    }
     case 'COORDINATOR_LOAD_IN_PROGRESS':
     case 'NOT_COORDINATOR':
       return `no coordinator was available within ${timeoutMs} ms (${error.code}); try again, or use a longer --timeout`

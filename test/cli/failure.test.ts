@@ -65,3 +65,13 @@ t.test('a client that connects to the beanstalkd port is told so', async t => {
   })
   t.match(text, /^no response from a:11300 within 5000 ms; clients of beanstalkd use this port; .*9092/)
 })
+
+t.test('a missing leader is blamed on a majority only where there are several brokers', async t => {
+  const notLeader = new BrokerError(6)
+  const single = describeFailure(notLeader, { ...place, isCluster: false })
+  t.match(single, { text: /\(NOT_LEADER_OR_FOLLOWER\); the broker may still be loading/, code: exitCode.timedOut })
+  t.notMatch(single.text, /majority|disks/)
+  for (const error of [notLeader, new BrokerError(5, 'no broker leads the job queue')]) {
+    t.match(describeFailure(error, { ...place, isCluster: true }).text, /loading.*majority.*disasters\.md$/)
+  }
+})

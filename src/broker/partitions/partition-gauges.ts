@@ -244,7 +244,12 @@ const hasHistory = (actor: Actor): boolean => actor instanceof Partition && acto
 function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shard, replica: Replica): Service {
   const common = { topic, partition, replica }
   return actor instanceof Partition
-    ? { ...common, isServing: () => actor.jobCounts !== undefined, appliedEnd: () => actor.jobsEnd }
+    ? {
+      ...common,
+      isServing: () => actor.jobCounts !== undefined,
+      appliedEnd: () => actor.jobsEnd,
+      loadProgress: () => actor.jobsLoadProgress
+    }
     : { ...common, isServing: () => actor.coordinator !== undefined, appliedEnd: () => replica.highWatermark }
 }
 

@@ -10,7 +10,9 @@ import type { Replica } from '../../replication/replica/replica.ts'
  * measuring time, so that a process that was suspended raises no false alarm.
  */
 export const stalledChecksMin = 15
-/** A new leader may be loading millions of jobs, so it is allowed one extra second per this many bytes of log. */
+/** The log mentions the loading of jobs once it has made progress in this many checks. */
+export const longLoadChecks = 3
+/** A new leader may have much to read, so it is allowed one extra second per this many bytes of log. */
 export const loadBytesPerCheck = 32 << 20
 
 export interface Service {
@@ -23,12 +25,14 @@ export interface Service {
   isServing(): boolean
   /** Returns the exclusive end of the entries that the service has applied. */
   appliedEnd(): number
+  /** For the job queue, returns a number that changes while it loads. Its applied end stands still for most of that. */
+  loadProgress?(): number
 }
 
 export class StallWatchdog {
   readonly #logger: Logger
-  /** For each service, how far it has applied its log, and how many checks in a row have found it stuck there. */
-  readonly #services = new Map<Service, { appliedEnd: number, checks: number, isStalled: boolean }>()
+  /** For each service, how far it has got, and how many checks in a row have found it stuck there. */
+  readonly #services = new Map<Service, { progress: number, checks: number, loadChecks: number, isStalled: boolean }>()
 
   constructor (logger: Logger) {
     this.#logger = logger
@@ -36,7 +40,7 @@ export class StallWatchdog {
 
   /** @returns a function that stops watching */
   add (service: Service): () => void {
-    this.#services.set(service, { appliedEnd: -1, checks: 0, isStalled: false })
+    this.#services.set(service, { progress: -1, checks: 0, loadChecks: 0, isStalled: false })
     return () => this.#services.delete(service)
   }
 
@@ -49,8 +53,16 @@ export class StallWatchdog {
       const isServing = service.isServing()
       // A log that rejects writes is reported separately, so it does not count as stalled.
       const waits = role === 'leader' && log.rejection === undefined && (!isServing || appliedEnd < log.logEndOffset)
-      seen.checks = waits && appliedEnd === seen.appliedEnd ? seen.checks + 1 : 0
-      seen.appliedEnd = appliedEnd
+      const loadProgress = waits && !isServing ? service.loadProgress?.() : undefined
+      const progress = loadProgress ?? appliedEnd
+      if (loadProgress === undefined) {
+        if (isServing && seen.loadChecks >= longLoadChecks) this.#logger.info({}, 'the job queue has loaded its jobs')
+        seen.loadChecks = 0
+      } else if (progress !== seen.progress && ++seen.loadChecks === longLoadChecks) {
+        this.#logger.info({}, 'the job queue is loading its jobs, and serves no requests until that is done')
+      }
+      seen.checks = waits && progress === seen.progress ? seen.checks + 1 : 0
+      seen.progress = progress
       const isStalled = seen.checks >= stalledChecksMin + (isServing ? 0 : Math.floor(log.bytes / loadBytesPerCheck))
       if (isStalled && !seen.isStalled) {
         this.#logger.error({ topic, partition }, 'partition is stalled: it leads, but completes no requests')

@@ -59,7 +59,10 @@ export async function putJobs (
     }
   } catch (error) {
     const { text, code } = stop.code === undefined
-      ? describeFailure(error, placeOf(session.config))
+      ? describeFailure(error, {
+        ...placeOf(session.config),
+        ...session.cluster.brokerCount === 1 && { isCluster: false }
+      })
       : { text: 'stopped', code: stop.code }
     const isRejected = isRejection(error) || (error instanceof RingMQError && !error.canRetry)
     throw new CliError(`${text}; ${describeStored(count, isRejected ? 0 : open)}`, code)

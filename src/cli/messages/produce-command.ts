@@ -78,7 +78,7 @@ export async function produce (session: Session, flags: ProduceFlags): Promise<v
     const unit = hasText ? undefined : sender.blankLines === 0 ? 'line' : 'non-blank line'
     const { text, code } = stop.code !== undefined
       ? { text: 'stopped', code: stop.code }
-      : describe(error, writer, config, unit)
+      : describe(error, writer, isLasting ? session.lastingCluster() : cluster, config, unit)
     throw new CliError(`${text}; ${describeStored(writer, sender.messages, unit)}`, code)
   } finally {
     stop.release()
@@ -134,11 +134,12 @@ async function openWriter (cluster: Session['cluster'], options: SinkOptions): P
 function describe (
   error: unknown,
   writer: Writer,
+  cluster: Session['cluster'],
   config: Session['config'],
   unit: string | undefined
 ): { readonly text: string, readonly code: number } {
   if (!(error instanceof MessageTooLargeError && writer instanceof TopicWriter)) {
-    return describeFailure(error, placeOf(config))
+    return describeFailure(error, { ...placeOf(config), ...cluster.brokerCount === 1 && { isCluster: false } })
   }
   const what = unit === undefined ? 'the message' : `${unit} ${error.ordinal}`
   return {

@@ -5,6 +5,7 @@ import { RingMQError, shown } from './error.ts'
 
 /** The error codes that a client keeps getting while a majority of the brokers is down. */
 const outages = new Set(['NOT_LEADER_OR_FOLLOWER', 'LEADER_NOT_AVAILABLE', 'COORDINATOR_NOT_AVAILABLE'])
+export const outageHint = '; the leader or a majority of the brokers may be down'
 
 /** An error that a broker returned. Its code is Kafka's name for the error, or the number if the name is unknown. */
 export class BrokerError extends RingMQError {
@@ -15,7 +16,7 @@ export class BrokerError extends RingMQError {
   /** @param detail  the broker's error message, if any */
   constructor (errorCode: number, detail: string | null = null, canRetry: boolean = isRetriable(errorCode)) {
     const code = errorName(errorCode)
-    const hint = outages.has(code) ? '; the leader or a majority of the brokers may be down' : ''
+    const hint = outages.has(code) ? outageHint : ''
     super(code, detail ?? code.toLowerCase().replaceAll('_', ' ') + hint, { canRetry })
   }
 }

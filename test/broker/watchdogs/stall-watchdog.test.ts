@@ -1,8 +1,8 @@
 /** When the job queue or a coordinator counts as stalled. */
 import t from 'tap'
-import { silentLogger } from '../../../src/base/logging/logger.ts'
 import {
   loadBytesPerCheck,
+  longLoadChecks,
   type Service,
   stalledChecksMin,
   StallWatchdog
@@ -14,11 +14,13 @@ interface Facts {
   appliedEnd: number
   logEndOffset: number
   bytes: number
+  loadProgress?: number
 }
 
 /** Returns the first check that finds it stalled, or -1. */
-function stalledAt (factsAt: (check: number) => Partial<Facts>): number {
-  const watchdog = new StallWatchdog(silentLogger)
+function stalledAt (factsAt: (check: number) => Partial<Facts>, lines: string[] = []): number {
+  const info = (_: unknown, line: string): number => lines.push(line)
+  const watchdog = new StallWatchdog({ error: () => {}, info } as never)
   const facts: Facts = { role: 'leader', isServing: true, appliedEnd: 5, logEndOffset: 5, bytes: 0 }
   const replica = {
     get role () {
@@ -31,7 +33,8 @@ function stalledAt (factsAt: (check: number) => Partial<Facts>): number {
     topic: 'a',
     partition: 0,
     isServing: () => facts.isServing,
-    appliedEnd: () => facts.appliedEnd
+    appliedEnd: () => facts.appliedEnd,
+    ...'loadProgress' in factsAt(0) && { loadProgress: () => facts.loadProgress! }
   })
   for (let check = 0; check < 10 * stalledChecksMin; check++) {
     Object.assign(facts, factsAt(check))
@@ -52,4 +55,15 @@ t.test('idle time, load, replays and elections are no stall', async t => {
   t.equal(stalledAt(check => ({ isServing: false, appliedEnd: check, logEndOffset: 1000 })), -1)
   t.equal(stalledAt(() => ({ role: 'follower', isServing: false })), -1)
   t.equal(stalledAt(check => ({ role: check % 5 === 0 ? 'candidate' : 'leader', isServing: false })), -1)
+})
+
+t.test('jobs that load are no stall while they make progress, and a long load is logged', async t => {
+  const linesOf = (checks: number): string[] => {
+    const lines: string[] = []
+    t.equal(stalledAt(check => ({ isServing: check >= checks, loadProgress: check }), lines), -1)
+    return lines
+  }
+  t.match(linesOf(3 * stalledChecksMin), [/job queue is loading/, /job queue has loaded/])
+  t.same(linesOf(longLoadChecks - 1), [])
+  t.equal(stalledAt(check => ({ isServing: false, loadProgress: Math.min(check, 7) })), 7 + stalledChecksMin)
 })

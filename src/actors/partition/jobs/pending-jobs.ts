@@ -31,6 +31,10 @@ export class PendingJobs extends Pending {
   get counts (): QueueCounts | undefined {
     return this.isReady ? this.#queue.counts : undefined
   }
+  /** A number that changes for as long as the jobs are being loaded or indexed. */
+  get loadProgress (): number {
+    return (this.replay?.progress ?? 0) + this.#queue.placement.placedEnd
+  }
   measureLimits (report: ReportLimit): void {
     if (this.isReady) this.#queue.measureLimits(report)
   }

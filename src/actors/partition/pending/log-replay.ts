@@ -110,6 +110,7 @@ export class LogReplay {
   #plan: ReadPlan | undefined
   /** Whether the newest snapshot of the store is still being loaded. It may replace {@link store}. */
   #isLoading = true
+  #loadSteps = 0
   /** Whether a failed read is waiting for its retry. */
   #awaitsRetry = false
   /** The number of bytes appended to the log since this object was created. */
@@ -179,6 +180,11 @@ export class LogReplay {
     return segments
       .filter((_, index) => (segments[index + 1]?.base ?? Infinity) > this.store.end)
       .reduce((bytes, { size }) => bytes + size, 0)
+  }
+
+  /** A number that changes for as long as the snapshot is being loaded or the log replayed. */
+  get progress (): number {
+    return this.#loadSteps + this.#target.end
   }
 
   /** Whether the store has applied everything before `offset`, and will not be replaced by a loading snapshot. */
@@ -393,6 +399,7 @@ export class LogReplay {
 
   #load (message: PendingRowsRead, out: Outbox): void {
     const { from, end, previous, next } = message
+    this.#loadSteps++
     try {
       const reader = isUint8Array(from) ? new SnapshotReader(from, this.#holdsJobs, previous) : from
       if (reader?.step() === false) out.timer<PendingRowsRead>(stepMs, { ...message, from: reader })

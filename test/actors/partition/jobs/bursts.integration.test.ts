@@ -1,6 +1,8 @@
 /** The leader serves thousands of jobs at once. */
 import t from 'tap'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
+import { override } from '../../../support/override.ts'
 import { jobOf, onReply, open, setUp } from './kit.ts'
 
 t.test('many idempotency keys are put again while they are in flight', async t => {
@@ -32,4 +34,23 @@ t.test('a new leader indexes its jobs in steps, and refuses requests until it kn
   const errors = responses.map(response => response()).filter(({ jobs }) => jobs[0]?.id !== urgent)
   t.same(new Set(errors.map(({ errorCode }) => errorCode)), new Set([ErrorCode.NOT_LEADER_OR_FOLLOWER]))
   t.match(last.jobs, [{ id: urgent }])
+})
+
+t.test('a restarted leader shows progress while it loads its snapshot, and while it indexes the jobs', async t => {
+  override(t, replayLimits, { unsavedBytesMax: 1 })
+  const jobs = await open(t)
+  const { cluster, leader } = jobs
+  jobs.send({ kind: 'put-jobs', jobs: Array(16_384).fill(jobOf('')) })
+  await jobs.put('last')
+  const partition = () => cluster.partitions.get(leader.member)!
+  const end = partition().jobsEnd
+  await leader.stop()
+  leader.start()
+  const loading = new Set<number>()
+  while (partition().jobCounts === undefined || !leader.isUp) {
+    if (leader.isUp && partition().jobsEnd < end) loading.add(partition().jobsLoadProgress)
+    await cluster.run(0.25)
+  }
+  t.ok(loading.size > 1, 'the snapshot')
+  t.ok(partition().jobsLoadProgress >= partition().jobsEnd + 16_384, 'the indexes')
 })

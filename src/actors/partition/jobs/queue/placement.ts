@@ -56,6 +56,10 @@ export class Placement {
     return !this.#isComplete && this.#placedEnd > 0
   }
 
+  get placedEnd (): number {
+    return this.#placedEnd
+  }
+
   /** Indexes the next batch of stored records after an election. Repeat until {@link isComplete} is true. */
   step (out: Outbox): void {
     const slots = this.#options.tables.slots
