@@ -298,7 +298,14 @@ t.test('a process that is ended for lack of memory does not start again at once'
 t.test('the process does not start unless the broker can spare its memory', async t => {
   const { child, socket, warnings } = await openProcess(t, './echo-main.ts', { pauseMs: 600_000 }, false)
   const { address } = await openGate(t, socket)
-  t.equal((await send(address, '/api/pid')).status, 503)
+  const json = {
+    detail: /was not run, because the broker is short of memory/,
+    code: 'POLICY_VIOLATION',
+    canRetry: true
+  }
+  const refusal = { status: 503, headers: { 'retry-after': '10' }, json }
+  t.match(await send(address, '/api/pid'), refusal)
+  t.match(await send(address, '/api/echo', { method: 'POST', body: 'x'.repeat(1 << 20) }), refusal, 'during the pause')
   t.equal(child.pid, undefined)
   t.match(warnings, [/cannot start for lack of memory/])
 })

@@ -26,6 +26,26 @@ export const consoleLimits = {
 /** What the process takes before its first large request. */
 const startBytes = 64 * 2 ** 20
 
+/** How long a refused request may take to arrive. Closing before its end could discard the response. */
+const refusalMsMax = 5000
+
+/** Only this thread knows that a request never reached the console. The code is that of other refusals for memory. */
+function refuseForMemory (socket: net.Socket): void {
+  const body = JSON.stringify({
+    type: 'about:blank',
+    title: 'Service Unavailable',
+    status: 503,
+    detail: 'the request was not run, because the broker is short of memory, and cannot start its console; ' +
+      'use the ringmq command, drain the backlog, or give the broker more memory',
+    code: 'POLICY_VIOLATION',
+    canRetry: true
+  })
+  const headers = `content-type: application/problem+json\r\ncontent-length: ${body.length}\r\nretry-after: 10`
+  socket.resume().end(`HTTP/1.1 503 Service Unavailable\r\n${headers}\r\nconnection: close\r\n\r\n${body}`)
+  const timer = realTimers.setTimeout(() => socket.destroy(), refusalMsMax).unref()
+  socket.once('close', () => realTimers.clearTimeout(timer))
+}
+
 /** Caps the console's heap. It shares the broker's container, so it must fail before the kernel OOM-kills both. */
 function nodeFlags (memoryBytes: number): string[] {
   const heapMib = Math.min(384, Math.max(96, Math.floor(memoryBytes / 4 / 2 ** 20)))
@@ -58,7 +78,7 @@ export class ConsoleProcess {
   readonly #options: ConsoleProcessOptions & { readonly limits: typeof consoleLimits }
   #server: net.Server | undefined
   #run: Run | undefined
-  #isPaused = false
+  #pausedFor: 'memory' | 'failure' | undefined
   /** This changes after each failed start, because the process may need a preload to find its packages. */
   #withPreloads = false
 
@@ -91,12 +111,13 @@ export class ConsoleProcess {
     if (this.#run === undefined) return
     this.#options.logger.warn({}, "the console's process was ended for lack of memory; give the broker more memory")
     this.#end()
-    this.#pause()
+    this.#pause('memory')
   }
 
   #accept (socket: net.Socket): void {
     socket.on('error', () => {})
-    const run = this.#isPaused ? undefined : this.#run ??= this.#start()
+    const run = this.#pausedFor === undefined ? this.#run ??= this.#start() : undefined
+    if (this.#pausedFor === 'memory') return refuseForMemory(socket)
     if (run === undefined || run.waiting.size >= this.#options.limits.waitingMax) {
       socket.destroy()
       return
@@ -110,7 +131,7 @@ export class ConsoleProcess {
     const { socket: { key }, entry, logger, limits, memoryBytes, registry } = this.#options
     if (this.#options.canSpare?.(startBytes) === false) {
       logger.warn({}, 'the console cannot start for lack of memory; drain the backlog, or give the broker more memory')
-      this.#pause()
+      this.#pause('memory')
       return undefined
     }
     let child: ChildProcess
@@ -166,12 +187,12 @@ export class ConsoleProcess {
   #failed (reason: string): void {
     this.#options.logger.warn({ reason }, "the console's process could not start")
     this.#withPreloads = !this.#withPreloads
-    this.#pause()
+    this.#pause('failure')
   }
 
-  #pause (): void {
-    this.#isPaused = true
-    realTimers.setTimeout(() => (this.#isPaused = false), this.#options.limits.pauseMs).unref()
+  #pause (cause: 'memory' | 'failure'): void {
+    this.#pausedFor = cause
+    realTimers.setTimeout(() => (this.#pausedFor = undefined), this.#options.limits.pauseMs).unref()
   }
 }
 
