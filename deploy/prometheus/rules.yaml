@@ -77,7 +77,8 @@ groups:
           severity: critical
         annotations:
           summary: A partition has no leader
-          description: If brokers are down, start them. "ringmq cluster status" names the partitions.
+          description: If brokers are down, start them. "ringmq cluster status" names the partitions. If most replicas have lost
+            their data, rebuild the topic; see docs/operations/damaged-data.md.
       - alert: RingMQUnderReplicated
         expr: max by (job, broker) (ringmq_broker_replicas_behind) > 0
         for: 5m

@@ -211,7 +211,8 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
     case 'LEADER_NOT_AVAILABLE': {
       const causes = place.isCluster === false
         ? 'the broker may still be loading, or its files may be damaged; its log says which'
-        : 'the leader may still be loading, or it or a majority of the brokers may be down'
+        : 'the leader may still be loading, or have lost its data, or it or a majority of the brokers may be down; ' +
+          `${command('cluster status')} shows more`
       return `the broker rejected the request: ${error.message.replace(outageHint, '')} (${error.code}); ${causes}`
     }
     case 'COORDINATOR_LOAD_IN_PROGRESS':

@@ -1,11 +1,12 @@
 /** Cuts of one broker with several threads. */
 import t from 'tap'
-import { clusterWaits } from '../../src/backup/cluster/brokers.ts'
+import { Brokers, clusterWaits } from '../../src/backup/cluster/brokers.ts'
+import { ReplicaReads } from '../../src/backup/cluster/replica-reads.ts'
 import { type Cut, TopicDeleted } from '../../src/backup/source.ts'
 import { decode } from '../../src/base/encoding/msgpack.ts'
 import type { Offset } from '../../src/base/ids.ts'
 import { featureRange } from '../../src/protocol/domain/versions.ts'
-import { cutLimits } from '../../src/protocol/domain/cut-steps.ts'
+import { cutLimits, noCut } from '../../src/protocol/domain/cut-steps.ts'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import { RingMQ } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
@@ -77,6 +78,14 @@ t.test('a broker with three threads', async t => {
     cutter.before = step => step === 'renew' && renewals++
     const { partitions } = await cutter.source.withCut([], cut => until(() => renewals >= 2).then(() => cut))
     await t.rejects(partitions[0]!.state(), { message: /^cannot read scratch-0: broker \d+ no longer holds the data/ })
+  })
+
+  await t.test('a partition that stays without a leader is reported with the next step', async t => {
+    const brokers = new Brokers(cutterOf(t, broker).io, {})
+    const [located] = (await brokers.describe(noCut)).partitions.values()
+    const reads = new ReplicaReads(brokers, { ...located!, broker: -1 }, 1)
+    t.intercept(clusterWaits, 'holderMs', { value: 0 })
+    await t.rejects(reads.send({ offset: 0, maxBytes: 0 }), { message: /no leader; .* --exclude, .*#rebuild-a-topic$/ })
   })
 
   await t.test('invalid requests', async t => {

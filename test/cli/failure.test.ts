@@ -72,6 +72,9 @@ t.test('a missing leader is blamed on a majority only where there are several br
   t.match(single, { text: /\(NOT_LEADER_OR_FOLLOWER\); the broker may still be loading/, code: exitCode.timedOut })
   t.notMatch(single.text, /majority|disks/)
   for (const error of [notLeader, new BrokerError(5, 'no broker leads the job queue')]) {
-    t.match(describeFailure(error, { ...place, isCluster: true }).text, /loading.*majority.*disasters\.md$/)
+    t.match(
+      describeFailure(error, { ...place, isCluster: true }).text,
+      /loading.*lost its data.*majority.*cluster status.*disasters\.md$/
+    )
   }
 })

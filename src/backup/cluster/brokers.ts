@@ -60,7 +60,7 @@ export class Unavailable extends BackupError {
 }
 
 const reasons: Readonly<Record<number, string>> = {
-  [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'is no longer the leader',
+  [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'is not the leader',
   // Only brokers before version 0.7.0 respond so.
   [ErrorCode.NOT_ENOUGH_REPLICAS]: 'cannot tell which messages are committed, because too few replicas can write; ' +
     'if their disks are full, see docs/operations/troubleshooting.md#disk-full',
@@ -72,6 +72,10 @@ const reasons: Readonly<Record<number, string>> = {
   [ErrorCode.KAFKA_STORAGE_ERROR]: 'cannot read its log',
   [ErrorCode.OFFSET_NOT_AVAILABLE]: 'does not find the batch in its files'
 }
+
+export const leaderlessAdvice =
+  'if a partition stays without a leader, start its brokers; if they have lost its data, ' +
+  'leave its topic out with --exclude, and see docs/operations/damaged-data.md#rebuild-a-topic'
 
 export const reasonOf = (broker: number, errorCode: number): string =>
   `broker ${broker} ${reasons[errorCode] ?? `responded with ${errorName(errorCode)}`}`

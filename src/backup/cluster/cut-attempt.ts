@@ -19,6 +19,7 @@ import {
   type Description,
   isCoordinator,
   keyOf,
+  leaderlessAdvice,
   type Located,
   nameOf,
   reasonOf,
@@ -68,6 +69,10 @@ export class CutAttempt {
       this.#clockOffsetMs = description.wallMs - this.#brokers.io.clock.monotonicMs()
       this.#replicas = this.#included(description)
       await this.#step('hold', this.#replicas)
+    }).catch((error: unknown) => {
+      throw error instanceof Unavailable
+        ? new Unavailable(`${error.message}; ${leaderlessAdvice}`, error.errorCode)
+        : error
     })
   }
 

@@ -12,7 +12,7 @@ import { BackupError, unlessUnreadable } from '../../storage/objects/backup-erro
 import { type CheckedBatches, intactStart } from '../../storage/objects/batches.ts'
 import { historyFolder } from '../history.ts'
 import { archivedBatches } from './archived-batches.ts'
-import { type Brokers, clusterWaits, type Located, nameOf, Unavailable } from './brokers.ts'
+import { type Brokers, clusterWaits, leaderlessAdvice, type Located, nameOf, Unavailable } from './brokers.ts'
 
 export type ReadRange = Omit<RequestToWrite<typeof backupRead>, 'cutId' | 'topicId' | 'partition'>
 type Response = ResponseToRead<typeof backupRead>
@@ -54,7 +54,8 @@ export class ReplicaReads {
         }
         await this.#brokers.tryRefresh()
         this.#brokers.locate(this.#located)
-        throw new Unavailable(`cannot read ${nameOf(this.#located)}: ${error.message}`, error.errorCode)
+        const advice = main < 0 || error.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? `; ${leaderlessAdvice}` : ''
+        throw new Unavailable(`cannot read ${nameOf(this.#located)}: ${error.message}${advice}`, error.errorCode)
       }
     })
   }
@@ -92,10 +93,8 @@ export class ReplicaReads {
       this.#warn('the archive', troubles)
       return archived
     }
-    const { topic, partition } = this.#located
-    const problem = `${troubles.join('; ')}, and no other replica has returned that batch; if one is intact, run ` +
-      `"ringmq cluster transfer-leader ${topic} ${partition} --to BROKER", and otherwise exclude the topic, and see ` +
-      'docs/operations/damaged-data.md'
+    const problem = `${troubles.join('; ')}, and no other replica has returned that batch; start any that is down, ` +
+      `or else use --exclude ${this.#located.topic}, and see docs/operations/damaged-data.md#if-no-copy-is-intact`
     throw mayPass
       ? new Unavailable(problem)
       : new BackupError('damaged', `cannot read ${nameOf(this.#located)}: ${problem}`)

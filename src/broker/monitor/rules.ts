@@ -154,7 +154,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       resource: 'cluster',
       reporter: 'controller',
       condition: 'A partition has no leader',
-      remedy: 'If brokers are down, start them. "ringmq cluster status" names the partitions.',
+      remedy: 'If brokers are down, start them. "ringmq cluster status" names the partitions. If most replicas have ' +
+        'lost their data, rebuild the topic; see docs/operations/damaged-data.md.',
       forMs,
       promql: 'max by (job) (ringmq_offline_partitions and ringmq_active_controller == 1) > 0',
       check: above('offline', 0),

@@ -120,8 +120,9 @@ async function repeat (run: Run, everyMs: number): Promise<void> {
       if (backup === undefined) nextMs = Math.min(nextMs, io.clock.monotonicMs() + retryMs)
       session.logger?.error({ error }, 'backup failed')
       const { text } = describeFailure(error, placeOf(session.config))
-      const wait = spanAsText(Math.max(0, nextMs - io.clock.monotonicMs()))
-      warn(`${backup === undefined ? 'the backup failed: ' : ''}${text}; the next one starts in ${wait}`)
+      const waitMs = nextMs - io.clock.monotonicMs()
+      const when = waitMs < 1 ? 'now' : `in ${spanAsText(waitMs)}`
+      warn(`${backup === undefined ? 'the backup failed: ' : ''}${text}; the next one starts ${when}`)
     }
     await io.sleep(Math.max(0, nextMs - io.clock.monotonicMs()), signal)
   }

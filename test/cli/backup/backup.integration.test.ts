@@ -62,7 +62,7 @@ t.test('--every reports a failed backup, and makes the next one', async t => {
   const store = await temporaryFolder(t)
   writeFileSync(join(store, 'data'), 'a file in the place of a folder')
   const running = startRingmq(`backup create --store ${store} --every 1s --json ${at}`.split(' '))
-  await until(() => /the backup failed: cannot use the store .*; the next one starts in/.test(running.stderr()))
+  await until(() => /the backup failed: cannot use the store .*; the next one starts (in|now)/.test(running.stderr()))
   rmSync(join(store, 'data'))
   await running.until(/^\{"id":.*\}\n/)
   t.equal(await running.end('SIGTERM'), 0)
