@@ -329,7 +329,8 @@ class Reactor {
 
   program (monitor: typeof openMonitor | undefined): RunningProgram {
     const { clock, disk } = this.#io
-    this.#monitor = monitor?.({ init: this.#context.init, clock, disk, gateway: () => this.#gateway }, this.#logger)
+    const sources = { clock, disk, gateway: () => this.#gateway, down: this.#replicas.links.down }
+    this.#monitor = monitor?.({ init: this.#context.init, ...sources }, this.#logger)
     const holders = { logs: this.#logs, partitions: this.#partitions.gauges }
     const memory = followMemory(this.#context.init, this.#io, this.#metrics, holders)
     this.#context.system.onLongTurn.set('memory', this.#io.memory.measure)

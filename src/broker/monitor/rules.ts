@@ -147,7 +147,10 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
         'partitions that lack a majority serve nothing. /cluster/status names the brokers and partitions.',
       promql: 'ringmq_controller_known == 0',
       check: above('hasNoController', 0),
-      summary: broker => `Broker ${broker} knows no active controller`
+      summary: (broker, _, { signals }) => {
+        const names = [...signals.get('isUnreachable.broker')?.keys() ?? []].join(', ')
+        return `Broker ${broker} knows no active controller${names && `, and cannot reach ${names}`}`
+      }
     },
     OfflinePartitions: {
       severity: 'critical',

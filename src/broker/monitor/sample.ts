@@ -25,6 +25,7 @@ type RuleInput =
   'retries.group' |
   'isHeld.tube' |
   'hasNoController' |
+  'isUnreachable.broker' |
   'offline' |
   'quarantined' |
   'damageFound' |

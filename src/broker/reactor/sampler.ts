@@ -5,7 +5,7 @@ import { unfitCauses } from '../../protocol/domain/unfitness.ts'
 import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import type { TubeCounts } from '../../actors/partition/jobs/messages.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { TopicId } from '../../base/ids.ts'
+import type { MemberId, TopicId } from '../../base/ids.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
 import { isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
@@ -57,6 +57,8 @@ export interface SamplerDependencies {
   readonly disk: Disk
   /** Returns the thread's current network actor, which is replaced after a crash. */
   readonly gateway: () => Gateway | undefined
+  /** The peers that this broker cannot reach. */
+  readonly down?: ReadonlySet<MemberId>
 }
 
 export class Sampler {
@@ -131,6 +133,9 @@ export class Sampler {
       sample.set('broker.diskFree', usage.freeBytes)
     }
     sample.set('hasNoController', Number((gateway?.metadata.cluster.controller ?? noNode) === noNode))
+    for (const { member, name } of gateway?.metadata.cluster.brokers ?? []) {
+      if (this.#dependencies.down?.has(member) === true) sample.set('isUnreachable.broker', 1, name)
+    }
     sample.set('isExpirySuspended', Number(suspendsExpiry(this.#dependencies.init.config)))
     if (isReady) {
       sampleCluster(sample, gateway, this.#dependencies.clock.wallMs())

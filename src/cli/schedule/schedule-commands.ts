@@ -1,5 +1,6 @@
 /** Implements the `schedule` commands, for topics and for tubes. */
 import { systemClock } from '../../base/clock.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { type OptionName, optionNames } from '../../protocol/domain/job-fields.ts'
 import {
@@ -12,7 +13,7 @@ import {
 } from '../../protocol/domain/schedules/timing.ts'
 import { Admission } from '../../client/admission.ts'
 import { TopicRouter } from '../../client/cluster/topic-router.ts'
-import { isDenial } from '../../client/errors/broker-error.ts'
+import { BrokerError, isDenial } from '../../client/errors/broker-error.ts'
 import { JobClient } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import { timingOf } from '../../client/schedule-timing.ts'
@@ -105,7 +106,11 @@ export async function schedulesIn (session: Session, place?: Place): Promise<Any
 
 export async function listSchedules (session: Session, flags: ScheduleFlags): Promise<void> {
   const place = placeOf(session, flags)
-  const schedules = await schedulesIn(session, place)
+  const schedules = await schedulesIn(session, place).catch((error: unknown) => {
+    if (place !== undefined || !(error instanceof BrokerError) || error.code !== 'LEADER_NOT_AVAILABLE') throw error
+    const text = `without --topic or --tube, the list needs every partition, but ${error.message}`
+    throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, text)
+  })
   if (flags.json === true) printJson(schedules)
   else if (schedules.length > 0) {
     console.log(schedulesAsText(schedules, await lastJobs(session, schedules), systemClock.wallMs()))

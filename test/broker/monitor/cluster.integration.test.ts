@@ -76,7 +76,8 @@ t.test('three brokers', async t => {
   // Without the controller, no majority is left.
   await brokers.stop(first)
   const survivor = { broker: `b${other}` }
-  await receiver.sees('firing', 'NoController', survivor)
+  const alone = await receiver.sees('firing', 'NoController', survivor)
+  t.match(alone, { annotations: { summary: new RegExp(`cannot reach .*b${down}`) } })
   const client = await openClient(t, brokers.running.get(other)!)
   await client.call(orderedSlots, 0, { name: 'copied', slots: [1] })
   await receiver.sees('resolved', 'RoutingFailures', survivor)

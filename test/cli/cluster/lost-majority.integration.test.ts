@@ -44,6 +44,10 @@ t.test('without a majority, no stopped broker leads, and commands say what is un
   t.same(view.brokers.map(({ state }: { state: string }) => state === 'up'), [1, 2, 3].map(id => id === nodeId))
   t.equal(view.leaderlessPartitions.filter(({ topic }: { topic: string }) => topic === 'orders').length, lost.length)
   t.ok(view.unknown.includes('quorum'))
+  const { topics } = await client.call(metadata, 9, { topics: [{ name: 'orders' }] })
+  t.equal(topics[0]!.partitions.flatMap(({ offlineReplicas }) => offlineReplicas).length, lost.length)
+  const hint = /the list needs every partition, but .* a majority of the brokers may be down/
+  await t.resolves(until(async () => hint.test((await run('schedule list')).stderr)), 'schedule list')
   for (const line of ['topic list', 'topic describe orders']) {
     await t.resolves(until(async () => (await run(line)).stderr.includes('only the last known state')), line)
   }

@@ -162,7 +162,7 @@ async function members (survey: Survey): Promise<Members> {
   const { context } = survey
   const live = await context.cluster.brokers()
   let response: ClusterStatus | undefined
-  const status = await survey.attempt('the facts that the controller keeps', async () => {
+  const status = await survey.attempt('the voters and other facts that the controller keeps', async () => {
     response = await context.request(clusterStatus, 0, {})
     if (response.errorCode !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) check(response.errorCode, response.errorMessage)
     return response

@@ -8,6 +8,7 @@
  * once its fault has been absent for five seconds: it hears all news then, and a closed connection can fail a call of
  * KafkaJS.
  */
+import { type BrokerImage, noNode } from '../../../actors/controller/messages.ts'
 import { brokerIdOf } from '../../../protocol/domain/thread-node.ts'
 import type { ResponseOf } from '../../../protocol/api.ts'
 import type { metadata } from '../../../protocol/apis/metadata.ts'
@@ -23,6 +24,19 @@ const patience = { lookupsMs: 1000, pauseMs: 75_000 }
 const patienceOfLast = { lookupsMs: 10_000, pauseMs: 3000 }
 /** How long librdkafka gets to ask for Metadata by itself. */
 const metadataWaitMs = 3000
+
+/**
+ * Whether to report a partition's broker as up. No broker is fenced without a controller, so this broker's own links
+ * decide then. If a silent leader still has a majority, the brokers of that majority name it. A sole replica needs no
+ * other broker, and clients may still reach it.
+ */
+export function seemsUp (broker: BrokerImage | undefined, replicaCount: number, context: RequestContext): boolean {
+  if (broker?.fenced !== false) return false
+  const outage = context.metadata.cluster.controller === noNode
+    ? context.options.outages?.get(broker.member)
+    : undefined
+  return outage === undefined || (outage !== 'absent' && replicaCount === 1)
+}
 
 /** Responds to Metadata. */
 export function respondWithBrokers (

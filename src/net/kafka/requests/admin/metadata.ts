@@ -22,7 +22,7 @@ import { callForClient } from '../ask-one.ts'
 import { clusterOperations, operationsNotRequested, topicOperations } from '../authorized-operations.ts'
 import { controllerOf, liveBrokers } from './cluster.ts'
 import { distinctBy } from '../distinct.ts'
-import { respondWithBrokers } from '../doubtful-lookups.ts'
+import { respondWithBrokers, seemsUp } from '../doubtful-lookups.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { newTopicSettings } from './topic-defaults.ts'
 
@@ -186,17 +186,14 @@ function describePartition (
   { api, version, session: { listener } }: Exchange,
   partition: PartitionImage,
   index: number,
-  { metadata, options }: RequestContext,
+  context: RequestContext,
   threads: ThreadAddresses | undefined
 ): MetadataTopic['partitions'][number] {
+  const { metadata } = context
   const { term, leader, isr, offline } = partition
   // If the leader's broker is considered down (fenced), report no leader, so that clients wait for the next one.
   const broker = metadata.broker(leader)
-  // Nobody is fenced without a controller, so this broker's own links decide. If a silent leader still has a majority,
-  // the brokers of that majority name it. A sole replica needs no other broker, and clients may still reach it.
-  const outage = broker && metadata.cluster.controller === noNode ? options.outages?.get(broker.member) : undefined
-  const isUp = broker?.fenced === false &&
-    (outage === undefined || (outage !== 'absent' && partition.replicas.length === 1))
+  const isUp = seemsUp(broker, partition.replicas.length, context)
   const isLed = isUp && onListener(broker, listener) !== undefined
   const namesListener = isUp && (api.name !== 'metadata' || version >= listenerErrorVersion)
   return {
@@ -207,7 +204,9 @@ function describePartition (
     // During a reassignment, both the old and the new replicas are listed.
     replicaNodes: holdersOf(partition),
     isrNodes: isr,
-    offlineReplicas: offline
+    offlineReplicas: metadata.cluster.controller !== noNode
+      ? offline
+      : holdersOf(partition).filter(id => !seemsUp(metadata.broker(id), partition.replicas.length, context))
   }
 }
 
