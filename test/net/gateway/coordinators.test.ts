@@ -1,6 +1,6 @@
 /** Finding the broker and the actor that coordinate a group stored in the log. */
 import t, { type Test } from 'tap'
-import type { TopicImage } from '../../../src/actors/controller/messages.ts'
+import { noNode, type TopicImage } from '../../../src/actors/controller/messages.ts'
 import type { OffsetCommit } from '../../../src/actors/coordinator/groups/messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
@@ -90,6 +90,19 @@ t.test("clients are sent to the leader of the group's partition", async t => {
   t.match(await client.call(findCoordinator, 2, { keyType: 0, key: groupIn(3) }), { errorCode: NONE, nodeId: 2 })
   const { topics } = await client.call(metadata, 12, { topics: null })
   t.same(topics.map(({ isInternal }) => isInternal), [false, true])
+})
+
+t.test('without a controller, a silent coordinator is named only if it needs no majority', async t => {
+  const coordinatorWith = async (replicas: number[]): Promise<number> => {
+    const { client } = await open(t, () => {}, {
+      cluster: { ...cluster, controller: noNode },
+      topics: [{ ...groups, partitions: [partitionImage({ leader: 2, replicas, isr: replicas })] }],
+      network: { outages: new Map([[brokerImage(2).member, 'silent']]) }
+    })
+    return (await client.call(findCoordinator, 2, { keyType: 0, key: 'billing' })).nodeId
+  }
+  t.equal(await coordinatorWith([2, 1]), -1)
+  t.equal(await coordinatorWith([2]), 2)
 })
 
 t.test('the topic is made when a client first looks for a coordinator', async t => {

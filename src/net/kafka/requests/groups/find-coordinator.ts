@@ -7,10 +7,10 @@ import type { findCoordinator } from '../../../../protocol/apis/find-coordinator
 import type { Gateway } from '../../../gateway/gateway.ts'
 import { onListener } from '../../listener-addresses.ts'
 import type { Exchange } from '../../session.ts'
-import type { Handler } from '../../request-context.ts'
+import type { Handler, RequestContext } from '../../request-context.ts'
 import { controllerDeadlineMs } from '../ask-controller.ts'
 import { callForClient } from '../ask-one.ts'
-import { sendElsewhere } from '../doubtful-lookups.ts'
+import { seemsUp, sendElsewhere } from '../doubtful-lookups.ts'
 
 type Response = ResponseOf<typeof findCoordinator>
 interface Found {
@@ -37,7 +37,7 @@ const notFound = (errorCode: number, errorMessage: string): Found => ({
 export const handleFindCoordinator: Handler<'findCoordinator'> = (exchange, request, context) => {
   const missing = missingTopic(request.keyType, context.gateway)
   const respond = (problem: string): void => {
-    const find = (key: string): Found => findOne(request.keyType, key, exchange, context.gateway, problem)
+    const find = (key: string): Found => findOne(request.keyType, key, exchange, context, problem)
     const response: Response = {
       ...find(request.key),
       coordinators: request.coordinatorKeys.map(key => ({ key, ...find(key) }))
@@ -69,9 +69,10 @@ function findOne (
   keyType: number,
   key: string,
   { version, session: { listener } }: Exchange,
-  { coordinators, transactions }: Gateway,
+  context: RequestContext,
   problem: string
 ): Found {
+  const { coordinators, transactions } = context.gateway
   if (keyType === keyTypeTransaction && !transactions.isKnown) {
     // Make the client fail instead of retrying. Clients on version 4 show our error message. librdkafka uses an older
     // version, and retries for ever unless it gets an authorization error.
@@ -84,7 +85,10 @@ function findOne (
     return notFound(ErrorCode.INVALID_REQUEST, `there are no coordinators of type ${keyType}`)
   }
   const broker = (keyType === keyTypeGroup ? coordinators : transactions).brokerOf(key)
-  if (broker === undefined) return notFound(ErrorCode.COORDINATOR_NOT_AVAILABLE, problem)
+  const topic = context.metadata.byName((keyType === keyTypeGroup ? groupsTopic : transactionsTopic).name)
+  if (broker === undefined || !seemsUp(broker, topic?.partitions[0]?.replicas.length ?? 1, context)) {
+    return notFound(ErrorCode.COORDINATOR_NOT_AVAILABLE, problem)
+  }
   const reachable = onListener(broker, listener)
   if (reachable === undefined) {
     return notFound(
