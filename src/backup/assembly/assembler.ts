@@ -130,7 +130,8 @@ export async function mixedHistories (
     const contradiction = await findContradiction(sources.reader, sources.choices, await holdingsOf(sources, backup))
     if (contradiction === undefined && !forgotten.includes(backup)) continue
     const reason = contradiction === undefined
-      ? `the cluster had no note of backup ${backup.id}`
+      ? `the cluster had no note of backup ${backup.id}; this matters only if older data folders were put back after ` +
+        'that backup, and otherwise the note was merely lost'
       : `backup ${backup.id} contradicts ${contradiction}`
     const text = `it may hold writes that a rollback has undone, because ${reason}`
     for (const { topic, partition } of bySource.get(backup.id)!) losses.push({ kind: 'newest', topic, partition, text })

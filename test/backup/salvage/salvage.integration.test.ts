@@ -244,7 +244,10 @@ t.test('a log from a backup that the cluster does not remember is listed as poss
       await running.run('topic create after-restart')
     }
     rmSync(site.path(folder, orders), { recursive: true })
-    t.equal(/orders partition 0: .* rollback .* no note/.test((await site.salvage(folder)).stdout), folder === 'early')
+    t.equal(
+      /orders partition 0: .* rollback .* no note .* only if/.test((await site.salvage(folder)).stdout),
+      folder === 'early'
+    )
   }
 })
 
