@@ -5,7 +5,7 @@
  */
 import type { RandomSource } from '../../src/base/prng.ts'
 import type { ClientSocket, ReadInto } from '../../src/net/client-socket.ts'
-import type { ResponseToRead } from '../../src/protocol/api.ts'
+import type { RequestToWrite, ResponseToRead } from '../../src/protocol/api.ts'
 import type { fetch } from '../../src/protocol/apis/fetch.ts'
 import { Arena } from './arena.ts'
 import type { Incarnation } from './incarnation.ts'
@@ -45,7 +45,9 @@ export class ClientNetwork {
   /** Sees the requests and responses of all clients. */
   watch: ResponseWatch | undefined
   /** Set if clients may get damaged batches. It removes them from a response, as a client's check would. */
-  checkFetched: ((topicId: string, response: ResponseToRead<typeof fetch>) => void) | undefined
+  checkFetched:
+    ((topicId: string, request: RequestToWrite<typeof fetch>, response: ResponseToRead<typeof fetch>) => void) |
+    undefined
   /** Whether clients keep asking the same broker; see `clients/contact.ts`. Otherwise they draw one each time. */
   areClientsLoyal = false
   /** The share of the packets that are lost and sent again. */

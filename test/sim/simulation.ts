@@ -234,6 +234,7 @@ export class Simulation {
     for (const { start } of parts) start()
     const compacted = parts[0]!.compactedGroup()
     this.#haveFaults(compacted, parts[0]!.workflows ?? parts[0]!.sparse)
+    this.#flips?.restoreLastCopies()
     const faultsEndMs = world.nowMs
     for (const { probe } of parts) probe()
     // A cluster with backups is lost in the middle of its work, and the restored one is read instead.

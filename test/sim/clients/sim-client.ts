@@ -115,7 +115,9 @@ export class SimClient {
     const { maxWaitMs = 0 } = request as { readonly maxWaitMs?: number }
     const tell = this.#net.watch?.sent(this, server.number, api, request)
     line.call(api, version, request, response => {
-      if (response !== undefined && api === fetch as AnyApi) this.#net.checkFetched?.(this.topicId, response as never)
+      if (response !== undefined && api === fetch as AnyApi) {
+        this.#net.checkFetched?.(this.topicId, request as never, response as never)
+      }
       if (response !== undefined) tell?.(response)
       done(response)
     }, Math.min(timeoutMs, maxWaitMs + this.patienceMs))

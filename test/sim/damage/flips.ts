@@ -5,9 +5,10 @@
  * - **DamageHeals:** once the faults are over, all files become intact. Where no replica could supply a batch, one copy
  *   first gets its bit back, as if the fault had been in a cable.
  */
-import type { ResponseToRead } from '../../../src/protocol/api.ts'
+import type { RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
 import type { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
+import { isGap } from '../../../src/protocol/record/gap-batch.ts'
 import {
   baseOffsetOf,
   batchBytesOf,
@@ -24,6 +25,7 @@ import type { Cluster } from '../health/cluster.ts'
 
 /** It covers a pass of the background check, several pauses between attempts, and the compaction of the others. */
 const healMsMax = 120_000
+const failed = { errorCode: ErrorCode.KAFKA_STORAGE_ERROR }
 
 interface Flip {
   readonly view: ReplicaView
@@ -38,10 +40,12 @@ export class Flips {
   readonly counts = new Map<string, number>()
   readonly #cluster: Cluster
   readonly #flips: Flip[] = []
+  /** When a fetch last ended while a file was damaged. */
+  #damagedMs = -Infinity
 
   constructor (cluster: Cluster) {
     this.#cluster = cluster
-    cluster.clients.checkFetched = (topicId, response) => this.#checkFetched(topicId, response)
+    cluster.clients.checkFetched = (topicId, request, response) => this.#checkFetched(topicId, request, response)
   }
 
   start (): void {
@@ -49,6 +53,14 @@ export class Flips {
     const withinMs = Math.max(shape.faultsMs, 5000)
     for (let count = 0; count < shape.flips!; count++) {
       world.plan(withinMs * (0.2 + 0.8 * random.next()), 'flip', undefined, () => this.#flipAnywhere())
+    }
+  }
+
+  /** No follower can catch up past a batch whose only copy is damaged, so the partition could take no writes. */
+  restoreLastCopies (): void {
+    for (const flip of this.#remaining) {
+      const isNeeded = this.#currentViews.some(view => view.group === flip.view.group && view.logEnd <= flip.offset)
+      if (isNeeded && !this.#canHeal(flip)) this.#undo(flip)
     }
   }
 
@@ -179,21 +191,36 @@ export class Flips {
     if (loser !== undefined) world.violate('LastCopyStays', `broker ${loser} has given up a log because of damage`)
   }
 
-  /** Cuts each partition's batches at the first damaged one. If that leaves nothing, the fetch counts as failed. */
-  #checkFetched (topicId: string, { topics }: ResponseToRead<typeof fetch>): void {
+  /**
+   * Cuts each partition's batches at the first damaged one. If that leaves nothing, the fetch counts as failed. So does
+   * an empty one at damage, because a broker takes a damaged header for a replaced file during the first seconds.
+   */
+  #checkFetched (
+    topicId: string,
+    request: RequestToWrite<typeof fetch>,
+    { topics }: ResponseToRead<typeof fetch>
+  ): void {
+    const { world } = this.#cluster
+    if (this.#remaining.length > 0) this.#damagedMs = world.nowMs
     for (const reply of topics.flatMap(({ partitions }) => partitions)) {
       const { records, index } = reply
-      const committed = this.#cluster.watch.groupIn(`${topicId}-${index}`)?.committed ?? []
-      if (records === null) continue
+      const group = this.#cluster.watch.groupIn(`${topicId}-${index}`)
+      const committed = group?.committed ?? []
+      if (records === null || records.length === 0) {
+        const { fetchOffset = Infinity } = request.topics?.[0]?.partitions.find(one => one.index === index) ?? {}
+        const mayBeDamage = fetchOffset < reply.highWatermark &&
+          world.nowMs <= this.#damagedMs + 1000
+        if (mayBeDamage && reply.errorCode === ErrorCode.NONE) Object.assign(reply, failed)
+        continue
+      }
       let at = 0
       for (; validateStoredBatch(records, at, records.length) === BatchFault.none; at += batchBytesOf(records, at)) {
         const term = entryAt(committed, baseOffsetOf(records, at))?.term
-        if (!isControl(records, at) && term !== undefined && term !== leaderEpochOf(records, at)) break
+        if (!isGap(records, at) && term !== undefined && term !== leaderEpochOf(records, at)) break
       }
       if (at === records.length) continue
       this.#count('damaged-fetches')
-      const error = at === 0 && { errorCode: ErrorCode.KAFKA_STORAGE_ERROR }
-      Object.assign(reply, { records: records.subarray(0, at), ...error })
+      Object.assign(reply, { records: records.subarray(0, at) }, at === 0 && failed)
     }
   }
 }
