@@ -21,7 +21,7 @@ const repairObstacles = {
   'no-copy': 'no other replica has returned the batch; if none is down, see ' +
     'docs/operations/damaged-data.md#if-no-copy-is-intact',
   'other-version': 'the other replicas must first compact their logs; the broker tries again',
-  'lost-name': 'the next segment is missing with its indexes; replace this replica',
+  'whole-log': 'other files depend on the lost one; replace this replica, see docs/operations/damaged-data.md',
   'old-cluster': 'not all brokers are upgraded; finish the upgrade, or replace this replica',
   full: 'the disk has no room for a copy of it; free space, or enlarge the disk',
   failed: 'a disk operation has failed; check the disk'

@@ -168,6 +168,8 @@ export class Flips {
 
   /** Whether another voter has the batch, and for a compacted log is able to go on compacting. */
   #canHeal ({ view: { group, broker }, offset }: Flip): boolean {
+    // Such a replica needs the very batches that it has replayed.
+    if (group.cleanTo > 0 && group.replicas.get(broker)?.log.damage.distrustsState === true) return false
     const voters = group.newestConfiguration()?.configuration.voters ?? []
     return this.#currentViews.some(other =>
       other.group === group && other.broker !== broker && voters.some(voter => voter === other.broker) &&

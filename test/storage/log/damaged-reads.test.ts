@@ -160,6 +160,22 @@ t.test('a damaged batch of an aborted transaction is not sent, because a client 
   t.same(await basesFrom(3), [])
 })
 
+t.test('a read fails if a closed segment was empty when the log opened', async t => {
+  const input = { directory, disk: new FaultyDisk(), config: { segmentBytesMax: 1 } }
+  const host = await LogHost.open(input)
+  for (let i = 0; i < 3; i++) {
+    host.append(buildBatch({ records }), 1)
+    await host.flush()
+  }
+  await host.log.close()
+  input.disk.poke(segmentPath(directory, 0 as Offset, 'log'), new Uint8Array(1))
+  let nowMs = 0
+  const reader = new SegmentReader({ disk: input.disk, clock: { ...systemClock, monotonicMs: () => nowMs += 60_000 } })
+  const plan = (await LogHost.open(input)).log.read(0 as Offset, 1 << 20, 9 as Offset, aborted)!
+  await readOnce(reader, directory, plan)
+  await t.rejects(readOnce(reader, directory, plan), { code: 'ESTALE' })
+})
+
 t.test('a read fails if the file has been cut off within its batch', async t => {
   const disk = new FaultyDisk()
   const host = await LogHost.open({ directory, disk })

@@ -130,7 +130,7 @@ export class IntactCopies {
       const selected = read && await select(read.sound, read.reply)
       hasOtherVersion ||= read !== undefined
       if (selected === undefined) continue
-      if (hasTransactions(selected.bytes, this.#refusedFrom)) throw new NoCopy(hole, 'lost-name')
+      if (hasTransactions(selected.bytes, this.#refusedFrom)) throw new NoCopy(hole, 'whole-log')
       this.#members = [member, ...this.#members.filter(other => other !== member)]
       return selected
     }

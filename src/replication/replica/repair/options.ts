@@ -17,8 +17,11 @@ export interface RepairedReplica {
   readonly isAlone: boolean
 }
 
-/** `readable` means that the damage has gone by itself, and `busy` that other work on the log must end first. */
-export type RepairOutcome = 'repaired' | 'readable' | 'busy' | 'no-copy' | 'other-version' | 'lost-name' | 'full'
+/**
+ * `readable` means that the damage has gone by itself, `busy` that other work on the log must end first, and
+ * `whole-log` that only a new copy of the whole log can help.
+ */
+export type RepairOutcome = 'repaired' | 'readable' | 'busy' | 'no-copy' | 'other-version' | 'whole-log' | 'full'
 
 export interface RepairReport {
   readonly outcome: Exclude<RepairOutcome, 'busy'> | 'old-cluster' | 'failed'

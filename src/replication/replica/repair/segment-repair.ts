@@ -76,7 +76,7 @@ export class SegmentRepair {
     // The offsets may have been in a file of their own, to which pending messages and `.aborted` files refer.
     const extendsFrom = damage.position > 0 && damage.position === segment.size ? damage.offset : Infinity
     const hasPending = this.#replica.state.keptFrom < Math.min(log.rebuilds.endOf(segment), log.snapshotOffset)
-    if (extendsFrom < Infinity && hasPending) return 'lost-name'
+    if (extendsFrom < Infinity && hasPending) return 'whole-log'
     copies.refuseTransactionsFrom(extendsFrom)
     this.#repairs.isCopying = true
     try {
@@ -101,6 +101,10 @@ export class SegmentRepair {
       if (!(error instanceof NoCopy)) throw error
       this.#unfilled = error.hole
       if (error.outcome !== 'other-version') throw error
+      // Compacted batches cannot give the state that the replay has missed, and no snapshot may be saved without it.
+      if (log.damage.distrustsState && log.rebuilds.endOf(this.#segment) > log.oldestSnapshotOffset) {
+        throw new NoCopy(error.hole, 'whole-log')
+      }
     }
     // As for a compaction, a snapshot must cover the segments, and no backup or pending message may need them. A leader
     // that has not compacted up to `purgeTo` must send the same version of its log throughout its term. A start from

@@ -30,7 +30,7 @@ import { type LendDone, notingSpans } from './seen-spans.ts'
 import { type CachedFiles, type SegmentRange, SegmentRanges } from './segment-ranges.ts'
 import { type ReadDone, Reading, slackBytes } from './segment-reading.ts'
 import { segmentPath } from '../segments/segment.ts'
-import { StalePlans, stalePosition } from './stale-plans.ts'
+import { replacedError, StalePlans, stalePosition } from './stale-plans.ts'
 
 const coldFilesMax = 8
 /** The limit on concurrent reads in libuv's pool for one call of {@link SegmentReader.readPieces}. */
@@ -303,7 +303,9 @@ export class SegmentReader {
     const end = plan.position + plan.bytes
     const wanted = Math.min(firstReadBytes(plan, position, maxBytes), end - position)
     if (wanted < batchHeaderBytes) {
-      this.#files.unuse(open)
+      this.finished(open, plan, -1, 0)
+      // A closed segment is too short, or a damaged length has led to a wrong position.
+      if (plan.visibleOnly && !planned.indexed) return this.failed(replacedError(open.key), open.key, plan, done)
       return done(undefined, undefined, 0)
     }
     const range = lend && this.#ranges?.find(open, plan, position, maxBytes, minOneBatch)

@@ -85,7 +85,7 @@ for (const [name, write] of Object.entries(contents)) {
     await restartWithout(cluster, node, [base], allKinds)
     suspect(node, base)
     // Only plain messages may join the segment before, because nothing refers to their file.
-    await reported(cluster, node, name === 'plain messages' ? 'repaired' : 'lost-name')
+    await reported(cluster, node, name === 'plain messages' ? 'repaired' : 'whole-log')
     t.equal(node.log.damage.count, name === 'plain messages' ? 0 : 1)
   })
 }
