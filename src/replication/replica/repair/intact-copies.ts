@@ -14,13 +14,7 @@
  * at least as far as its own. The result is what an interrupted round of its own would have left.
  */
 import type { MemberId, Offset } from '../../../base/ids.ts'
-import {
-  batchBytesOf,
-  batchHeaderBytes,
-  crcOf,
-  isTransactional,
-  nextOffsetOf
-} from '../../../protocol/record/record-batch.ts'
+import { batchBytesOf, batchHeaderBytes, crcOf, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
 import type { Hole } from '../../../storage/log/repair/segment-rebuilds.ts'
 import { endedAt, type SoundBatches, soundStart, stepBytes } from '../../../storage/log/repair/sound-batches.ts'
 import type { Segment } from '../../../storage/log/segments/segment.ts'
@@ -57,7 +51,6 @@ export class IntactCopies {
   #purgeTo: number
   /** How far all batches before the next adopted one are compacted. */
   #cleanEnd = 0
-  #refusedFrom = Infinity
 
   constructor (replica: RepairedReplica, ask: AskMember) {
     const { configuration: { voters, outgoing, learners }, self, state } = this.#replica = replica
@@ -70,10 +63,6 @@ export class IntactCopies {
   /** Below this offset, some replica may have removed tombstones and transaction markers. */
   get purgeTo (): number {
     return this.#purgeTo
-  }
-
-  refuseTransactionsFrom (offset: number): void {
-    this.#refusedFrom = offset
   }
 
   /** Asks all other members for one batch, and returns those that have it intact. */
@@ -130,7 +119,6 @@ export class IntactCopies {
       const selected = read && await select(read.sound, read.reply)
       hasOtherVersion ||= read !== undefined
       if (selected === undefined) continue
-      if (hasTransactions(selected.bytes, this.#refusedFrom)) throw new NoCopy(hole, 'whole-log')
       this.#members = [member, ...this.#members.filter(other => other !== member)]
       return selected
     }
@@ -146,13 +134,6 @@ export class IntactCopies {
     const sound = endedAt(found, end)
     return sound.end === offset ? undefined : { reply, sound }
   }
-}
-
-function hasTransactions (batches: Uint8Array, from: number): boolean {
-  for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
-    if (nextOffsetOf(batches, at) > from && isTransactional(batches, at)) return true
-  }
-  return false
 }
 
 /** Whether damaged bytes were this batch, because they still have either its checksum or what that covers. */

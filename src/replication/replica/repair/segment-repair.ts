@@ -11,6 +11,7 @@ import type { MemberId, Offset } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { isDiskFull } from '../../../storage/disk/disk.ts'
 import { Interruption } from '../../../storage/log/compaction/round.ts'
+import { standInBytes } from '../../../storage/log/repair/lost-segments.ts'
 import type { Hole, Rebuild } from '../../../storage/log/repair/segment-rebuilds.ts'
 import type { Segment } from '../../../storage/log/segments/segment.ts'
 import { cleanEndOf } from '../compaction-generations.ts'
@@ -35,6 +36,8 @@ export class SegmentRepair {
   readonly #handOver: HandOver
   /** The hole at which a copy has failed. Later attempts try it first, so that they do not copy the segment in vain. */
   #unfilled: Hole | undefined
+  /** Whether the copy may cover the offsets of lost files too. */
+  #mayGrow = false
 
   constructor (replica: RepairedReplica, segment: Segment, repairs: ThreadRepairs, handOver: HandOver) {
     this.#replica = replica
@@ -73,11 +76,11 @@ export class SegmentRepair {
     }
     const isClosed = segment.base < log.closedEnd && log.rebuilds.endOf(segment) <= log.highWatermark
     if (!isClosed || log.compaction.isRunning || this.#repairs.isCopying) return 'busy'
-    // The offsets may have been in a file of their own, to which pending messages and `.aborted` files refer.
-    const extendsFrom = damage.position > 0 && damage.position === segment.size ? damage.offset : Infinity
+    // The offsets may have been in a file of their own, which the table of pending messages names.
+    const isPastEnd = damage.position > 0 && damage.position === segment.size
     const hasPending = this.#replica.state.keptFrom < Math.min(log.rebuilds.endOf(segment), log.snapshotOffset)
-    if (extendsFrom < Infinity && hasPending) return 'whole-log'
-    copies.refuseTransactionsFrom(extendsFrom)
+    if (isPastEnd && hasPending) return 'whole-log'
+    this.#mayGrow = isPastEnd || segment.size === standInBytes
     this.#repairs.isCopying = true
     try {
       return await this.#patchOrAdopt(task, copies) ? 'repaired' : 'busy'
@@ -123,7 +126,7 @@ export class SegmentRepair {
 
   async #rebuild (task: ActorTask, segment: Segment, how: Rebuild, maySwap: () => boolean): Promise<boolean> {
     const { rebuilds } = this.#replica.log
-    const output = await rebuilds.copy(segment, how, task.signal)
+    const output = { ...await rebuilds.copy(segment, how, task.signal), mayHaveGrown: this.#mayGrow }
     return await task.inActor(out => maySwap() ? rebuilds.swap(segment, output, out) : rebuilds.discard(segment))
   }
 }

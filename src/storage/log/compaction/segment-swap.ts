@@ -22,6 +22,8 @@ export interface Output extends ScannedIndex {
   readonly modifiedMs: number
   /** Undefined if the copy has the same offsets as its one input, whose `.aborted` file then stays as it is. */
   readonly hasAborted: boolean | undefined
+  /** Whether a repair may have added the offsets of lost files. Without the `.aborted` file, readers then scan. */
+  readonly mayHaveGrown?: boolean
   readonly spans: Spans
 }
 
@@ -52,6 +54,10 @@ export async function swapSegments (
   segment.seenMs = undefined
   segment.hasAborted = output.hasAborted ?? inputs[0]!.hasAborted
   segment.fileId = (await disk.stat(copyPath(directory, base)))!.id
+  if (output.mayHaveGrown === true) {
+    await disk.remove(segmentPath(directory, base, 'aborted'))
+    await disk.syncFolder(directory)
+  }
   await disk.remove(segmentPath(directory, base, 'timeindex'))
   await disk.remove(segmentPath(directory, base, 'index'))
   await disk.syncFolder(directory)

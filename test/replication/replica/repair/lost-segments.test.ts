@@ -47,6 +47,16 @@ for (const [name, from, to] of [['the oldest', 0, 1], ['the two oldest', 0, 2], 
   })
 }
 
+t.test('the two oldest segments are lost with their indexes, and return as one', async t => {
+  const cluster = open(t)
+  await cluster.fill(30, 1, 100)
+  const node = cluster.followers[0]!
+  const bases = basesOf(node)
+  await restartWithout(cluster, node, bases.slice(0, 2), allKinds)
+  await reported(cluster, node, 'repaired')
+  t.same([basesOf(node), node.log.logStartOffset, cluster.difference()], [bases.toSpliced(1, 1), 0, undefined])
+})
+
 t.test('an only replica begins after its lost oldest file', async t => {
   const cluster = open(t, [1])
   await cluster.fill(30, 1, 100)
@@ -83,9 +93,12 @@ for (const [name, write] of Object.entries(contents)) {
     const base = basesOf(node)[2]!
     await cluster.run(1000)
     await restartWithout(cluster, node, [base], allKinds)
+    const abortedPath = segmentPath(directory, basesOf(node)[1] as Offset, 'aborted')
+    node.disk.poke(abortedPath, Uint8Array.of(1))
     suspect(node, base)
-    // Only plain messages may join the segment before, because nothing refers to their file.
-    await reported(cluster, node, name === 'plain messages' ? 'repaired' : 'whole-log')
-    t.equal(node.log.damage.count, name === 'plain messages' ? 0 : 1)
+    // The batches join the segment before, unless the table of pending messages names their file.
+    const joins = name !== 'delayed messages'
+    await reported(cluster, node, joins ? 'repaired' : 'whole-log')
+    t.same([node.log.damage.count === 0, !node.disk.sizes.has(abortedPath)], [joins, joins])
   })
 }
