@@ -256,7 +256,8 @@ async function maxTimestampIn (plan: Search, view: SegmentView, below: number): 
 async function findIn (plan: Search, view: SegmentView): Promise<TimestampFound | undefined> {
   const { disk, directory, timestamp } = plan
   let start = view.start
-  let next = view.base
+  // The name of a downloaded chunk's file is no offset.
+  let next = Math.min(view.base, plan.endOffset - 1) as Offset
   if (start === undefined) {
     const times = await readTimeIndex(disk, directory, view.base)
     if (view.maxTimestamp === undefined && times.lastTimestamp < timestamp && times.count > 0) return undefined
