@@ -10,7 +10,7 @@ import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../protocol/apis/incremental-alter-configs.ts'
 import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { listOffsets } from '../../protocol/apis/list-offsets.ts'
-import { BrokerError, check, checkTopic, topicError } from '../errors/broker-error.ts'
+import { BrokerError, check, checkTopic, outageHint, topicError } from '../errors/broker-error.ts'
 import { Connection, defaultClientId, type ConnectionOptions, type SilenceWatchdog } from './connection.ts'
 import type { ResponseMemory } from './response-frames.ts'
 import { BrokerList, isSameAddress } from './broker-list.ts'
@@ -421,17 +421,22 @@ export class Cluster {
     return topicsOf(await this.#metadata(names, false, connection), this.username)
   }
 
-  /** Returns a topic once all its partitions have leaders. It waits until the timeout for a newly created topic. */
-  async topic (name: string, create = false): Promise<TopicInfo> {
+  /**
+   * Returns a topic once its partitions have leaders. It waits until the timeout for a newly created topic.
+   * @param only  the one partition that needs a leader; by default all do
+   */
+  async topic (name: string, create = false, only?: number): Promise<TopicInfo> {
     return retrying(
       this.timeoutMs,
       async () => {
         const [topic] = await this.topics([name], create)
         if (topic === undefined) throw topicError(name, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-        if (topic.partitions.length === 0 || topic.partitions.some(({ leader }) => leader < 0)) {
-          throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE)
-        }
-        return topic
+        if (topic.partitions.length === 0) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE)
+        const needed = topic.partitions.filter(({ index }) => only === undefined || index === only)
+        const [first, ...others] = needed.filter(({ leader }) => leader < 0)
+        if (first === undefined) return topic
+        const which = `partition ${first.index} ${others.length === 0 ? 'has' : `and ${others.length} more have`}`
+        throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, `${which} no leader${outageHint}`)
       },
       error =>
         error instanceof BrokerError &&

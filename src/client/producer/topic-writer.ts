@@ -90,7 +90,7 @@ export class TopicWriter {
    * @throws RangeError  if the topic lacks the requested partition
    */
   static async open (cluster: Cluster, options: TopicWriterOptions): Promise<TopicWriter> {
-    const topic = await cluster.topic(options.topic, true).catch(error => {
+    const topic = await cluster.topic(options.topic, true, options.partition).catch(error => {
       throw lookupFailure(error, options.topic, 'Write', cluster.username)
     })
     if (options.partition !== undefined && options.partition >= topic.partitions.length) {

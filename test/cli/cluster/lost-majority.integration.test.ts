@@ -52,3 +52,25 @@ t.test('without a majority, no stopped broker leads, and commands say what is un
     await t.resolves(until(async () => (await run(line)).stderr.includes('only the last known state')), line)
   }
 })
+
+t.test('one partition of a topic has lost its only replica', async t => {
+  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os' })
+  const { address } = brokers.running.get(0)!
+  const run = async (line: string, timeout = '1m') =>
+    await runHere(t, [...line.split(' '), '--broker', address, '--timeout', timeout])
+  await using sdk = new RingMQ({ brokers: address, timeoutMs: '1m' })
+  await sdk.admin().ensureTopic({ name: 'solo', partitions: 3, replicas: 1 })
+  const { nodeId } = (await brokers.status(0)).brokers.find(({ name }) => name === 'b2')!
+  const client = await openClient(t, brokers.running.get(0)!)
+  const partitions = async () => (await client.call(metadata, 9, { topics: [{ name: 'solo' }] })).topics[0]!.partitions
+  await until(async () => (await partitions()).length === 3)
+  const lost = (await partitions()).find(({ replicaNodes }) => replicaNodes.includes(nodeId))!.index
+  await brokers.stop(2)
+  await until(async () => (await partitions()).some(({ index, leaderId }) => index === lost && leaderId < 0))
+
+  t.match(await run(`produce solo hi --partition ${(lost + 1) % 3}`), { code: 0, stdout: /^produced 1 message/ })
+  for (const line of ['produce solo hi', `produce solo hi --partition ${lost}`]) {
+    const namesIt = async () => (await run(line, '500ms')).stderr.includes(`partition ${lost} has no leader`)
+    await t.resolves(until(namesIt), line)
+  }
+})
