@@ -3,7 +3,10 @@ import t from 'tap'
 import { startRingmq } from '../support/programs/subjects.ts'
 import { clusterWaits } from '../../src/backup/cluster/brokers.ts'
 import { RingMQ } from '../../src/index.ts'
+import { backupStep } from '../../src/protocol/apis/backup-step.ts'
+import { noCut } from '../../src/protocol/domain/cut-steps.ts'
 import { Brokers } from '../support/brokers.ts'
+import { until } from '../support/until.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { cutterOf, valuesOf } from './cut-kit.ts'
 
@@ -19,7 +22,7 @@ t.test('a broker stops during a backup', async t => {
   for (const partition of [0, 1, 2]) await producer.send({ topic: 'orders', partition, value: `${partition}` })
   const expected = [['0'], ['1'], ['2']]
   t.intercept(clusterWaits, 'holderMs', { value: 100 })
-  const { source, repeats } = cutterOf(t, ...all)
+  const { source, repeats, io } = cutterOf(t, ...all)
   const logs = (await source.describe()).partitions.filter(({ topic }) => topic === 'orders')
 
   const values = await source.withCut(['single'], async ({ partitions }) => {
@@ -40,6 +43,13 @@ t.test('a broker stops during a backup', async t => {
     { message: /^cannot take a cut: .*single-\d/ },
     'none is left out'
   )
+
+  await until(async () => (await io.brokers()).length === 2, 'the client has forgotten the stopped broker')
+  const listed = await io.brokers()
+  const stopped = [1, 2, 3].find(id => !listed.includes(id))!
+  await brokers.start([0, 1, 2].find(index => !brokers.running.has(index))!)
+  const responds = () => io.request(stopped, backupStep, { cutId: noCut, step: 'describe' }).then(Boolean, () => false)
+  await t.resolves(until(responds), 'retries reach a broker that has returned')
 })
 
 t.test('a cluster at an earlier feature level refuses', async t => {

@@ -4,6 +4,7 @@ import { cryptoRandom } from '../../base/prng.ts'
 import { levelFor } from '../../protocol/domain/versions.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
+import type { Connection } from '../../client/cluster/connection.ts'
 import { requestExtension } from '../../client/cluster/extension-apis.ts'
 import { isRetriable } from '../../client/deadlines.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
@@ -30,10 +31,16 @@ export function clusterIo (cluster: Cluster): ClusterIo {
     if (!isRetriable(error) || cluster.brokerCount === 0) throw error
     throw new BackupError('unreachable', `${subject} is unreachable (${error.message})`, { cause: error })
   }
+  const open = (broker: number): Promise<Connection> =>
+    cluster.openTo(broker, silenceMs, buffers.memory).catch((error: unknown) => {
+      // The client has no address for a broker that was down at its last lookup, so a retry needs a new lookup.
+      cluster.lookups.check().catch(() => {})
+      throw error
+    })
   return {
     brokers: async () => (await cluster.brokers().catch(fail('the cluster'))).map(({ id }) => id),
     request: (broker, api, request) =>
-      connections.get(`${broker}/${api.name}`, () => cluster.openTo(broker, silenceMs, buffers.memory))
+      connections.get(`${broker}/${api.name}`, () => open(broker))
         .then(connection => requestExtension(connection, api, request, backups))
         .catch(fail(`broker ${broker}`)),
     recycle: bytes => buffers.recycle(bytes),
