@@ -164,6 +164,11 @@ function describeConnection ({ address, code, node, advice: cause }: ConnectionE
   if (code === 'ECONNREFUSED' && profile !== undefined) {
     return `cannot reach ${brokers.join(' or ')} (${code}): nothing listens there; check the brokers of ${profile}`
   }
+  // The brokers that the user named may respond at once, and must not be blamed for the silence of another.
+  if (code === 'TIMEOUT' && (place.isCluster ?? !brokers.includes(address))) {
+    return `no response from ${address} within ${timeoutMs} ms; ${outage} or full, which ` +
+      `${commandLine('cluster status', place)} shows; otherwise try again, or use a longer --timeout`
+  }
   if (code === 'TIMEOUT') {
     const advice = silentPortAdvice(brokers) ??
       'try again, name another broker with --broker, or use a longer --timeout. In a cluster, too many brokers may ' +

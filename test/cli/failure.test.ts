@@ -58,6 +58,15 @@ t.test('a dead broker of a cluster that has responded is named alone', async t =
   })
 })
 
+t.test('a timeout names the silent broker, and not the one that the user gave', async t => {
+  const silent = new ConnectionError({ host: 'c', port: 3 }, 'TIMEOUT')
+  for (const known of [place, { ...place, isCluster: true }, { ...place, brokers: ['a:1', 'c:3'], isCluster: true }]) {
+    const { text, code } = describeFailure(silent, known)
+    t.match(text, /^no response from c:3 within 5000 ms; .*cluster status/)
+    t.equal(code, exitCode.timedOut)
+  }
+})
+
 t.test('a client that connects to the beanstalkd port is told so', async t => {
   const { text } = describeFailure(new ConnectionError({ host: 'a', port: 11300 }, 'TIMEOUT'), {
     ...place,
