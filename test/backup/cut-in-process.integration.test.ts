@@ -68,7 +68,7 @@ t.test('a broker with three threads', async t => {
 
     await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: 60_000 })
     cutter.before = step => step === 'confirm' && sdk.admin().addPartitions('scratch', cutter.repeats.length + 2)
-    await t.rejects(cutter.source.withCut([], namesOf), { message: /^the cut failed 5 times: scratch-5: created/ })
+    await t.rejects(cutter.source.withCut([], namesOf), { message: /^the cut failed 5 times: scratch\/5: created/ })
   })
 
   await t.test('holds are renewed until they are released', async t => {
@@ -77,7 +77,7 @@ t.test('a broker with three threads', async t => {
     let renewals = 0
     cutter.before = step => step === 'renew' && renewals++
     const { partitions } = await cutter.source.withCut([], cut => until(() => renewals >= 2).then(() => cut))
-    await t.rejects(partitions[0]!.state(), { message: /^cannot read scratch-0: broker \d+ no longer holds the data/ })
+    await t.rejects(partitions[0]!.state(), { message: /^cannot read scratch\/0: broker \d+ no longer holds the data/ })
   })
 
   await t.test('a partition that stays without a leader is reported with the next step', async t => {

@@ -34,13 +34,13 @@ t.test('a broker stops during a backup', async t => {
     return await Array.fromAsync(partitions, ({ log }) => valuesOf(log))
   })
   t.same(values, expected, 'the next cut uses the other brokers')
-  t.match(repeats.join(), /cannot read orders-\d: broker \d is unreachable/)
+  t.match(repeats.join(), /cannot read orders\/\d: broker \d is unreachable/)
   t.same(await Promise.all(logs.map(({ log }) => valuesOf(log))), expected, 'reads follow the leaders')
 
   t.intercept(clusterWaits, 'leaderMs', { value: 200 })
   await t.rejects(
     source.withCut([], async () => {}),
-    { message: /^cannot take a cut: .*single-\d/ },
+    { message: /^cannot take a cut: .*single\/\d/ },
     'none is left out'
   )
 

@@ -45,7 +45,7 @@ export interface Description extends Pick<DescribedCluster, 'wallMs'> {
 }
 
 export const keyOf = ({ topicId, partition }: PartitionName): string => `${topicId}-${partition}`
-export const nameOf = ({ topic, partition }: PartitionName): string => `${topic}-${partition}`
+export const nameOf = ({ topic, partition }: PartitionName): string => `${topic}/${partition}`
 export const isCoordinator = ({ holds }: Located): boolean =>
   holds === groupsTopic.holds || holds === transactionsTopic.holds
 

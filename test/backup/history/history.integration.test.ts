@@ -98,7 +98,7 @@ t.test('a segment is damaged after its upload, and later the archive loses that 
   const segment = globSync(site.path('data/**/*.log')).sort()
     .find(path => !path.includes('/archive/') && statSync(path).size > large('').value.length)!
   damage(segment)
-  t.match((await original.run('backup create')).stderr, /reading orders-0 from the archive, because broker \d+ /)
+  t.match((await original.run('backup create')).stderr, /reading orders\/0 from the archive, because broker \d+ /)
 
   const lost = objectsIn(site.path('data/archive')).find(({ end }) => end > Number.parseInt(basename(segment)))!
   for (const word of ['i', 'j', 'k']) await original.sdk.producer().send(large(word))

@@ -40,7 +40,7 @@ t.test('replicas are damaged in different places or the same, or a follower diff
   for (const replica of [1, 2]) truncateSync(segmentOf(replica, 5), 1000)
   for (const replica of [0, 2]) rmSync(segmentOf(replica, 10))
   const { stdout, stderr } = await site.run(`backup create --json ${at}`)
-  t.match(stderr, /reading orders-0 from broker \d, because broker \d has a damaged batch/)
+  t.match(stderr, /reading orders\/0 from broker \d, because broker \d has a damaged batch/)
   await using restored = await site.restore(JSON.parse(stdout).id)
   t.ok(String(await restored.values('orders')) === String(values))
 
