@@ -192,12 +192,13 @@ async function replayInto (
   for (const line of describeLosses(losses)) printNote(line)
   const result = { id, topic: target, partitions: topic.partitionCount, messages, losses }
   printResult(flags, `replayed ${plural(messages, 'message')} from ${from} into ${target}`, result)
-  const retention = ['retention.ms', 'retention.bytes'].map(name =>
-    `--set ${name}=${name in topic.config ? shellWord(topic.config[name]!) : ''}`
-  )
+  const limits = ['retention.ms', 'retention.bytes']
+  const retention = limits.map(name => `--set ${name}=${name in topic.config ? shellWord(topic.config[name]!) : ''}`)
+  // The original may itself come from a replay, and then it has no retention to restore.
+  const keptAll = limits.every(name => topic.config[name] === '-1')
   printNote(
     `note: ${target} keeps all messages until you set its retention.ms or retention.bytes` +
-      (flags.store === undefined
+      (flags.store === undefined || keptAll
         ? ''
         : `; to restore the original's: ${commandLine(`topic alter ${target} ${retention.join(' ')}`, config)}`)
   )

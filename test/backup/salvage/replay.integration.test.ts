@@ -109,6 +109,15 @@ t.test('the printed command restores the retention', async t => {
   t.same((await admin.getTopicInfo('brief-2')).config, { 'cleanup.policy': 'delete', 'retention.ms': '259200000' })
 })
 
+t.test('a replay of a topic without retention advises no command', async t => {
+  await run('topic create endless --set retention.ms=-1 --set retention.bytes=-1')
+  await backUp()
+  t.match(
+    (await attempt('--topic endless --as endless-2')).stderr,
+    /until you set its retention.ms or retention.bytes\n/
+  )
+})
+
 t.test('the choice of the backup and of the name', async t => {
   await run('produce orders first')
   const id = await backUp()
