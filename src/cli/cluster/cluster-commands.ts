@@ -12,6 +12,7 @@ import { reject } from '../terminal/times.ts'
 import {
   type Move,
   nameOf,
+  noteLostFolders,
   placementLines,
   planAsText,
   reasonText,
@@ -56,12 +57,7 @@ export async function showStatus ({ cluster, config }: Session, flags: ClusterFl
       ? JSON.stringify({ ...statusAsJson(status, placed, moving, disks), ...placement }, undefined, 2)
       : [statusAsText(status, placed, moving, flags.internal, disks), ...placementLines(placement, config)].join('\n')
   )
-  if (status.waitingMoves.some(({ cause }) => cause === 'lost')) {
-    printNote(
-      'note: if a partition had most of its replicas in a lost data folder, it stays without a leader until you ' +
-        'rebuild its topic; see docs/operations/damaged-data.md#rebuild-a-topic'
-    )
-  }
+  noteLostFolders(status)
 }
 
 /**

@@ -14,6 +14,7 @@ import {
 import { type MoveWait, waitText } from '../../protocol/domain/placement/move-waits.ts'
 import { commandLine, type TargetFlags } from '../command-line.ts'
 import { type Disks, sizeAsText } from '../disk-sizes.ts'
+import { printNote } from '../terminal/output.ts'
 import { plural, Table, tableText } from '../terminal/table.ts'
 
 /** The maximum number of partitions in a table. Further ones are only counted. */
@@ -141,6 +142,15 @@ export const waitLines = (status: ClusterStatus): string[] =>
   status.waitingMoves.map(({ count, ...wait }) =>
     `${plural(count, 'move')} ${count === 1 ? 'waits' : 'wait'} for ${reasonText(wait, status)}`
   )
+
+/** A waiting or planned move looks like a repair, but it needs a leader to copy from. */
+export function noteLostFolders ({ waitingMoves }: ClusterStatus): void {
+  if (!waitingMoves.some(({ cause }) => cause === 'lost')) return
+  printNote(
+    'note: if a partition had most of its replicas in a lost data folder, no move can repair it, and it stays ' +
+      'without a leader until you rebuild its topic; see docs/operations/damaged-data.md#rebuild-a-topic'
+  )
+}
 
 function countsAsText (whose: string, { placed, moving }: Partitions): string {
   return `${plural(placed.length, 'partition')}${whose}: ${leaderless(placed).length} without a leader, ${

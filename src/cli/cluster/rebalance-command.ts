@@ -9,7 +9,7 @@ import { usageError } from '../failure.ts'
 import { printResult, printWarning } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
-import { planAsText, progressLines, waitLines } from './cluster-view.ts'
+import { noteLostFolders, planAsText, progressLines, waitLines } from './cluster-view.ts'
 import { reportCoverage, Wait, type WaitFlags } from './wait.ts'
 
 export interface RebalanceFlags extends ClientFlags, WaitFlags {
@@ -41,6 +41,7 @@ export async function rebalance (session: Session, flags: RebalanceFlags): Promi
         ...executed ? [] : waitLines(status)
       ].join('\n')
   )
+  noteLostFolders(status)
   if (!executed && plan.moves.length + plan.surplusVoters > 0) {
     printResult(flags, 'nothing has changed; to run this plan, repeat the command with --execute')
   }

@@ -73,4 +73,9 @@ t.test('one partition of a topic has lost its only replica', async t => {
     const namesIt = async () => (await run(line, '500ms')).stderr.includes(`partition ${lost} has no leader`)
     await t.resolves(until(namesIt), line)
   }
+
+  await brokers.start(2, 'empty')
+  const note = 'no move can repair it'
+  await until(async () => (await run('cluster status')).stderr.includes(note), 'the status notes the loss')
+  t.match(await run('cluster rebalance --replicas 3'), { code: 0, stderr: note })
 })
