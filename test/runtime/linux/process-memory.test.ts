@@ -72,6 +72,9 @@ t.test('version 1 tells the limit of a parent that the container cannot see', as
 t.test('the costly statistics of version 1 are not read if all ancestors are visible', async t => {
   const paths: string[] = []
   const read = readerOf('4:memory:/\n', { 'memory/cgroup.sane_behavior': '0\n' })
-  hardMemoryLimit(path => (paths.push(path), read(path)))
+  hardMemoryLimit(path => {
+    paths.push(path)
+    return read(path)
+  })
   t.same(paths.filter(path => path.endsWith('memory.stat')), [])
 })

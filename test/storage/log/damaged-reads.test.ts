@@ -170,7 +170,10 @@ t.test('a read fails if a closed segment was empty when the log opened', async t
   await host.log.close()
   input.disk.poke(segmentPath(directory, 0 as Offset, 'log'), new Uint8Array(1))
   let nowMs = 0
-  const reader = new SegmentReader({ disk: input.disk, clock: { ...systemClock, monotonicMs: () => nowMs += 60_000 } })
+  const reader = new SegmentReader({
+    disk: input.disk,
+    clock: { ...systemClock, monotonicMs: () => (nowMs += 60_000) }
+  })
   const plan = (await LogHost.open(input)).log.read(0 as Offset, 1 << 20, 9 as Offset, aborted)!
   await readOnce(reader, directory, plan)
   await t.rejects(readOnce(reader, directory, plan), { code: 'ESTALE' })

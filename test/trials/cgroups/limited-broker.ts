@@ -76,7 +76,7 @@ export class LimitedBroker implements AsyncDisposable {
     await until(async () => !this.isAlive || await this.#page('ready').then(() => true, () => sleep(500, false)))
     this.#client = await RawClient.connect(this.#address)
     await this.untilAccepted()
-    void this.#watch()
+    this.#watch().catch((error: Error) => this.failedProbes.push(error.message))
   }
 
   async #page (name: string): Promise<string> {

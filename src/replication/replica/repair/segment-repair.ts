@@ -71,7 +71,7 @@ export class SegmentRepair {
       return handsOver
     })
     // Some repairs need a follower, and the controller may have returned the leadership by the next attempt.
-    for (let polls = 0; handsOver && polls < handOver.pollsMax && this.#replica.role === 'leader'; polls++) {
+    for (let left = handsOver ? handOver.pollsMax : 0; left > 0 && this.#replica.role === 'leader'; left--) {
       await task.sleep(handOver.pollMs)
     }
     const isClosed = segment.base < log.closedEnd && log.rebuilds.endOf(segment) <= log.highWatermark

@@ -27,7 +27,7 @@ async function restartWithout (
   await cluster.run(1000)
   await node.stop()
   for (const base of bases) {
-    for (const kind of kinds) void node.disk.remove(segmentPath(directory, base as Offset, kind))
+    for (const kind of kinds) node.disk.remove(segmentPath(directory, base as Offset, kind))
   }
   await cluster.run(10)
   node.start()
