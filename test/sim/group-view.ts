@@ -131,6 +131,8 @@ export class ReplicaView implements Moving {
 }
 
 export class GroupView {
+  /** Whether a bit has flipped in any replica's files. */
+  hadDamage = false
   readonly name: string
   /** By broker: of its present run, or of its last. */
   readonly replicas = new Map<number, ReplicaView>()

@@ -123,6 +123,7 @@ export class Flips {
     disk.overwrite(checkpointPath(view.log.directory), 0, disk.peek(checkpointPath(view.log.directory)))
     disk.commitNames()
     disk.decay(path, position, mask)
+    view.group.hadDamage = true
     this.#flips.push({ view, path, position, mask, offset })
     this.#cluster.world.note('bit-flipped', view.broker, () => `${path} at ${position}, offset ${offset}`)
     this.#count('flips')
@@ -136,6 +137,8 @@ export class Flips {
     const { log } = view
     const isPartition = this.#cluster.watch.replicaOf(view)?.state.appliedEnd === undefined
     if (log.rejection !== undefined || this.#cluster.watch.replicaOf(view) === undefined) return []
+    // Compaction copies the bytes that it has checked earlier, and the flip would move into a file that is not tracked.
+    if (log.compaction.isRunning) return []
     return log.segments.flatMap(({ base, size, index, isReplaced }, at) => {
       const end = log.segments[at + 1]?.base ?? Infinity
       // Recovery scans a segment that may be unsynced or lack its indexes, and then gives up the whole log.

@@ -22,7 +22,11 @@ export class BatchesWereWritten implements Invariant {
         this.#violate(`${who}: got a batch of term ${term} at ${base}, where no such message or marker is committed`)
       } else if (committedOnly && isAbortedAt(group, base)) {
         const isMarker = batches.length === 1 && marker?.isCommit === false && producerId === entry.producerId
-        if (!isMarker) this.#violate(`${who}: reads committed messages, and got the aborted batch at ${base}`)
+        // A repair may take a marker from a replica that has not purged it yet. Clients ignore it.
+        const hasReturned = group.hadDamage && marker !== undefined && base < group.cleanTo
+        if (!isMarker && !hasReturned) {
+          this.#violate(`${who}: reads committed messages, and got the aborted batch at ${base}`)
+        }
       } else if (entry.base !== base || entry.end !== end || (entry.crc !== crc && base >= group.cleanTo)) {
         this.#violate(`${who}: the batch at ${base} is not the one that was committed`)
       }

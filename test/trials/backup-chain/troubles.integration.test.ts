@@ -9,6 +9,8 @@ import type { ClusterIo } from '../../../src/backup/source.ts'
 import { openStore } from '../../../src/storage/objects/open-store.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { Brokers } from '../../support/brokers.ts'
+import { override } from '../../support/override.ts'
+import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { Site } from '../../backup/salvage/kit.ts'
 import { until } from '../../support/until.ts'
 import { intercepted } from '../../backup/copy/kit.ts'
@@ -17,7 +19,9 @@ import { cutterOf, valuesOf } from '../../backup/cut-kit.ts'
 t.setTimeout(300_000)
 
 t.test('replicas are damaged in different places or the same, or a follower differs or compacts a cut', async t => {
-  const [site, brokers] = [await Site.open(t), await Brokers.three(t, { logSegmentBytes: 1 << 20 })]
+  // The damage must stay, as it does until all brokers are upgraded.
+  override(t, levelFor, { segmentRepair: Infinity })
+  const [site, brokers] = [await Site.open(t), await Brokers.three(t, { logSegmentBytes: 1 << 20, runsHere: true })]
   const broker = brokers.running.get(0)!
   await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: 60_000 })
   await sdk.admin().createTopic({ name: 'orders', replicas: 3 })
@@ -61,7 +65,7 @@ t.test('replicas are damaged in different places or the same, or a follower diff
   t.match(await readInCut({ previousTerm: 1000 }), "differs from the leader's")
 
   damage(0, 0)
-  t.match(await site.attempt(`backup create --full ${at}`), { code: 8, stderr: /broker \d has a damaged .* exclude/ })
+  t.match(await site.attempt(`backup create --full ${at}`), { code: 8, stderr: /broker \d has a damaged .* --exclude/ })
 })
 
 t.test('one broker', async t => {
