@@ -21,7 +21,9 @@ const repairObstacles = {
   'no-copy': 'no other replica has returned the batch; if none is down, see ' +
     'docs/operations/damaged-data.md#if-no-copy-is-intact',
   'other-version': 'the other replicas must first compact their logs; the broker tries again',
-  'whole-log': 'other files depend on the lost one; replace this replica, see docs/operations/damaged-data.md',
+  'whole-log': 'the whole log must be copied, which needs an intact leader and a majority without this replica; ' +
+    'if no broker is down, see docs/operations/damaged-data.md#replace-one-replica',
+  busy: 'it is not committed yet, or compaction, a backup or a delayed message still needs it; the broker tries again',
   'old-cluster': 'not all brokers are upgraded; finish the upgrade, or replace this replica',
   full: 'the disk has no room for a copy of it; free space, or enlarge the disk',
   failed: 'a disk operation has failed; check the disk'
@@ -73,7 +75,9 @@ export class PartitionReports {
       counters.add(metrics.repairedSegments)
       logger.warn(fields, 'repaired a damaged segment; check the disk')
     } else if (outcome === 'readable') logger.warn(fields, 'a damaged segment can be read again; check the disk')
-    else logger.error(fields, `cannot repair a damaged segment yet, because ${repairObstacles[outcome]}`)
+    else if (outcome === 'deleted') {
+      logger.error(fields, 'no replica has the oldest segment any more, so the partition begins after it')
+    } else logger.error(fields, `cannot repair a damaged segment yet, because ${repairObstacles[outcome]}`)
   }
 
   logTruncated ({ topic, partition }: PartitionSpec, bytes: number): void {

@@ -14,7 +14,7 @@
 import { assert } from '../../base/assert.ts'
 import type { RaftGroupKey, MemberId, Offset, Term } from '../../base/ids.ts'
 import type { Log, LogEvent, LogMessage } from '../../storage/log/log.ts'
-import { type Configuration, isJoint, isOnlyVoter, noMember } from '../raft/configuration.ts'
+import { type Configuration, hasQuorum, isJoint, isOnlyVoter, noMember } from '../raft/configuration.ts'
 import { handoverOf, hasWritesInFlight, isSteady } from '../raft/handover.ts'
 import { InSyncSet, isDependable } from '../raft/in-sync.ts'
 import { isReached, type Target } from '../raft/membership.ts'
@@ -243,6 +243,18 @@ export class Replica {
     ) => member)
   }
 
+  /**
+   * Whether the voters other than `member` are a majority that has caught up, can vote, and has answered the given
+   * round of {@link readIndex}. Only the leader may call this.
+   */
+  canSpare (member: MemberId, round: number): boolean {
+    return hasQuorum(this.configuration, voter => {
+      const follower = this.#raft!.leading!.progress.get(voter)
+      if (follower === undefined) return voter === this.self
+      return voter !== member && follower.readRound >= round && follower.whole && follower.syncStatus.isCaughtUp
+    })
+  }
+
   /** Whether this replica leads but could not commit new appends, because too many voters lag. */
   get isStuck (): boolean {
     return this.#raft?.leading?.isStuck(this.inSyncSet.lagTicksMax) === true
@@ -323,6 +335,11 @@ export class Replica {
     this.#raft?.leading?.grew(batch.length)
     out.turnEnd()
     return this.log.logEndOffset
+  }
+
+  /** Restarts the actor with an empty log, and without its vote. The old files stay until it has caught up. */
+  discardLog (reason: string, out: Outbox): void {
+    this.#logLoss.discard(reason, out)
   }
 
   /** Sets the desired membership. Whenever this replica leads, it changes the group step by step to match it. */

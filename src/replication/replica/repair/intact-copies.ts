@@ -75,6 +75,12 @@ export class IntactCopies {
     return holders
   }
 
+  /** Whether all other members say that their files begin after this offset. */
+  async isGoneEverywhere (offset: Offset): Promise<boolean> {
+    for (const member of this.#members) if ((await this.#ask(member, offset, 1))?.isGone !== true) return false
+    return true
+  }
+
   /** Returns exactly the batches that were in the hole. */
   readonly patch = async (hole: Hole): Promise<SoundBatches> =>
     await this.#fill(hole, async sound => {

@@ -1,7 +1,7 @@
 /**
- * The request with which a replica asks another for batches that are damaged in its own files. It needs feature level
- * 18, and changes nothing. A late or repeated reply is safe, because it describes the log of the moment at which its
- * batches were located, and the requester checks their checksums, offsets and terms.
+ * The requests of a replica whose files are damaged. They need feature level 18. A late or repeated reply with batches
+ * is safe, because it describes the log of the moment at which they were located, and the requester checks their
+ * checksums, offsets and terms. For a late consent, see replacement-consent.ts.
  */
 import type { Message } from '../../../base/effect.ts'
 import { integerOf, isBoolean, isBytes } from '../../../base/encoding/guards.ts'
@@ -26,11 +26,25 @@ export interface BatchesRead extends Reply {
   readonly batches: Uint8Array
   /** Whether the replica knows of damage anywhere in its own log. */
   readonly isDamaged: boolean
+  /** Whether the offset lies before all of the replica's files, because they were deleted or lost. */
+  readonly isGone: boolean
   readonly logStart: number
   /** The log is compacted below `cleanEnd`, may be so below `cleanTo`, and may lack tombstones below `purgeTo`. */
   readonly cleanEnd: number
   readonly cleanTo: number
   readonly purgeTo: number
+}
+
+/** A follower asks its leader whether it may give up its log. */
+export interface AskToReplace extends Request {
+  readonly kind: 'ask-to-replace'
+  readonly member: number
+  readonly term: number
+}
+
+export interface ReplacementDecided extends Reply {
+  readonly kind: 'replacement-decided'
+  readonly isAllowed: boolean
 }
 
 /** A search by time on the same broker has failed at this offset. */
@@ -52,10 +66,13 @@ export const remoteRepairKinds: RemoteKinds = new Map([
     remoteKind<BatchesRead>({
       batches: isBytes,
       isDamaged: isBoolean,
+      isGone: isBoolean,
       logStart: integerOf(0),
       cleanEnd: integerOf(0),
       cleanTo: integerOf(0),
       purgeTo: integerOf(0)
     })
-  ]
+  ],
+  ['ask-to-replace', remoteKind<AskToReplace>({ member: integerOf(1), term: integerOf(0) }, 'replacement-decided')],
+  ['replacement-decided', remoteKind<ReplacementDecided>({ isAllowed: isBoolean })]
 ])

@@ -1,5 +1,6 @@
 /** What a replica's repairs need from the replica and the broker, and what they report. */
-import type { MemberId, Offset } from '../../../base/ids.ts'
+import type { MemberId, Offset, Term } from '../../../base/ids.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import type { Configuration } from '../../raft/configuration.ts'
 import type { Role } from '../../raft/member.ts'
@@ -15,16 +16,29 @@ export interface RepairedReplica {
   readonly highWatermark: Offset
   readonly hasLogLoss: boolean
   readonly isAlone: boolean
+  readonly term: Term
+  readonly leader: MemberId
+  readIndex(out: Outbox): number
+  canSpare(member: MemberId, round: number): boolean
+  discardLog(reason: string, out: Outbox): void
 }
 
 /**
- * `readable` means that the damage has gone by itself, `busy` that other work on the log must end first, and
- * `whole-log` that only a new copy of the whole log can help.
+ * `readable` means that the damage has gone by itself, `busy` that other work on the log must end first, `whole-log`
+ * that only a new copy of the whole log can help, and `deleted` that all replicas have lost their oldest file.
  */
-export type RepairOutcome = 'repaired' | 'readable' | 'busy' | 'no-copy' | 'other-version' | 'whole-log' | 'full'
+export type RepairOutcome =
+  'repaired' |
+  'readable' |
+  'busy' |
+  'no-copy' |
+  'other-version' |
+  'whole-log' |
+  'full' |
+  'deleted'
 
 export interface RepairReport {
-  readonly outcome: Exclude<RepairOutcome, 'busy'> | 'old-cluster' | 'failed'
+  readonly outcome: RepairOutcome | 'old-cluster' | 'failed'
   readonly segmentBase: Offset
   /** The first offset that the repair needed, or still lacks. */
   readonly offset: Offset

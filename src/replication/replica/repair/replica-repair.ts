@@ -6,9 +6,10 @@ import { assert } from '../../../base/assert.ts'
 import { backOffMs } from '../../../base/back-off.ts'
 import type { Message } from '../../../base/effect.ts'
 import type { MemberId, Offset } from '../../../base/ids.ts'
-import type { Outbox } from '../../../runtime/actor.ts'
+import type { Outbox, Reply } from '../../../runtime/actor.ts'
 import type { ReadPlan } from '../../../storage/log/log.ts'
 import type { Suspect } from '../../../storage/log/repair/damaged-segments.ts'
+import { standInBytes } from '../../../storage/log/repair/lost-segments.ts'
 import { soundStart, stepBytes } from '../../../storage/log/repair/sound-batches.ts'
 import type { Segment } from '../../../storage/log/segments/segment.ts'
 import { noMember } from '../../raft/configuration.ts'
@@ -18,8 +19,9 @@ import type { AskPartition } from '../link-messages.ts'
 import type { ReplicaOptions } from '../options.ts'
 import { ActorTask } from './actor-task.ts'
 import type { AskMember } from './intact-copies.ts'
-import type { BatchesRead, DamageSeen, ReadBatches } from './messages.ts'
-import type { RepairedReplica } from './options.ts'
+import type { AskToReplace, BatchesRead, DamageSeen, ReadBatches, ReplacementDecided } from './messages.ts'
+import type { RepairedReplica, RepairOutcome } from './options.ts'
+import { ReplacementConsent } from './replacement-consent.ts'
 import { type HandOver, SegmentRepair } from './segment-repair.ts'
 import { StalledReaders, stallTickMs } from './stalled-readers.ts'
 import type { Hint } from './thread-repairs.ts'
@@ -28,6 +30,7 @@ type RepairMessage =
   { readonly kind: 'repair-wanted' | 'repair-due' | 'repair-ended' | 'readers-due' } |
   { readonly kind: 'batches-loaded', readonly request: ReadBatches, readonly reply: BatchesRead } |
   ReadBatches |
+  AskToReplace |
   DamageSeen
 
 const retry = { firstMs: 100, msMax: 10_000 }
@@ -35,6 +38,8 @@ const retry = { firstMs: 100, msMax: 10_000 }
 const pauseFactor = 4
 const replyMs = 5000
 const stuckMs = 1.5 * retry.msMax
+/** Waiting for other work on the log is normal, and is reported only after this long. */
+const busyMsMax = 60_000
 /** No client gets more in one fetch, unless that is a single batch. */
 const hintBytesMax = 8 << 20
 const noBytes = new Uint8Array(0)
@@ -43,6 +48,7 @@ export class ReplicaRepair {
   readonly #replica: RepairedReplica
   readonly #options: ReplicaOptions
   readonly #segments = new WeakMap<Segment, SegmentRepair>()
+  readonly #consent: ReplacementConsent
   #handOver!: HandOver
   #readers: StalledReaders | undefined
   #isTicking = false
@@ -58,6 +64,7 @@ export class ReplicaRepair {
   constructor (replica: RepairedReplica, options: ReplicaOptions) {
     this.#replica = replica
     this.#options = options
+    this.#consent = new ReplacementConsent(replica)
   }
 
   get isWorking (): boolean {
@@ -100,6 +107,12 @@ export class ReplicaRepair {
       case 'batches-loaded':
         out.tell(message.request.replyTo, message.reply)
         return true
+      case 'ask-to-replace': {
+        const { replyTo, correlation, member, term } = message
+        const isAllowed = term === this.#replica.term && this.#consent.request(member as MemberId, out, now)
+        out.tell<ReplacementDecided>(replyTo, { kind: 'replacement-decided', correlation, isAllowed })
+        break
+      }
       case 'damage-seen':
         this.#hint({ offset: message.offset as Offset, bytes: stepBytes }, 'repeated')
         return true
@@ -153,6 +166,7 @@ export class ReplicaRepair {
       kind: 'batches-read',
       correlation,
       isDamaged: log.damage.count > 0,
+      isGone: !hasLogLoss && offset < log.segments.find(({ size }) => size !== standInBytes)!.base,
       logStart: log.logStartOffset,
       cleanEnd: cleanEndOf(log),
       cleanTo: state.cleanTo,
@@ -194,7 +208,8 @@ export class ReplicaRepair {
 
   #maybeBegin (out: Outbox, now: number): void {
     const { damage } = this.#replica.log
-    const hasWork = damage.suspects.length > 0 || this.#due.length > 0 || (!this.#isPaused && !damage.isSaved)
+    const hasWork = damage.suspects.length > 0 || this.#due.length > 0 || (!this.#isPaused && !damage.isSaved) ||
+      this.#consent.needsCheck
     if (this.#task !== undefined || !hasWork) return
     this.#begunMs = now
     this.#task = new ActorTask(out, async task => await this.#work(task))
@@ -207,35 +222,71 @@ export class ReplicaRepair {
       const found = await damage.check(suspect, task.signal).catch(() => undefined)
       if (found !== undefined) damage.note(found)
     }
+    if (this.#consent.needsCheck) await this.#checkLog(task).catch(() => this.#consent.needsCheck = false)
     for (const segment of this.#due) if (!task.signal.aborted) await this.#attempt(task, segment)
     if (!damage.isSaved && this.#options.repair.isSupported() === true) await damage.save().catch(() => {})
     return { kind: 'repair-ended' }
   }
 
+  /** A check ends early if compaction replaces a file under it, so each segment gets its own. */
+  async #checkLog (task: ActorTask): Promise<void> {
+    const { log } = this.#replica
+    for (const { base, size } of [...log.segments]) {
+      const found = await log.damage.check({ offset: base, bytes: size }, task.signal)
+      if (found !== undefined) log.damage.note(found)
+    }
+    await task.inActor((_, now) => this.#consent.checked(this.#begunMs, now))
+  }
+
+  /** Resolves to undefined if the cluster does not know the request yet. */
+  async #ask (task: ActorTask, to: MemberId, body: Message): Promise<Reply | undefined> {
+    const { peers, group, repair } = this.#options
+    if (repair.isSupported() !== true) return undefined
+    return await task.ask<AskPartition>(peers, { kind: 'ask-partition', to, group, body, waitMs: replyMs }, 2 * replyMs)
+  }
+
   async #attempt (task: ActorTask, segment: Segment): Promise<void> {
-    const { peers, group, repair: { repairs, isSupported, onRepair } } = this.#options
-    const ask: AskMember = async (to: MemberId, offset, bytesMax) => {
-      if (isSupported() !== true) return undefined
+    const { repairs, isSupported, onRepair } = this.#options.repair
+    const ask: AskMember = async (to, offset, bytesMax) => {
       const stuckMember = repair.reported === undefined ? noMember : this.#replica.self
-      const body = { kind: 'read-batches', offset, bytesMax, stuckMember }
-      const request = { kind: 'ask-partition', to, group, body, waitMs: replyMs } as const
-      const reply = await task.ask<AskPartition>(peers, request, 2 * replyMs)
-      return reply.kind === 'batches-read' ? reply as BatchesRead : undefined
+      const reply = await this.#ask(task, to, { kind: 'read-batches', offset, bytesMax, stuckMember } as Message)
+      return reply?.kind === 'batches-read' ? reply as BatchesRead : undefined
     }
     const repair = this.#segments.get(segment) ?? new SegmentRepair(this.#replica, segment, repairs, this.#handOver)
     this.#segments.set(segment, repair)
     const noCopy = this.#replica.isAlone ? 'no-copy' : noCopyMeans(isSupported())
     const result = await repair.attempt(task, ask).then(
-      outcome => ({ outcome: outcome === 'no-copy' ? noCopy : outcome }),
+      outcome => ({ outcome: noCopy !== 'no-copy' && lacksCopy.has(outcome) ? noCopy : outcome }),
       (error: unknown) => ({ outcome: 'failed' as const, error })
     )
-    this.#hasRepaired ||= result.outcome === 'repaired' || result.outcome === 'readable'
-    if (result.outcome === 'readable') this.#segments.delete(segment)
-    if (task.signal.aborted || result.outcome === 'busy' || result.outcome === repair.reported) return
-    repair.reported = result.outcome
-    onRepair({ ...result, outcome: result.outcome, segmentBase: segment.base, offset: repair.offset })
+    const { outcome } = result
+    this.#hasRepaired ||= outcome === 'repaired' || outcome === 'readable'
+    if (outcome === 'readable') this.#segments.delete(segment)
+    if (task.signal.aborted) return
+    if (outcome !== 'busy' || repair.progressMs === undefined) repair.progressMs = this.#begunMs
+    if (outcome !== repair.reported && (outcome !== 'busy' || this.#begunMs - repair.progressMs >= busyMsMax)) {
+      repair.reported = outcome
+      onRepair({ ...result, segmentBase: segment.base, offset: repair.offset })
+    }
+    // Brokers that cannot repair a segment give up a log whose newest data is damaged, and nobody can consent.
+    const isAsBefore = outcome === 'old-cluster' && segment.base === this.#replica.log.damage.skipped?.segmentBase
+    if (isAsBefore || outcome === 'whole-log') await this.#replace(task, !isAsBefore).catch(() => {})
+  }
+
+  async #replace (task: ActorTask, needsConsent: boolean): Promise<void> {
+    const { self: member, leader, term } = this.#replica
+    if (needsConsent) {
+      if (leader === noMember || leader === member) return
+      const reply = await this.#ask(task, leader, { kind: 'ask-to-replace', member, term } as Message)
+      if (reply?.kind !== 'replacement-decided' || !(reply as ReplacementDecided).isAllowed) return
+    }
+    await task.inActor(out => {
+      if (this.#replica.term === term) this.#replica.discardLog('a damaged segment cannot be repaired', out)
+    })
   }
 }
+
+const lacksCopy = new Set<RepairOutcome>(['no-copy', 'whole-log'])
 
 /** A broker opens its replicas before it has learnt the feature level. */
 function noCopyMeans (isSupported: boolean | undefined): 'no-copy' | 'old-cluster' | 'busy' {

@@ -12,7 +12,7 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import { isDiskFull } from '../../../storage/disk/disk.ts'
 import { Interruption } from '../../../storage/log/compaction/round.ts'
 import { standInBytes } from '../../../storage/log/repair/lost-segments.ts'
-import type { Hole, Rebuild } from '../../../storage/log/repair/segment-rebuilds.ts'
+import { CopyTooLarge, type Hole, type Rebuild } from '../../../storage/log/repair/segment-rebuilds.ts'
 import type { Segment } from '../../../storage/log/segments/segment.ts'
 import { cleanEndOf } from '../compaction-generations.ts'
 import type { ActorTask } from './actor-task.ts'
@@ -28,6 +28,8 @@ const handOver = { pollMs: 20, pollsMax: 50 }
 export class SegmentRepair {
   /** The outcome that was last reported. */
   reported: string | undefined
+  /** When an attempt last got further than `busy`, or the first one ended. */
+  progressMs: number | undefined
   /** The first offset that the last attempt needed, or lacked. */
   offset: Offset
   readonly #replica: RepairedReplica
@@ -38,6 +40,7 @@ export class SegmentRepair {
   #unfilled: Hole | undefined
   /** Whether the copy may cover the offsets of lost files too. */
   #mayGrow = false
+  #isTooLarge = false
 
   constructor (replica: RepairedReplica, segment: Segment, repairs: ThreadRepairs, handOver: HandOver) {
     this.#replica = replica
@@ -59,6 +62,15 @@ export class SegmentRepair {
     if (damage === undefined) return log.damage.clear(segment) ? 'readable' : 'busy'
     const copies = new IntactCopies(this.#replica, ask)
     const holders = await copies.survey(damage.offset)
+    const isOldestLost = segment.size === standInBytes && segment === log.segments[0]
+    if (holders.length === 0 && isOldestLost) {
+      // A log that began inside a batch has lost the offset of that batch too, so the others may have it after all.
+      if (!await copies.isGoneEverywhere(damage.offset)) return 'whole-log'
+      await task.inActor(out =>
+        log.deleteBefore(Math.min(log.rebuilds.endOf(segment), log.highWatermark) as Offset, out)
+      )
+      return 'deleted'
+    }
     // Without any other copy, a closed segment is still worth one try, because the fault may lie in its index alone.
     if (holders.length === 0 && (this.#unfilled !== undefined || segment.base >= log.closedEnd)) return 'no-copy'
     const handsOver = await task.inActor((out, now) => {
@@ -79,13 +91,15 @@ export class SegmentRepair {
     // The offsets may have been in a file of their own, which the table of pending messages names.
     const isPastEnd = damage.position > 0 && damage.position === segment.size
     const hasPending = this.#replica.state.keptFrom < Math.min(log.rebuilds.endOf(segment), log.snapshotOffset)
-    if (isPastEnd && hasPending) return 'whole-log'
+    if (this.#isTooLarge || (isPastEnd && hasPending)) return 'whole-log'
     this.#mayGrow = isPastEnd || segment.size === standInBytes
     this.#repairs.isCopying = true
     try {
       return await this.#patchOrAdopt(task, copies) ? 'repaired' : 'busy'
     } catch (error) {
       if (error instanceof Interruption || isDiskFull(error)) return 'full'
+      this.#isTooLarge = error instanceof CopyTooLarge
+      if (this.#isTooLarge) return 'whole-log'
       if (!(error instanceof NoCopy)) throw error
       this.offset = error.hole.offset
       return error.outcome

@@ -159,8 +159,8 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
     }
   }
   const unlogged = await readUnlogged(disk, directory, names)
-  const { lost = [] } = recovered
-  const knownDamage = { saved: await readDamage(disk, directory, names), replayed: replayDamage, lost }
+  const { lost = [], skipped } = recovered
+  const knownDamage = { saved: await readDamage(disk, directory, names), replayed: replayDamage, lost, skipped }
   const visibility = new Visibility(disk, directory, segments, replay?.openTransactions, options.savesSpans)
   await visibility.load(recovered, config.archive?.isEnabled === true ? replay?.archivedEnd?.() : undefined)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0, options.spares, borrowingDisk)

@@ -10,8 +10,8 @@
  * does not wait for that sync, so the scan begins in the segment that holds the checkpoint's durable offset.
  *
  * Invalid bytes are a torn tail, and are truncated, only if they lie above the checkpoint and no valid batch of a later
- * write follows them. Anything else is damage, and the log is not opened. After a clean close the file ends where the
- * checkpoint says, and nothing is scanned.
+ * write follows them. Anything else is damage, and the log is not opened, unless other replicas have the damaged
+ * batches. After a clean close the file ends where the checkpoint says, and nothing is scanned.
  */
 import { basename, join } from 'node:path'
 import type { Offset, Term } from '../../../base/ids.ts'
@@ -42,6 +42,7 @@ import {
 } from '../segments/segment-files.ts'
 import { finishSwaps } from '../compaction/segment-swap.ts'
 import { recreateLost } from '../repair/lost-segments.ts'
+import { skipHoles } from '../repair/skipped-holes.ts'
 import { Segment, segmentPath } from '../segments/segment.ts'
 import { TimeIndex } from '../segments/time-index.ts'
 
@@ -76,6 +77,8 @@ export interface RecoveredLog {
   readonly loss: LogLoss | undefined
   /** The segments whose files were missing. */
   readonly lost?: readonly LogDamage[]
+  /** The first damage in the newest data, which the log was opened with. */
+  readonly skipped?: LogDamage | undefined
 }
 
 export interface RecoveryOptions extends LossOptions {
@@ -134,6 +137,7 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
   let scannedBytes = 0
   let cutBytes = 0
   let loss: LogLoss | undefined
+  let skipped: LogDamage | undefined
   for (const [index, base] of bases.entries()) {
     const stat = (await disk.stat(segmentPath(directory, base, 'log')))!
     const notedMs = checkpoint?.state.written.segmentBase === base ? checkpoint.state.firstMs : undefined
@@ -150,6 +154,7 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
     const found = await recoverSegment(options, segment, stat.size, checkpoint, next)
     scannedBytes += found.scannedBytes
     logEndOffset = found.endOffset
+    skipped ??= found.skipped
     // Correct the saved list of Raft terms from the scanned batches. For segments before the checkpoint it is trusted.
     if (base >= scanFrom) epochs.correct(found.terms)
     if (found.endOffset === next) {
@@ -174,7 +179,8 @@ async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
   epochs.truncate(logEndOffset)
   const logStartOffset = Math.max(bases[0]!, Math.min(checkpoint?.state.logStartOffset ?? 0, logEndOffset)) as Offset
   const cleaned = names.includes(cleanedName) ? await readCleaned(disk, directory) : neverCleaned
-  return { segments, epochs, checkpoint, cleaned, logStartOffset, logEndOffset, scannedBytes, cutBytes, loss, lost }
+  const faults = { cutBytes, loss, lost, skipped }
+  return { segments, epochs, checkpoint, cleaned, logStartOffset, logEndOffset, scannedBytes, ...faults }
 }
 
 /**
@@ -322,6 +328,7 @@ interface SegmentEnd extends Pick<ScanResult, 'endOffset' | 'terms'> {
   readonly wasScanned: boolean
   readonly scannedBytes: number
   readonly isTorn: boolean
+  readonly skipped?: LogDamage | undefined
 }
 
 const noTerms: ScanResult['terms'] = []
@@ -379,20 +386,25 @@ async function recoverSegment (
   const fromPosition = segment.size
   const fromOffset = segment.index!.count === 0 ? base : segment.index!.offsetAt(segment.index!.count - 1)
   const proof = proofDistance(checkpoint)
-  const result = await options.scan({
-    path: segmentPath(directory, base, 'log'),
-    fromPosition,
-    fromOffset,
-    toPosition: fileSize,
-    indexIntervalBytes: options.indexIntervalBytes,
-    proofDistance: proof
-  })
+  const scanRest = async (offset: Offset): Promise<ScanResult> =>
+    await options.scan({
+      path: segmentPath(directory, base, 'log'),
+      fromPosition: segment.size,
+      fromOffset: offset,
+      toPosition: fileSize,
+      indexIntervalBytes: options.indexIntervalBytes,
+      proofDistance: proof
+    })
+  let result = await scanRest(fromOffset)
+  const hasHoles = here && options.hasOthers === true && result.endPosition < trusted.segmentSize
+  const skipped = hasHoles ? await skipHoles(options, segment, fromOffset, checkpoint) : undefined
+  if (skipped !== undefined) result = await scanRest(trusted!.offset)
   segment.addScanned(result)
   const fail = (reason: string): never => {
     throw new DamageError({ segmentBase: base, position: result.endPosition, offset: result.endOffset, reason })
   }
   const trustedEnd = trusted !== undefined && trusted.segmentBase <= base ? trusted.offset : 0
-  if (result.endOffset < trustedEnd) {
+  if (result.endOffset < trustedEnd || (hasHoles && skipped === undefined)) {
     fail(`no valid batch at offset ${result.endOffset}, but the checkpoint ends at offset ${trustedEnd}`)
   }
   if (result.batchAfterFault) fail('invalid bytes are followed by a valid batch')
@@ -405,6 +417,7 @@ async function recoverSegment (
     wasScanned: true,
     scannedBytes: result.endPosition - fromPosition,
     terms: result.terms,
-    isTorn: result.fault
+    isTorn: result.fault,
+    skipped
   }
 }

@@ -10,7 +10,7 @@ import {
 import type { Disk } from '../../disk/disk.ts'
 import type { LogDamage } from './recovery.ts'
 import type { ProducerStates, StateSnapshots } from './state-snapshots.ts'
-import { walkBatches } from './scan.ts'
+import { walkBatches, walkValidBatches } from './scan.ts'
 import { findBatch } from '../segments/segment-files.ts'
 import { segmentPath, type Segment } from '../segments/segment.ts'
 
@@ -97,7 +97,10 @@ export async function replayLog (
   }
 }
 
-/** Calls `visit` for each batch that overlaps `[from, to)`. The bytes are valid only during the call. */
+/**
+ * Calls `visit` for each batch that overlaps `[from, to)`. The bytes are valid only during the call. After a damaged
+ * header it goes on with the valid batches, which may change the group's members.
+ */
 export async function walkLog (
   disk: Disk,
   directory: string,
@@ -111,9 +114,17 @@ export async function walkLog (
     const next = segments[index + 1]
     if (next !== undefined && next.base <= from) continue
     const start = from <= segment.base ? 0 : (await findBatch(disk, directory, segment, from)).position
-    await walkBatches(disk, segmentPath(directory, segment.base, 'log'), start, segment.size, (bytes, at, position) => {
+    const [path, size] = [segmentPath(directory, segment.base, 'log'), segment.size]
+    let rest = start
+    await walkBatches(disk, path, start, size, (bytes, at, position) => {
       visit(bytes.subarray(at, at + batchBytesOf(bytes, at)), position)
-      return nextOffsetOf(bytes, at) < to
+      rest = nextOffsetOf(bytes, at) < to ? position + batchBytesOf(bytes, at) : size
+      return rest < size
+    })
+    if (rest >= Math.min(size, segment.writtenSize)) continue
+    await walkValidBatches(disk, path, rest, segment.base, (batch, position) => {
+      if (position < size && baseOffsetOf(batch, 0) < to) visit(batch, position)
+      return segment.base
     })
   }
 }

@@ -4,6 +4,7 @@
  */
 import type { Offset } from '../../../base/ids.ts'
 import type { Log } from '../log.ts'
+import { standInBytes } from '../repair/lost-segments.ts'
 import type { LogDamage } from './recovery.ts'
 import type { ScanRequest, ScanResult } from './scan.ts'
 import { type Segment, segmentPath } from '../segments/segment.ts'
@@ -103,6 +104,8 @@ export class Scrubber {
     this.#base = this.#base + 1 as Offset
     this.#position = 0
     if (offset >= this.#end) return undefined
-    return { segmentBase, position, offset, reason: 'a closed segment contains invalid bytes' }
+    const isMissing = result === undefined || request.toPosition === standInBytes
+    const reason = isMissing ? 'the file is missing or cannot be read' : 'a closed segment contains invalid bytes'
+    return { segmentBase, position, offset, reason }
   }
 }

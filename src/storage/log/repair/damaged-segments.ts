@@ -40,6 +40,7 @@ export interface KnownDamage {
   readonly saved: readonly LogDamage[]
   readonly replayed: LogDamage | undefined
   readonly lost: readonly LogDamage[]
+  readonly skipped: LogDamage | undefined
 }
 
 export async function readDamage (disk: Disk, directory: string, names: readonly string[]): Promise<LogDamage[]> {
@@ -51,6 +52,8 @@ export class DamagedSegments {
   readonly suspects: Suspect[] = []
   /** The first damaged offset that the owner's state was built from. Such a state must not outlast the damage. */
   readonly replayedAt: Offset | undefined
+  /** The damage in the newest data that recovery has skipped. */
+  readonly skipped: LogDamage | undefined
   /** Called when there is a new suspect, or a newly damaged segment. */
   onWork: (() => void) | undefined
   readonly #options: DamageOptions
@@ -59,13 +62,14 @@ export class DamagedSegments {
   /** What the file lists. */
   #saved: readonly LogDamage[]
 
-  constructor (options: DamageOptions, files: LogFiles, { saved, replayed, lost }: KnownDamage) {
+  constructor (options: DamageOptions, files: LogFiles, { saved, replayed, lost, skipped }: KnownDamage) {
     this.#options = options
     this.#files = files
     this.#saved = saved
     for (const damage of saved) this.#add(damage)
     for (const damage of lost) this.note(damage, true)
-    if (replayed !== undefined) this.note(replayed)
+    for (const damage of [replayed, skipped]) if (damage !== undefined) this.note(damage)
+    this.skipped = skipped
     this.replayedAt = replayed?.offset
   }
 

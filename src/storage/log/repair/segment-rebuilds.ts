@@ -11,6 +11,7 @@ import { Interruption } from '../compaction/round.ts'
 import { SegmentCopy } from '../compaction/segment-copy.ts'
 import type { Output } from '../compaction/segment-swap.ts'
 import type { LogOptions } from '../recovery/log-opening.ts'
+import { segmentSpanMax } from '../segments/offset-index.ts'
 import { copyPath, type Segment, segmentPath } from '../segments/segment.ts'
 import { openOrNothing, readOrNothing, readSound, type SoundBatches } from './sound-batches.ts'
 
@@ -30,6 +31,11 @@ export interface Rebuild {
   readonly fill: (hole: Hole) => Promise<SoundBatches>
 }
 
+/** Several lost files, whose names are unknown, do not fit into one. */
+export class CopyTooLarge extends Error {
+  override name = 'CopyTooLarge'
+}
+
 export class SegmentRebuilds {
   readonly #options: LogOptions
   readonly #log: CompactedLog
@@ -46,7 +52,7 @@ export class SegmentRebuilds {
 
   /**
    * Writes the copy. No compaction may run meanwhile.
-   * @throws Interruption if the disk is too full, what `fill` throws, or if I/O fails
+   * @throws Interruption if the disk is too full, CopyTooLarge, what `fill` throws, or if I/O fails
    */
   async copy (segment: Segment, { keepsOwn, fill }: Rebuild, stop: AbortSignal): Promise<Output> {
     const { disk, directory, clock } = this.#options
@@ -69,6 +75,7 @@ export class SegmentRebuilds {
         await copy.drain()
         position += bytes.length
         offset = next
+        if (position > segmentSpanMax) throw new CopyTooLarge()
       }
       // A lost file has no time, and one of 1970 would let retention delete the copy at once.
       const output = await copy.finish(file === undefined ? clock.wallMs() : 0)

@@ -6,7 +6,7 @@ import { later, put } from '../../../actors/partition/pending/kit.ts'
 import type { Replying } from '../../../actors/partition/replicated-kit.ts'
 import { TransactionCluster } from '../../../actors/partition/transactions-kit.ts'
 import { directory } from '../kit.ts'
-import { reported, suspect } from './kit.ts'
+import { flip, outcomesOf, reported, suspect } from './kit.ts'
 
 const config = { segmentBytesMax: 700, retentionMs: -1 }
 const basesOf = ({ log }: Replying): number[] => log.segments.map(({ base }) => base)
@@ -35,6 +35,29 @@ async function restartWithout (
   await cluster.run(1000)
 }
 
+async function replaced (t: Test, cluster: TransactionCluster, node: Replying): Promise<void> {
+  await cluster.until(() => node.crashes.length > 0, 'the replacement', 90_000)
+  t.match(node.crashes.splice(0), [{ message: /cannot be repaired, so this log is discarded/ }])
+  await cluster.run(5000)
+  t.same([node.replica.hasLogLoss, node.log.damage.count], [false, 0])
+}
+
+/** Returns a group in which these stopped followers have lost a file of delayed messages, and its name too. */
+async function beyondRepair (t: Test, count: number, initial?: number[]): Promise<[TransactionCluster, ...Replying[]]> {
+  const cluster = open(t, initial)
+  const leader = await cluster.elected()
+  while (leader.log.segments.length < 5) await put(cluster, leader, later('x'.repeat(100), 86_400_000))
+  const nodes = cluster.followers.slice(0, count)
+  await cluster.run(1000)
+  for (const node of nodes) {
+    const base = basesOf(node)[2] as Offset
+    await node.stop()
+    for (const kind of allKinds) node.disk.remove(segmentPath(directory, base, kind))
+  }
+  await cluster.run(10)
+  return [cluster, ...nodes]
+}
+
 for (const [name, from, to] of [['the oldest', 0, 1], ['the two oldest', 0, 2], ['two middle', 2, 4]] as const) {
   t.test(`${name} files return under their own names`, async t => {
     const cluster = open(t)
@@ -55,6 +78,81 @@ t.test('the two oldest segments are lost with their indexes, and return as one',
   await restartWithout(cluster, node, bases.slice(0, 2), allKinds)
   await reported(cluster, node, 'repaired')
   t.same([basesOf(node), node.log.logStartOffset, cluster.difference()], [bases.toSpliced(1, 1), 0, undefined])
+})
+
+t.test('the oldest segment is lost with its indexes, and the log began inside a batch', async t => {
+  const cluster = open(t)
+  await cluster.fill(30, 3, 30)
+  await cluster.run(1000)
+  const start = 5 as Offset
+  for (const node of cluster.live) node.log.deleteBefore(start, { effect: effect => effect.run(node.tell.bind(node)) })
+  const node = cluster.followers[0]!
+  await restartWithout(cluster, node, [0], allKinds)
+  await replaced(t, cluster, node)
+  t.equal(cluster.difference(), undefined)
+})
+
+t.test('all replicas have lost their oldest file, and begin after it once each has said so', async t => {
+  const cluster = open(t)
+  await cluster.fill(30, 1, 100)
+  await cluster.run(1000)
+  const nodes = cluster.live
+  const starts = nodes.map(node => basesOf(node)[1])
+  for (const node of nodes) await node.stop()
+  for (const node of nodes) node.disk.remove(segmentPath(directory, 0 as Offset, 'log'))
+  for (const node of nodes.slice(1)) node.start()
+  await cluster.run(60_000)
+  t.same(cluster.live.map(({ log }) => log.logStartOffset), [0, 0], 'the third may have the file')
+  nodes[0]!.start()
+  await cluster.run(60_000)
+  t.same(nodes.map(({ log }) => [log.logStartOffset, log.damage.count]), starts.map(start => [start, 0]))
+  t.same([nodes.map(node => outcomesOf(node).at(-1)), cluster.crashes], [['deleted', 'deleted', 'deleted'], []])
+})
+
+t.test('two followers must give up their logs, and do so one after the other', async t => {
+  const [cluster, ...nodes] = await beyondRepair(t, 2)
+  for (const node of nodes) node.start()
+  await cluster.until(() => nodes.some(node => node.crashes.length > 0), 'a replacement', 90_000)
+  const [first, second] = nodes[0]!.crashes.length > 0 ? nodes : nodes.toReversed()
+  first!.disk.fault = operation => operation === 'write' ? 'ENOSPC' : undefined
+  await cluster.run(120_000)
+  t.same(second!.crashes, [], 'the first has not caught up')
+  first!.disk.fault = undefined
+  first!.crashes.splice(1)
+  for (const node of [first!, second!]) await replaced(t, cluster, node)
+  t.equal(cluster.difference(), undefined)
+})
+
+t.test('a follower keeps its log while the other is away', async t => {
+  const [cluster, node] = await beyondRepair(t, 1)
+  const other = cluster.followers.find(one => one !== node)!
+  await other.stop()
+  node!.start()
+  await cluster.run(120_000)
+  t.same([outcomesOf(node!), node!.crashes], [['whole-log'], []])
+  other.start()
+  await replaced(t, cluster, node!)
+})
+
+t.test('a follower keeps its log if the leader turns out to be damaged elsewhere', async t => {
+  const [cluster, node] = await beyondRepair(t, 1)
+  const others = cluster.live.filter(one => one !== node)
+  for (const other of others) {
+    flip(other, 1)
+    other.disk.fault = (operation, path) => operation === 'open' && path.endsWith('.log.new') ? 'EIO' : undefined
+  }
+  node!.start()
+  await cluster.run(120_000)
+  t.same([node!.crashes, others.some(({ log }) => log.damage.count > 0)], [[], true])
+  for (const other of others) other.disk.fault = undefined
+  await replaced(t, cluster, node!)
+})
+
+t.test('one of two replicas keeps its log, because the other is no majority', async t => {
+  const [cluster, node] = await beyondRepair(t, 1, [1, 2])
+  node!.start()
+  await cluster.run(120_000)
+  t.same([outcomesOf(node!).at(-1), node!.crashes], ['whole-log', []])
 })
 
 t.test('an only replica begins after its lost oldest file', async t => {
@@ -97,8 +195,8 @@ for (const [name, write] of Object.entries(contents)) {
     node.disk.poke(abortedPath, Uint8Array.of(1))
     suspect(node, base)
     // The batches join the segment before, unless the table of pending messages names their file.
-    const joins = name !== 'delayed messages'
-    await reported(cluster, node, joins ? 'repaired' : 'whole-log')
-    t.same([node.log.damage.count === 0, !node.disk.sizes.has(abortedPath)], [joins, joins])
+    if (name === 'delayed messages') await replaced(t, cluster, node)
+    else await reported(cluster, node, 'repaired')
+    t.same([node.log.damage.count, node.disk.sizes.has(abortedPath), cluster.difference()], [0, false, undefined])
   })
 }
