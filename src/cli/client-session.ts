@@ -14,6 +14,7 @@ import { isProperties } from './arguments.ts'
 import { CliError, describeFailure, type FailurePlace, usageError } from './failure.ts'
 import type { Credentials, RegistryProfile } from './profiles/profile.ts'
 import type { NamedBrokers, ProfileFlags } from './profiles/target.ts'
+import { printNote } from './terminal/output.ts'
 
 /** This file is read if it exists and no --config is given. */
 export const defaultConfigFile = 'configs/client.json'
@@ -203,4 +204,9 @@ async function openClientLog (path: string): Promise<LogOutput> {
 export function requireTopic (config: ClientConfig): string {
   if (config.topic === '') throw usageError('no topic named; use --help for examples')
   return config.topic
+}
+
+/** Call it after a result that rests on the metadata. */
+export function noteDoubt ({ lookups }: Session['cluster'], consequence = 'this is only the last known state'): void {
+  if (lookups.isInDoubt) printNote(`note: no broker that responds is in touch with a controller, so ${consequence}`)
 }

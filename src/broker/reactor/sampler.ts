@@ -138,7 +138,7 @@ export class Sampler {
     }
     sample.set('isExpirySuspended', Number(suspendsExpiry(this.#dependencies.init.config)))
     if (isReady) {
-      sampleCluster(sample, gateway, this.#dependencies.clock.wallMs())
+      sampleCluster(sample, gateway, this.#dependencies)
       await this.#pause()
       sampleTopics(sample, before.counters, counters, id => {
         const topic = gateway.metadata.byId(id)
@@ -243,9 +243,11 @@ function orderedTopics (topics: Iterable<TopicImage>): TopicImage[] {
   }).toArray()
 }
 
-/** Samples brokers, partitions and backups, unless there is no controller and the metadata may be stale. */
-function sampleCluster (sample: Sample, { metadata }: Gateway, wallMs: number): void {
+/** Samples brokers, partitions and backups. Without a controller, only a lack of leaders is certain. */
+function sampleCluster (sample: Sample, { metadata }: Gateway, { clock, down }: SamplerDependencies): void {
   const { cluster } = metadata
+  const offline = offlinePartitions(cluster, metadata.topics(), down)
+  if (cluster.controller !== noNode || offline > 0) sample.set('offline', offline)
   if (cluster.controller === noNode) return
   const behind = replicasBehindByBroker(metadata.topics())
   for (const { nodeId, name, fenced, unfit } of cluster.brokers) {
@@ -258,8 +260,7 @@ function sampleCluster (sample: Sample, { metadata }: Gateway, wallMs: number): 
   if (Iterator.from(metadata.topics()).some(({ config }) => isTiered(config))) {
     for (const { name } of withOddRetention(cluster.brokers)) sample.set('hasOddRetention.broker', 1, name)
   }
-  sample.set('offline', offlinePartitions(cluster, metadata.topics()))
-  sample.set('backupAge', (wallMs - (cluster.lastBackup?.createdMs ?? -Infinity)) / 1000)
+  sample.set('backupAge', (clock.wallMs() - (cluster.lastBackup?.createdMs ?? -Infinity)) / 1000)
 }
 
 function sampleRacks (sample: Sample, metadata: Gateway['metadata']): void {

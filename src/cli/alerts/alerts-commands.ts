@@ -3,7 +3,7 @@ import { systemClock } from '../../base/clock.ts'
 import type { Silence } from '../../protocol/domain/alert.ts'
 import { type MissingPart, MonitorAdmin } from '../../client/admin/monitor-admin.ts'
 import type { ListedAlert } from '../../client/admin/monitor-merge.ts'
-import type { ClientFlags, Session } from '../client-session.ts'
+import { type ClientFlags, noteDoubt, type Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
 import { CliError } from '../failure.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
@@ -19,12 +19,13 @@ export interface AlertsFlags extends ClientFlags {
 
 export async function listAlerts ({ cluster, config }: Session, flags: AlertsFlags): Promise<void> {
   const { firing, past, silences, webhooks, incomplete } = await new MonitorAdmin(cluster).alerts()
+  noteDoubt(cluster, 'most alerts about the cluster neither fire nor resolve; a majority of the brokers may be down')
   if (flags.json === true) return printJson({ firing, past, silences, webhooks, incomplete })
   const nowMs = systemClock.wallMs()
   const shown = flags.past === true ? [...firing, ...past] : firing
   if (shown.length > 0) console.log(alertsAsText(shown, nowMs))
   if (firing.length === 0) {
-    printLine('no alert is firing')
+    printLine(incomplete.length === 0 ? 'no alert is firing' : 'no alert is firing on the brokers that have responded')
     const command = commandLine('cluster status', config)
     printNote(`note: an alert may wait for minutes before it fires; for the present state, run: ${command}`)
   }

@@ -140,7 +140,8 @@ export const reasonText = (wait: MoveWait, { brokers }: ClusterStatus): string =
 /** Says why moves do not advance, including repairs and those that have not started. */
 export const waitLines = (status: ClusterStatus): string[] =>
   status.waitingMoves.map(({ count, ...wait }) =>
-    `${plural(count, 'move')} ${count === 1 ? 'waits' : 'wait'} for ${reasonText(wait, status)}`
+    `${plural(count, 'move')} ${count === 1 ? 'waits' : 'wait'} for ${reasonText(wait, status)}` +
+    (status.reassigning === 0 ? ' (planned, not begun)' : '')
   )
 
 /** A waiting or planned move looks like a repair, but it needs a leader to copy from. */
@@ -238,8 +239,10 @@ export const nameOf = (id: number, brokers: readonly BrokerStatus[]): string => 
   return id < 0 ? 'none' : name === undefined ? String(id) : `${id} (${name})`
 }
 
-function stateOf ({ fenced, draining, leaving }: BrokerStatus): string {
-  const states = [...fenced ? ['down'] : [], ...draining ? ['draining'] : [], ...leaving && !fenced ? ['stopping'] : []]
+/** A new controller waits for a whole session before it marks a broker as down. */
+function stateOf ({ fenced, draining, leaving, silentMs }: BrokerStatus): string {
+  const absence = fenced ? ['down'] : silentMs < 0 ? ['unreachable'] : []
+  const states = [...absence, ...draining ? ['draining'] : [], ...leaving && !fenced ? ['stopping'] : []]
   return states.length === 0 ? 'up' : states.join(', ')
 }
 
@@ -252,7 +255,7 @@ function withLag<Member extends { readonly endOffset: number }> (
 }
 
 function lastContactText (silentMs: number): string {
-  if (silentMs < 0) return 'never'
+  if (silentMs < 0) return 'not by this controller'
   return silentMs < 1000
     ? 'now'
     : silentMs < 120_000

@@ -5,12 +5,13 @@ import { BrokerError } from '../../client/errors/broker-error.ts'
 import { apiVersions } from '../../protocol/apis/api-versions.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printJson } from '../terminal/output.ts'
+import { printJson, printLine } from '../terminal/output.ts'
+import { plural, tableText } from '../terminal/table.ts'
 
 /** The fields of an ordinary status that only a controller knows. */
 const unknown = ['term', 'highWatermark', 'quorum', 'underReplicatedPartitions', 'moving']
 
-/** Tries each broker, and adds the result to the error. With --json, it also prints what it has found. */
+/** Tries each broker, prints what it has found, and adds the unreachable ones to the error. */
 export async function failWithOwnView (
   cluster: Session['cluster'],
   flags: ClientFlags,
@@ -24,18 +25,29 @@ export async function failWithOwnView (
   const placed = await new ClusterAdmin(cluster).placed([]).catch(() => undefined)
   // A broker that was marked as down before the controller was lost is listed only as a replica.
   const down = [...new Set(placed?.flatMap(({ replicas }) => replicas)).difference(new Set(listed.map(({ id }) => id)))]
+  const responds = (nodeId: number): boolean => listed.some(one => one.id === nodeId && !silent.includes(one))
+  const brokers = [
+    ...listed.map(({ id, host, port }) => ({ nodeId: id, host, port, state: responds(id) ? 'up' : 'unreachable' })),
+    ...down.map(nodeId => ({ nodeId, host: null, port: null, state: 'down' }))
+  ].sort((a, b) => a.nodeId - b.nodeId)
+  const leaderless = placed?.filter(({ leader }) => !responds(leader)).map(one => ({ ...one, leader: -1 }))
   if (flags.json === true) {
-    const responds = (nodeId: number): boolean => listed.some(one => one.id === nodeId && !silent.includes(one))
     printJson({
       controller: null,
       error: { code: error.code, message: error.message },
-      brokers: [
-        ...listed.map(({ id, host, port }) => ({ nodeId: id, host, port, state: responds(id) ? 'up' : 'unreachable' })),
-        ...down.map(nodeId => ({ nodeId, host: null, port: null, state: 'down' }))
-      ].sort((a, b) => a.nodeId - b.nodeId),
-      leaderlessPartitions: placed?.filter(({ leader }) => !responds(leader)).map(one => ({ ...one, leader: -1 })),
+      brokers,
+      leaderlessPartitions: leaderless,
       unknown: placed === undefined ? [...unknown, 'leaderlessPartitions'] : unknown
     })
+  } else {
+    const counts = placed === undefined ? '' : `; ${leaderless!.length} of ${plural(placed.length, 'partition')} ` +
+      'without a leader (--json lists them)'
+    printLine(`no active controller${counts}`)
+    console.log(tableText(brokers, {
+      id: broker => broker.nodeId,
+      clients: ({ host, port }) => host === null ? '' : formatAddress({ host, port }),
+      state: broker => broker.state
+    }))
   }
   const names = [
     ...silent.map(broker => `broker ${broker.id} at ${formatAddress(broker)}`),

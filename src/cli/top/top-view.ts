@@ -179,7 +179,7 @@ export function screenOf (snapshot: Snapshot, screen?: Screen): string[] {
     const part = lines.length < section.rows.length ? ` ${lines.length}/${section.rows.length}` : ''
     const heads = lineOf(section.title.toUpperCase() + part, section.heads)
     const bar = screen === undefined ? heads : style('inverse', heads.padEnd(columns))
-    return ['', bar, ...lines.length === 0 ? [style('dim', '(none)')] : lines]
+    return ['', bar, ...lines.length === 0 ? [style('dim', incomplete.length > 0 ? '(none seen)' : '(none)')] : lines]
   }).concat(notes.map(line => style('yellow', printable(line))))
   if (screen === undefined) return [...head, ...body]
   const lines = [...head, ...body].slice(0, rows - 1)
@@ -197,10 +197,12 @@ function nameWidthOf (aligned: readonly Section[], columns: number): number {
   return Math.max(nameWidthMin, Math.min(longest, columns - cellsMax * cellWidth))
 }
 
-function totalsOf ({ topics, groups, activeThreads, alerts }: Snapshot): string {
+function totalsOf ({ topics, groups, activeThreads, alerts, incomplete }: Snapshot): string {
   const sum = (rows: readonly Row[], field: string): number => rows.reduce((sum, row) => sum + Number(row[field]), 0)
   const [bytesIn, bytesOut] = [sum(topics, 'bytesIn'), sum(topics, 'bytesOut')].map(bytes)
-  return `RingMQ   in ${count(sum(topics, 'messagesIn'))} messages/s, ${bytesIn}/s   out ${bytesOut}/s   ` +
+  return `RingMQ   ${incomplete.length > 0 ? 'at least: ' : ''}in ${
+    count(sum(topics, 'messagesIn'))
+  } messages/s, ${bytesIn}/s   out ${bytesOut}/s   ` +
     `lag ${count(sum(groups, 'lag'))}${alerts.length === 0 ? '' : `   ${plural(alerts.length, 'alert')}`}` +
     (activeThreads === null ? '' : `   ${plural(activeThreads, 'active thread')}`)
 }

@@ -5,12 +5,13 @@ import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import { tieringSetting } from '../../config/tiering.ts'
 import { topicSettings } from '../../config/topic-config.ts'
 import { BrokerError, ignoreDenial } from '../../client/errors/broker-error.ts'
-import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
+import { type ClientFlags, noteDoubt, requireTopic, type Session } from '../client-session.ts'
 import { printJson, printLine, printNote, printResult, printWarning } from '../terminal/output.ts'
 import { plural, Table, tableText } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import { partitionSizes, sizeAsText, topicSize } from '../disk-sizes.ts'
 import { hasPolicy, warnOfExposedKeys } from './exposed-keys.ts'
+import { withoutOffline } from '../../client/admin/topic-health.ts'
 import { storageOf } from '../../client/admin/topic-storage.ts'
 import { noteTiering, printStorage, tieringOf } from './tiering.ts'
 import type { TopicFlags } from './topic-changes.ts'
@@ -127,17 +128,12 @@ async function policyOf (cluster: Session['cluster'], topic: string): Promise<st
   return settings?.get('cleanup.policy') ?? undefined
 }
 
-function noteDoubt ({ lookups }: Session['cluster']): void {
-  if (!lookups.isInDoubt) return
-  printNote('note: no broker that responds is in touch with a controller, so this is only the last known state')
-}
-
 export async function listTopics ({ config, cluster }: Session, { json, internal }: ClientFlags): Promise<void> {
   const all = (await cluster.topics(null)).sort((a, b) => a.name < b.name ? -1 : 1)
   noteDoubt(cluster)
   const topics = internal === true ? all : all.filter(topic => !topic.internal)
   const hidden = all.length - topics.length
-  const sizes = await partitionSizes(cluster, topics)
+  const sizes = await partitionSizes(cluster, topics.map(withoutOffline))
   const totals = new Map(topics.map(topic => [topic.name, topicSize(topic, sizes.get(topic.name)!)]))
   if (json === true) {
     return printJson(
@@ -166,10 +162,11 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
 
 export async function describeTopic ({ config, cluster }: Session, { json }: ClientFlags): Promise<void> {
   // Offsets are skipped for leaderless partitions, and for internal topics, whose offsets a broker may withhold.
-  const { topic, offsets } = await cluster.topicWithOffsets(
+  const { topic: listed, offsets } = await cluster.topicWithOffsets(
     requireTopic(config),
-    ({ internal, partitions }) => partitions.filter(({ leader }) => leader >= 0 && !internal).map(({ index }) => index)
+    topic => topic.internal ? [] : withoutOffline(topic).partitions.filter(one => one.leader >= 0).map(one => one.index)
   )
+  const topic = withoutOffline(listed)
   noteDoubt(cluster)
   const settings = await cluster.topicSettings(topic.name).catch(ignoreDenial)
   if (settings === undefined) printNote('note: the settings are left out, because they need DescribeConfigs')

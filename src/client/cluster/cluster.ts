@@ -621,6 +621,9 @@ export class Cluster {
     }
     const byLeader = Map.groupBy(partitions, index => topic.partitions[index]?.leader ?? -1)
     const lookups = Array.from(byLeader, async ([node, indexes]) => {
+      if (node < 0) {
+        throw topicError(topic.name, ErrorCode.LEADER_NOT_AVAILABLE, `partition ${indexes[0]} has no leader`)
+      }
       const kind = JSON.stringify([node, timestamp, isolation, freshness])
       const own = indexes.map(partition => ({ topic: topic.name, partition }))
       return await this.#offsetLookups.ask(kind, own, async all => await listAt(node, all))

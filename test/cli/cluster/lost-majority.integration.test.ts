@@ -11,7 +11,7 @@ import { runHere } from '../in-process.ts'
 t.setTimeout(600_000)
 
 t.test('without a majority, no stopped broker leads, and commands say what is unknown', async t => {
-  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', brokerSessionMs: 60_000 })
+  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', brokerSessionMs: 60_000, monitorIntervalMs: 10_000 })
   const last = brokers.running.get(0)!
   const { nodeId } = (await brokers.status(0)).brokers.find(({ name }) => name === 'b0')!
   const sdk = new RingMQ({ brokers: last.address, timeoutMs: '1m' })
@@ -44,6 +44,13 @@ t.test('without a majority, no stopped broker leads, and commands say what is un
   t.same(view.brokers.map(({ state }: { state: string }) => state === 'up'), [1, 2, 3].map(id => id === nodeId))
   t.equal(view.leaderlessPartitions.filter(({ topic }: { topic: string }) => topic === 'orders').length, lost.length)
   t.ok(view.unknown.includes('quorum'))
+  const table = /^no active controller; \d+ of \d+ partitions without a leader[^]* up\b/
+  await t.resolves(until(async () => table.test((await run('cluster status')).stdout)), 'the status has a table')
+  t.match(await run('alerts list'), {
+    stdout: 'on the brokers that have responded',
+    stderr: 'neither fire nor resolve'
+  })
+  t.match(await run('top --once'), { stdout: /^RingMQ +at least: [^]*\(none seen\)/ })
   const { topics } = await client.call(metadata, 9, { topics: [{ name: 'orders' }] })
   t.equal(topics[0]!.partitions.flatMap(({ offlineReplicas }) => offlineReplicas).length, lost.length)
   const hint = /the list needs every partition, but .* a majority of the brokers may be down/
@@ -51,6 +58,14 @@ t.test('without a majority, no stopped broker leads, and commands say what is un
   for (const line of ['topic list', 'topic describe orders']) {
     await t.resolves(until(async () => (await run(line)).stderr.includes('only the last known state')), line)
   }
+
+  // The new controller marks the third broker as down only after a whole session.
+  await brokers.start(1)
+  await until(async () => (status = await run('cluster status --json')).code === 0)
+  const { brokers: listed, quorum } = JSON.parse(status.stdout)
+  const away = listed.find(({ name }: { name: string }) => name === 'b2')
+  t.match(away, { state: /^(unreachable|down)/, silentMs: -1 })
+  t.match(quorum.voters.find(({ nodeId }: { nodeId: number }) => nodeId === away.nodeId), { endOffset: -1, lag: null })
 })
 
 t.test('one partition of a topic has lost its only replica', async t => {
@@ -69,7 +84,7 @@ t.test('one partition of a topic has lost its only replica', async t => {
   await until(async () => (await partitions()).some(({ index, leaderId }) => index === lost && leaderId < 0))
 
   t.match(await run(`produce solo hi --partition ${(lost + 1) % 3}`), { code: 0, stdout: /^produced 1 message/ })
-  for (const line of ['produce solo hi', `produce solo hi --partition ${lost}`]) {
+  for (const line of ['produce solo hi', 'consume solo', `produce solo hi --partition ${lost}`]) {
     const namesIt = async () => (await run(line, '500ms')).stderr.includes(`partition ${lost} has no leader`)
     await t.resolves(until(namesIt), line)
   }

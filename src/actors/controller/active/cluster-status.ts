@@ -29,7 +29,8 @@ export function describeQuorum (sources: StatusSources): Described {
       member,
       nodeId: known?.nodeId ?? noNode,
       directoryId: known?.directoryId ?? '',
-      endOffset: progress.get(member) ?? -1,
+      // The metadata log is never empty, so 0 means that the member has not responded in this term.
+      endOffset: progress.get(member) || -1,
       silentMs: member === self ? 0 : known === undefined ? -1 : sessions.silentMs(known.nodeId, now)
     }
   }

@@ -7,6 +7,8 @@ import type { BrokerBeat } from '../peer-messages.ts'
 
 interface Session {
   seenAt: number
+  /** False until the first heartbeat. Until then, `seenAt` is when the session began. */
+  wasHeard: boolean
   /** Whether the link to the broker is down. */
   down: boolean
   /** Whether the broker has announced that it is shutting down. */
@@ -29,12 +31,12 @@ export class Sessions {
   /** Starts a session for a broker, unless it already has one. */
   begin (nodeId: NodeId, now: number): void {
     if (!this.#sessions.has(nodeId)) {
-      this.#sessions.set(nodeId, { seenAt: now, down: false, leaving: false, ready: false, bytes: 0 })
+      this.#sessions.set(nodeId, { seenAt: now, wasHeard: false, down: false, leaving: false, ready: false, bytes: 0 })
     }
   }
 
   beat (nodeId: NodeId, { leaving, ready, bytes }: Beat, now: number): void {
-    this.#sessions.set(nodeId, { seenAt: now, down: false, leaving, ready, bytes })
+    this.#sessions.set(nodeId, { seenAt: now, wasHeard: true, down: false, leaving, ready, bytes })
   }
 
   /**
@@ -73,9 +75,9 @@ export class Sessions {
     return this.#sessions.get(nodeId)?.bytes ?? 0
   }
 
-  /** Returns the milliseconds since the broker was last heard from, or -1 if it has no session. */
+  /** Returns the milliseconds since the broker was last heard from, or -1 if this controller has never reached it. */
   silentMs (nodeId: NodeId, now: number): number {
     const session = this.#sessions.get(nodeId)
-    return session === undefined ? -1 : now - session.seenAt
+    return session === undefined || (session.down && !session.wasHeard) ? -1 : now - session.seenAt
   }
 }

@@ -183,7 +183,15 @@ async function members (survey: Survey): Promise<Members> {
     host,
     port,
     rack,
-    state: flags.fenced ? 'down' : flags.leaving ? 'stopping' : flags.draining ? 'draining' : 'up',
+    state: flags.fenced
+      ? 'down'
+      : flags.silentMs < 0
+      ? 'unknown'
+      : flags.leaving
+      ? 'stopping'
+      : flags.draining
+      ? 'draining'
+      : 'up',
     unfit: flags.unfit,
     isController: nodeId === status.controllerId,
     isVoter: status.voters.some(voter => voter.nodeId === nodeId),

@@ -9,6 +9,7 @@ import { orderedTopic, placedGroups } from '../../../client/ordered/slot-list.ts
 import { invalid } from '../problem.ts'
 import { pageOf } from '../paging.ts'
 import { topicChangeWarnings } from '../../../client/admin/settings-without-effect.ts'
+import { withoutOffline } from '../../../client/admin/topic-health.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/topics.ts'
 import { countMessages, sumOfCounts } from '../survey/counts.ts'
@@ -24,7 +25,7 @@ export const topicRoutes = [
     const survey = new Survey(context)
     const all = (await context.cluster.topics(null)).filter(({ internal }) => query.internal || !internal)
     const page = pageOf(all, ({ name }) => name, query)
-    const { summaries } = await describe(survey, page.items, ageLimits.list, query.count)
+    const { summaries } = await describe(survey, page.items.map(withoutOffline), ageLimits.list, query.count)
     return { ...page, items: summaries, incomplete: survey.gaps }
   }),
 

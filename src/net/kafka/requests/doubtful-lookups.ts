@@ -28,14 +28,14 @@ const metadataWaitMs = 3000
 /**
  * Whether to report a partition's broker as up. No broker is fenced without a controller, so this broker's own links
  * decide then. If a silent leader still has a majority, the brokers of that majority name it. A sole replica needs no
- * other broker, and clients may still reach it.
+ * other broker, and clients may still reach it, so it is named as the leader although it is listed as offline.
  */
-export function seemsUp (broker: BrokerImage | undefined, replicaCount: number, context: RequestContext): boolean {
+export function seemsUp (broker: BrokerImage | undefined, isSoleReplica: boolean, context: RequestContext): boolean {
   if (broker?.fenced !== false) return false
   const outage = context.metadata.cluster.controller === noNode
     ? context.options.outages?.get(broker.member)
     : undefined
-  return outage === undefined || (outage !== 'absent' && replicaCount === 1)
+  return outage === undefined || (outage !== 'absent' && isSoleReplica)
 }
 
 /** Responds to Metadata. */

@@ -6,6 +6,7 @@ import type { MemberId, NodeId } from '../../../../src/base/ids.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { findCoordinator } from '../../../../src/protocol/apis/find-coordinator.ts'
+import { withoutOffline } from '../../../../src/client/admin/topic-health.ts'
 import { metadata } from '../../../../src/protocol/apis/metadata.ts'
 import type { Outage } from '../../../../src/replication/replica/link-messages.ts'
 import { until } from '../../../support/until.ts'
@@ -91,4 +92,17 @@ t.test('without a controller, a leader that this broker cannot reach is named on
   t.same(await leaders(noNode, 'absent'), [-1, -1], 'stopped')
   t.same(await leaders(noNode), [2, 2], 'reachable during an election')
   t.same(await leaders(ownNode, 'silent'), [2, 2], 'a controller knows better than one link')
+})
+
+t.test('without a controller, operators see no leader where the only replica is silent', async t => {
+  const images = [partitionImage({ leader: 2, replicas: [2], isr: [2] })]
+  const cluster = clusterImage([1, 2, 3].map(id => brokerImage(id)), { controller: noNode })
+  const outages = new Map([[brokerImage(2).member, 'silent' as Outage]])
+  const client = await (await NetworkKit.open(t, { cluster, images, network: { outages } })).connect(t)
+  const { topics } = await client.call(metadata, 12, { topics: null })
+  const partitions = topics[0]!.partitions.map(({ index, leaderId, replicaNodes, isrNodes, offlineReplicas }) => (
+    { index, leader: leaderId, leaderEpoch: 1, replicas: replicaNodes, inSync: isrNodes, offline: offlineReplicas }
+  ))
+  const [partition] = withoutOffline({ name: 'solo', id: '', internal: false, partitions }).partitions
+  t.same([partition!.leader, partition!.inSync, partition!.offline], [-1, [], [2]])
 })

@@ -193,7 +193,7 @@ function describePartition (
   const { term, leader, isr, offline } = partition
   // If the leader's broker is considered down (fenced), report no leader, so that clients wait for the next one.
   const broker = metadata.broker(leader)
-  const isUp = seemsUp(broker, partition.replicas.length, context)
+  const isUp = seemsUp(broker, partition.replicas.length === 1, context)
   const isLed = isUp && onListener(broker, listener) !== undefined
   const namesListener = isUp && (api.name !== 'metadata' || version >= listenerErrorVersion)
   return {
@@ -206,7 +206,7 @@ function describePartition (
     isrNodes: isr,
     offlineReplicas: metadata.cluster.controller !== noNode
       ? offline
-      : holdersOf(partition).filter(id => !seemsUp(metadata.broker(id), partition.replicas.length, context))
+      : holdersOf(partition).filter(id => !seemsUp(metadata.broker(id), false, context))
   }
 }
 

@@ -86,7 +86,7 @@ function findOne (
   }
   const broker = (keyType === keyTypeGroup ? coordinators : transactions).brokerOf(key)
   const topic = context.metadata.byName((keyType === keyTypeGroup ? groupsTopic : transactionsTopic).name)
-  if (broker === undefined || !seemsUp(broker, topic?.partitions[0]?.replicas.length ?? 1, context)) {
+  if (broker === undefined || !seemsUp(broker, (topic?.partitions[0]?.replicas.length ?? 1) === 1, context)) {
     return notFound(ErrorCode.COORDINATOR_NOT_AVAILABLE, problem)
   }
   const reachable = onListener(broker, listener)
