@@ -28,6 +28,7 @@ export interface DelayedProducerOptions {
 
 interface Batch extends Attempts {
   readonly messages: readonly DelayedMessage[]
+  readonly number: number
   readonly sequence: number
   readonly bytes: Uint8Array
   readonly untilMs: number
@@ -40,8 +41,9 @@ const initVersion = 4
 const retryMs = 100
 const timeoutMs = 3000
 const deliveryMs = 15_000
-/** With more between a batch and its repetition, the broker need not know the first any more. */
 const inFlightMax = 3
+/** A broker remembers this many batches. Later ones may be acknowledged while the oldest is still being repeated. */
+const rememberedBatches = 5
 const recordsMax = 5
 const valueBytesMax = 300
 const codecs = [Codec.none, Codec.none, Codec.none, Codec.gzip, Codec.lz4]
@@ -57,6 +59,7 @@ export class DelayedProducer {
   #id = -1
   #epoch = -1
   #sequence = 0
+  #batches = 0
   /** Not answered, in their order. */
   #lane: Batch[] = []
   #isPumping = false
@@ -103,7 +106,8 @@ export class DelayedProducer {
   #next (run: number): void {
     const client = this.#client
     if (this.#stopped || run !== this.#run) return
-    if (this.#lane.length < (this.#options.idempotent ? inFlightMax : 1)) {
+    const fitsWindow = this.#batches - (this.#lane[0]?.number ?? this.#batches) < rememberedBatches
+    if (fitsWindow && this.#lane.length < (this.#options.idempotent ? inFlightMax : 1)) {
       this.#lane.push(this.#makeBatch())
       this.#pump()
     }
@@ -129,6 +133,7 @@ export class DelayedProducer {
     }, compress(codec, encodeRecords(made.map(({ record }) => record))))
     return {
       messages: made.map(({ message }) => message),
+      number: this.#batches++,
       sequence,
       bytes,
       untilMs: client.world.nowMs + deliveryMs,

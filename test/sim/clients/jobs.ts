@@ -53,6 +53,7 @@ export class Jobs {
 
   probe (): void {
     this.#taken = 0
+    for (const client of this.#putters) client.closeIdle()
   }
 
   get takesWrites (): boolean {

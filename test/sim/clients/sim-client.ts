@@ -123,6 +123,11 @@ export class SimClient {
     }, Math.min(timeoutMs, maxWaitMs + this.patienceMs))
   }
 
+  /** Closes the unused connections. After a power loss each is dead, and would cost a whole timeout to find out. */
+  closeIdle (): void {
+    for (const line of this.#lines.values()) line.closeIfIdle()
+  }
+
   /** Delays what is sent next over the present connection to a broker, if there is one. */
   holdUp (server: Server, ms: number): void {
     this.#lines.get(server)?.connection.holdUp(ms)
@@ -218,6 +223,12 @@ class Line {
       this.#end()
     })
     this.#pending.push({ correlationId, api, version, done, timeout })
+  }
+
+  closeIfIdle (): void {
+    if (this.over || this.#pending.length > 0) return
+    this.connection.close()
+    this.#end()
   }
 
   send<A extends AnyApi> (api: A, version: number, request: RequestToWrite<A>): number {
