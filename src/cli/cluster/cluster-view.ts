@@ -241,9 +241,8 @@ export const nameOf = (id: number, brokers: readonly BrokerStatus[]): string => 
 
 /** A new controller waits for a whole session before it marks a broker as down. */
 function stateOf ({ fenced, draining, leaving, silentMs }: BrokerStatus): string {
-  const absence = fenced ? ['down'] : silentMs < 0 ? ['unreachable'] : []
-  const states = [...absence, ...draining ? ['draining'] : [], ...leaving && !fenced ? ['stopping'] : []]
-  return states.length === 0 ? 'up' : states.join(', ')
+  const states = [...fenced ? ['down'] : [], ...draining ? ['draining'] : [], ...leaving && !fenced ? ['stopping'] : []]
+  return states.join(', ') || (silentMs < 0 ? 'unreachable' : 'up')
 }
 
 function withLag<Member extends { readonly endOffset: number }> (

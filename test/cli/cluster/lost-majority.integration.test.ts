@@ -11,7 +11,12 @@ import { runHere } from '../in-process.ts'
 t.setTimeout(600_000)
 
 t.test('without a majority, no stopped broker leads, and commands say what is unknown', async t => {
-  const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', brokerSessionMs: 60_000, monitorIntervalMs: 10_000 })
+  const brokers = await Brokers.three(t, {
+    runsHere: true,
+    logFlush: 'os',
+    brokerSessionMs: 60_000,
+    monitorIntervalMs: 10_000
+  })
   const last = brokers.running.get(0)!
   const { nodeId } = (await brokers.status(0)).brokers.find(({ name }) => name === 'b0')!
   const sdk = new RingMQ({ brokers: last.address, timeoutMs: '1m' })

@@ -183,15 +183,7 @@ async function members (survey: Survey): Promise<Members> {
     host,
     port,
     rack,
-    state: flags.fenced
-      ? 'down'
-      : flags.silentMs < 0
-      ? 'unknown'
-      : flags.leaving
-      ? 'stopping'
-      : flags.draining
-      ? 'draining'
-      : 'up',
+    state: stateOf(flags),
     unfit: flags.unfit,
     isController: nodeId === status.controllerId,
     isVoter: status.voters.some(voter => voter.nodeId === nodeId),
@@ -200,6 +192,12 @@ async function members (survey: Survey): Promise<Members> {
     behind
   }))
   return { status, lastBackup, brokers }
+}
+
+function stateOf (
+  { fenced, leaving, draining, silentMs }: Pick<BrokerStatus, 'fenced' | 'leaving' | 'draining' | 'silentMs'>
+): Member['state'] {
+  return fenced ? 'down' : leaving ? 'stopping' : draining ? 'draining' : silentMs < 0 ? 'unknown' : 'up'
 }
 
 /** Finds out whether a broker is up by sending it a request. Without a controller, the metadata no longer tells. */

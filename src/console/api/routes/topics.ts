@@ -39,7 +39,7 @@ export const topicRoutes = [
 
   route(schemas.getTopic, async (context, { params, query }) => {
     const survey = new Survey(context)
-    const topic = await topicOf(context, params.topic)
+    const topic = withoutOffline(await topicOf(context, params.topic))
     // Read the last stable offsets before the end offsets, so that a stable offset is never shown above the end.
     const stableEnds = await offsetsAt(survey, [topic], logEnd, 'read-committed')
     const [{ summaries, logs, sizes, stored }, settings, ordered] = await Promise.all([

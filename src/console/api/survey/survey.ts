@@ -4,7 +4,6 @@
  */
 import { systemClock } from '../../../base/clock.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
-import { withoutOffline } from '../../../client/admin/topic-health.ts'
 import type { BrokerInfo, TopicInfo } from '../../../client/cluster/cluster.ts'
 import { beforeDeadline } from '../../../client/deadlines.ts'
 import { BrokerError, ignoreDenial, isDenial } from '../../../client/errors/broker-error.ts'
@@ -87,7 +86,7 @@ export class Survey {
 
 /** Returns a topic's metadata, without auto-creating the topic. @throws BrokerError  if it does not exist */
 export const topicOf = async ({ cluster }: RouteContext, name: string): Promise<TopicInfo> =>
-  withoutOffline((await cluster.topics([name]))[0]!)
+  (await cluster.topics([name]))[0]!
 
 /** Returns the chosen partitions, or all. @throws Refusal  if the topic lacks one */
 export function requirePartitions ({ name, partitions }: TopicInfo, chosen?: readonly number[]): number[] {

@@ -75,10 +75,11 @@ export class IntactCopies {
     return holders
   }
 
-  /** Whether all other members say that their files begin after this offset. */
-  async isGoneEverywhere (offset: Offset): Promise<boolean> {
-    for (const member of this.#members) if ((await this.#ask(member, offset, 1))?.isGone !== true) return false
-    return true
+  /** Finds out whether the files of all other members begin after this offset, and which of them has no damage. */
+  async lookFor (offset: Offset): Promise<{ readonly isGone: boolean, readonly intactMember: MemberId | undefined }> {
+    const replies = await Array.fromAsync(this.#members, async member => await this.#ask(member, offset, 1))
+    const intactMember = this.#members.find((_, index) => replies[index]?.isDamaged === false)
+    return { isGone: replies.every(reply => reply?.isGone === true), intactMember }
   }
 
   /** Returns exactly the batches that were in the hole. */

@@ -62,14 +62,8 @@ export class SegmentRepair {
     if (damage === undefined) return log.damage.clear(segment) ? 'readable' : 'busy'
     const copies = new IntactCopies(this.#replica, ask)
     const holders = await copies.survey(damage.offset)
-    const isOldestLost = segment.size === standInBytes && segment === log.segments[0]
-    if (holders.length === 0 && isOldestLost) {
-      // A log that began inside a batch has lost the offset of that batch too, so the others may have it after all.
-      if (!await copies.isGoneEverywhere(damage.offset)) return 'whole-log'
-      await task.inActor(out =>
-        log.deleteBefore(Math.min(log.rebuilds.endOf(segment), log.highWatermark) as Offset, out)
-      )
-      return 'deleted'
+    if (holders.length === 0 && segment.size === standInBytes && segment === log.segments[0]) {
+      return await this.#loseOldest(task, copies)
     }
     // Without any other copy, a closed segment is still worth one try, because the fault may lie in its index alone.
     if (holders.length === 0 && (this.#unfilled !== undefined || segment.base >= log.closedEnd)) return 'no-copy'
@@ -106,6 +100,27 @@ export class SegmentRepair {
     } finally {
       this.#repairs.isCopying = false
     }
+  }
+
+  /**
+   * Handles lost oldest files whose first batch no other replica has. The others may still have the later ones, or this
+   * log may have begun inside a batch. Only a copy of an intact log can bring those back.
+   */
+  async #loseOldest (task: ActorTask, copies: IntactCopies): Promise<RepairOutcome> {
+    const { log } = this.#replica
+    const end = log.rebuilds.endOf(this.#segment)
+    const { isGone, intactMember } = await copies.lookFor(end - 1 as Offset)
+    if (isGone && log.logStartOffset >= end) {
+      await log.damage.removeStandIn(this.#segment)
+      await task.inActor(() => {
+        throw new Error('the partition opens again, without the pending messages of its lost oldest segment')
+      })
+    }
+    await task.inActor((out, now) => {
+      if (isGone) log.deleteBefore(Math.min(end, log.highWatermark) as Offset, out)
+      else if (intactMember !== undefined && this.#replica.role === 'leader') this.#handOver(intactMember, out, now)
+    })
+    return isGone ? 'deleted' : 'whole-log'
   }
 
   /** @returns false if the log was busy */

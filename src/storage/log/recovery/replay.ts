@@ -113,9 +113,10 @@ export async function walkLog (
     if (segment.base >= to) return
     const next = segments[index + 1]
     if (next !== undefined && next.base <= from) continue
-    const start = from <= segment.base ? 0 : (await findBatch(disk, directory, segment, from)).position
+    const found = from <= segment.base ? undefined : await findBatch(disk, directory, segment, from)
+    const start = found?.position ?? 0
     const [path, size] = [segmentPath(directory, segment.base, 'log'), segment.size]
-    let rest = start
+    let rest = found?.base === Infinity ? found.floor : start
     await walkBatches(disk, path, start, size, (bytes, at, position) => {
       visit(bytes.subarray(at, at + batchBytesOf(bytes, at)), position)
       rest = nextOffsetOf(bytes, at) < to ? position + batchBytesOf(bytes, at) : size
@@ -123,7 +124,7 @@ export async function walkLog (
     })
     if (rest >= Math.min(size, segment.writtenSize)) continue
     await walkValidBatches(disk, path, rest, segment.base, (batch, position) => {
-      if (position < size && baseOffsetOf(batch, 0) < to) visit(batch, position)
+      if (position < size && nextOffsetOf(batch, 0) > from && baseOffsetOf(batch, 0) < to) visit(batch, position)
       return segment.base
     })
   }

@@ -12,7 +12,7 @@ import { readChecked, writeChecked } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
 import type { LogFiles } from '../log-files.ts'
 import type { LogDamage } from '../recovery/recovery.ts'
-import { readOffsetIndex } from '../segments/segment-files.ts'
+import { readOffsetIndex, removeSegments } from '../segments/segment-files.ts'
 import { type Segment, segmentPath } from '../segments/segment.ts'
 import { openOrNothing, readSound, stepBytes } from './sound-batches.ts'
 
@@ -123,6 +123,11 @@ export class DamagedSegments {
   /** Forgets a segment's damage, because its bytes can be read again. Returns false if it has left the log. */
   clear (segment: Segment): boolean {
     return this.#found.delete(segment) && this.#files.segments.includes(segment)
+  }
+
+  /** Removes the file that stands in for a lost one below the log start. The log must then be opened again. */
+  async removeStandIn (segment: Segment): Promise<void> {
+    await removeSegments(this.#options.disk, this.#options.directory, [segment])
   }
 
   /** Reads committed batches from the suspect's offset on, and returns the first damage. @throws if I/O fails */

@@ -123,14 +123,14 @@ async function loadMaxTimestamp (disk: Disk, directory: string, segment: Segment
 
 /**
  * Returns the position and base offset of the batch that contains `offset`, or the end of the written data if there is
- * none.
+ * none. `floor` is the position of the index entry at which the search began.
  */
 export async function findBatch (
   disk: Disk,
   directory: string,
   segment: Segment,
   offset: Offset
-): Promise<{ position: number, base: number }> {
+): Promise<{ position: number, base: number, floor: number }> {
   const index = segment.index ?? await readOffsetIndex(disk, directory, segment.base, segment.size)
   let found = { position: segment.writtenSize, base: Infinity }
   await walkBatches(
@@ -144,7 +144,7 @@ export async function findBatch (
       return false
     }
   )
-  return found
+  return { ...found, floor: index.floorPosition(offset) }
 }
 
 /** Durably truncates a file that is not open. */

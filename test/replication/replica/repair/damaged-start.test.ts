@@ -44,6 +44,21 @@ for (const [name, field] of Object.entries({ ...checked, whole: undefined })) {
   })
 }
 
+t.test('the replay begins at an erased batch, and still finds the producers after it', async t => {
+  const cluster = await filled(t)
+  const [leader, node] = [cluster.leader!, cluster.followers[0]!]
+  await node.stop()
+  node.start()
+  await cluster.fill(3)
+  cluster.produce(leader, ['value'], { producerId: 5, producerEpoch: 0, baseSequence: 0 })
+  await cluster.run(3000)
+  erase(node, node.log.snapshotOffset)
+  await killAll(cluster)
+  node.start()
+  await cluster.until(() => node.isUp, 'the start')
+  t.match(node.state.describeProducers(), [{ producerId: 5 }])
+})
+
 t.test('the damaged batch is not known to be committed, so the log does not open', async t => {
   const cluster = await filled(t)
   const leader = cluster.leader!

@@ -109,6 +109,35 @@ t.test('all replicas have lost their oldest file, and begin after it once each h
   t.same([nodes.map(node => outcomesOf(node).at(-1)), cluster.crashes], [['deleted', 'deleted', 'deleted'], []])
 })
 
+t.test('a replica has lost more of its oldest files than the others have deleted', async t => {
+  const cluster = open(t)
+  await cluster.fill(30, 1, 100)
+  await cluster.run(1000)
+  const node = cluster.leader!
+  const bases = basesOf(node)
+  for (const other of cluster.followers) {
+    other.log.deleteBefore(bases[1] as Offset, { effect: effect => effect.run(other.tell.bind(other)) })
+  }
+  await cluster.until(() => cluster.followers.every(other => basesOf(other)[0] === bases[1]), 'the deletion', 90_000)
+  await restartWithout(cluster, node, bases.slice(0, 4), allKinds)
+  await replaced(t, cluster, node)
+  t.same(cluster.live.map(({ log }) => log.logStartOffset), [bases[1], bases[1], bases[1]])
+})
+
+t.test('all replicas have lost a file of delayed messages, and deliver the others', async t => {
+  const cluster = open(t)
+  const leader = await cluster.elected()
+  for (let count = 0; count < 9; count++) await put(cluster, leader, later('x'.repeat(100), 300_000))
+  await cluster.run(1000)
+  const [nodes, lost] = [cluster.live, basesOf(leader)[1]!]
+  for (const node of nodes) await node.stop()
+  for (const node of nodes) node.disk.remove(segmentPath(directory, 0 as Offset, 'log'))
+  for (const node of nodes) node.start()
+  await cluster.run(900_000)
+  t.same(nodes.map(({ log }) => log.damage.count), [0, 0, 0])
+  t.equal(cluster.lateness.length, 9 - lost)
+})
+
 t.test('two followers must give up their logs, and do so one after the other', async t => {
   const [cluster, ...nodes] = await beyondRepair(t, 2)
   for (const node of nodes) node.start()
