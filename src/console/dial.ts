@@ -19,7 +19,7 @@ export async function dial ({ address, key }: LocalSocket, caller: Caller, to: H
   const response = JSON.parse(String(await exchange(socket, dialFrame({ key, caller, to })))) as DialResponse
   if (response.kind === 'connected') return socket.setTimeout(0)
   socket.destroy()
-  if (response.kind === 'refused') throw new Error(response.reason)
+  if (response.kind === 'refused') throw refusal(response.reason)
   return await dialLink(response)
 }
 
@@ -30,7 +30,7 @@ async function dialLink (route: LinkRoute): Promise<net.Socket> {
   if (frame.length >= 2 && frame.readInt16BE(0) === route.welcomeKey) return socket.setTimeout(0)
   socket.destroy()
   // The broker rejected the connection. Its reason follows the frame's header and an error code, at byte 10.
-  throw new Error(new Reader(frame, 10, frame.length).string())
+  throw refusal(new Reader(frame, 10, frame.length).string())
 }
 
 async function secure (
@@ -44,7 +44,7 @@ async function secure (
   // Node reports a handshake by pre-shared key as a reused session. A server that only showed a certificate fails this.
   if (socket.isSessionReused()) return socket
   socket.destroy()
-  throw new Error('the peer does not know the cluster secret')
+  throw refusal('the peer does not know the cluster secret')
 }
 
 function limited<Socket extends net.Socket> (socket: Socket): Socket {
@@ -60,7 +60,7 @@ async function exchange (socket: net.Socket, frame: Uint8Array): Promise<Buffer>
     const onData = (chunk: Buffer): void => {
       bytes = Buffer.concat([bytes, chunk])
       const length = bytes.length < 4 ? openingBytesMax : bytes.readUInt32BE(0)
-      if (length > openingBytesMax) socket.destroy(new Error("the peer does not speak the links' protocol"))
+      if (length > openingBytesMax) socket.destroy(refusal("the peer does not speak the links' protocol"))
       else if (bytes.length >= 4 + length) {
         socket.off('data', onData)
         resolve(bytes.subarray(4, 4 + length))
@@ -70,3 +70,6 @@ async function exchange (socket: net.Socket, frame: Uint8Array): Promise<Buffer>
       .once('close', () => reject(Object.assign(new Error('the broker closed the connection'), { code: 'ENDED' })))
   })
 }
+
+/** Without a code, the client would report the whole sentence as one. */
+const refusal = (reason: string): Error => Object.assign(new Error(reason), { code: 'BROKER_NOT_AVAILABLE' })

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { memoryShortageText } from '../../src/protocol/domain/memory-shortage.ts'
 import { BrokerError } from '../../src/client/errors/broker-error.ts'
-import { problemOf, problemResponse } from '../../src/console/api/problem.ts'
+import { problemOf, problemResponse, Refusal } from '../../src/console/api/problem.ts'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 
 t.test('a refusal for lack of memory invites a later retry, unlike others with its code', async t => {
@@ -10,4 +10,9 @@ t.test('a refusal for lack of memory invites a later retry, unlike others with i
   t.has(problem, { status: 503, canRetry: true })
   t.equal(problemResponse(problem).headers.get('retry-after'), '10')
   t.has(problemOf(new BrokerError(ErrorCode.POLICY_VIOLATION, 'too many jobs')), { status: 409, canRetry: false })
+})
+
+t.test('an outage that a route has noticed invites a retry, but a cancelled request does not', async t => {
+  t.has(problemOf(new Refusal(503, 'LEADER_NOT_AVAILABLE', 'orders/0 has no leader')), { canRetry: true })
+  t.has(problemOf(new Refusal(503, 'CLOSED', 'a change may have taken effect')), { canRetry: false })
 })

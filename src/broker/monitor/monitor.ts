@@ -34,6 +34,8 @@ export interface MonitorOptions {
     next(): Promise<Sample>
     /** Returns an extra, up-to-date sample on demand, without changing the period that `next` covers. */
     fresh(): Promise<Sample>
+    /** Returns what follows from the settings alone, and so is known at the start. */
+    ofSettings?(): Sample
   }
   readonly cluster: () => Pick<Moment, 'isController' | 'silences'>
 }
@@ -80,6 +82,8 @@ export class Monitor {
     const { signal } = this.#stop
     // Round to the nearest interval, so that a timer that fires a little early or late still gets its intended slot.
     const slotNow = (): number => Math.round(clock.wallMs() / intervalMs)
+    // A restart is how such an alert ends, so its saved state must not be shown until the first sample.
+    if (this.firing.length > 0 && sampler.ofSettings !== undefined) this.#evaluate(sampler.ofSettings())
     while (!signal.aborted) {
       try {
         await realDelay((slotNow() + 1) * intervalMs - clock.wallMs(), { signal, ref: false })
@@ -143,9 +147,14 @@ export class Monitor {
   }
 
   #record (slot: number, sample: Sample): void {
-    const { clock, cluster, logger } = this.#options
     this.sample = sample
     this.#history.record(slot, sample)
+    this.#unsaved.samples++
+    this.#evaluate(sample)
+  }
+
+  #evaluate (sample: Sample): void {
+    const { clock, cluster, logger } = this.#options
     const moment = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs(), ...cluster() }
     const { changed, toSend } = this.#evaluator.evaluate(sample, moment)
     for (const { rule, subject, summary, remedy, endsAtMs } of changed) {
@@ -155,7 +164,6 @@ export class Monitor {
     for (const webhook of this.#webhooks) {
       webhook.send(toSend).catch(error => logger.error({ error }, 'cannot send alerts'))
     }
-    this.#unsaved.samples++
     this.#unsaved.alerts ||= changed.length + toSend.length > 0
     this.#saving ??= this.#save(samplesPerSave).finally(() => {
       this.#saving = undefined

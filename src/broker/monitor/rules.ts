@@ -125,7 +125,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
         '--log-clock-jump-wait 0.',
       forMs: 0,
       promql: 'ringmq_clock_difference_seconds != 0',
-      check: ({ signals }) => new Map([...signals.get('clockDifference') ?? []].filter(([, seconds]) => seconds !== 0)),
+      check: sample => select(sample, 'clockDifference', key => Math.abs(sample.get('clockDifference', key))),
       summary: (broker, seconds) =>
         `The clock of broker ${broker} is ${span(Math.abs(seconds))} ${seconds > 0 ? 'ahead of' : 'behind'} ` +
         `those of other brokers${seconds > 0 ? '' : ' or the date of its last run'}`

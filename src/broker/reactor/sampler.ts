@@ -109,6 +109,12 @@ export class Sampler {
     return this.#fresh.sample
   }
 
+  ofSettings (): Sample {
+    const sample = new Sample()
+    sample.set('isExpirySuspended', Number(suspendsExpiry(this.#dependencies.init.config)))
+    return sample
+  }
+
   /** @param base the earlier offsets with which the new ones are compared to compute rates */
   async #read (before: Readings, offsetsEveryMs: number, base: Offsets | undefined): Promise<Readings> {
     const gateway = this.#dependencies.gateway()
@@ -122,7 +128,7 @@ export class Sampler {
     ])
     const [offsetsBefore, offsets] = isDue ? [base, read] : [before.offsetsBefore, before.offsets]
 
-    const sample = new Sample()
+    const sample = this.ofSettings()
     sampleBroker(sample, before.counters, counters, this.#dependencies.clock.wallMs())
     sample.set('broker.memory', residentBytes())
     for (const [thread, ofThread] of this.#allCounters.slice(1).entries()) {
@@ -136,7 +142,6 @@ export class Sampler {
     for (const { member, name } of gateway?.metadata.cluster.brokers ?? []) {
       if (this.#dependencies.down?.has(member) === true) sample.set('isUnreachable.broker', 1, name)
     }
-    sample.set('isExpirySuspended', Number(suspendsExpiry(this.#dependencies.init.config)))
     if (isReady) {
       sampleCluster(sample, gateway, this.#dependencies)
       await this.#pause()

@@ -29,7 +29,8 @@ const sections = {
   ],
   groups: [
     ['group.lag', 'lag', count],
-    ['group.lagSeconds', 'behind', age],
+    // The broker knows only since when it has seen the messages, which began anew at its last start or takeover.
+    ['group.lagSeconds', 'behind', seconds => `≥${age(seconds)}`],
     ['group.messagesOut', 'read/s', count],
     ['group.members', 'members', count]
   ],

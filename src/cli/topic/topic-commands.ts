@@ -211,8 +211,8 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     partition: row => row.index,
     leader: row => row.leader < 0 ? 'none' : leadingBroker(row),
     epoch: row => row.leaderEpoch < 0 ? '' : row.leaderEpoch,
-    replicas: ({ replicas, offline }) => replicas.map(id => offline.includes(id) ? `${id} (down)` : id).join(' '),
-    'in sync': row => row.inSync.join(' '),
+    replicas: row => brokersAsText(row.replicas, row.offline),
+    'in sync': row => brokersAsText(row.inSync, row.offline),
     'first offset': ({ range }) => range?.start ?? '',
     'end offset': ({ range }) => range?.end ?? '',
     offsets: ({ range }) => range === undefined ? '' : range.end - range.start
@@ -227,6 +227,9 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     printNote('note: the offsets include those of messages that compaction has removed')
   }
 }
+
+const brokersAsText = (ids: readonly number[], offline: readonly number[]): string =>
+  ids.map(id => offline.includes(id) ? `${id} (down)` : id).join(' ')
 
 export async function deleteTopic ({ config, cluster }: Session, flags: ClientFlags): Promise<void> {
   const topic = requireTopic(config)

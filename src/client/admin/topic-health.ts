@@ -2,12 +2,10 @@
 import { leadingBroker } from '../../protocol/domain/thread-node.ts'
 import type { TopicInfo } from '../cluster/cluster.ts'
 
-/** Removes the replicas that the responding broker cannot reach from the leaders, and from those that are in sync. */
+/** Removes the leaders that the responding broker cannot reach. */
 export function withoutOffline (topic: TopicInfo): TopicInfo {
-  const partitions = topic.partitions.map(partition => {
-    const { leader, inSync, offline } = partition
-    const isLed = leader >= 0 && !offline.includes(leadingBroker(partition))
-    return { ...partition, leader: isLed ? leader : -1, inSync: inSync.filter(id => !offline.includes(id)) }
-  })
+  const partitions = topic.partitions.map(partition =>
+    partition.offline.includes(leadingBroker(partition)) ? { ...partition, leader: -1 } : partition
+  )
   return { ...topic, partitions }
 }

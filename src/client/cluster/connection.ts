@@ -579,7 +579,8 @@ export class Connection {
       : 'first-request'
     const found = step === undefined ? undefined : this.#security?.diagnose(this.#socket!, step, code, cause)
     if (found?.isFinal === true) return this.#fail(new AccessError(this.address, 'TLS_FAILED', found.text, cause))
-    const failure = new ConnectionError(this.address, code, { node: this.#node, cause, advice: found?.text })
+    const advice = found?.text ?? (code === 'BROKER_NOT_AVAILABLE' ? (cause as Error).message : undefined)
+    const failure = new ConnectionError(this.address, code, { node: this.#node, cause, advice })
     const mayNeedLogin = step === 'first-request' && found !== undefined && this.#security!.hasOnlyTls
     if (mayNeedLogin && !this.#isProbe) this.#failAfterProbe(failure)
     else this.#fail(failure)

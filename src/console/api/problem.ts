@@ -27,7 +27,8 @@ export class Refusal extends RingMQError {
   readonly status: Status
 
   constructor (status: Status, code: string, detail: string) {
-    super(code, detail)
+    // An outage ends, but a request that was cancelled may have taken effect.
+    super(code, detail, { canRetry: status === 503 && code !== 'CLOSED' })
     this.status = status
   }
 }

@@ -5,7 +5,7 @@ import { RingMQ } from '../../../src/index.ts'
 import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { openClient } from '../../broker/kit.ts'
 import { Brokers } from '../../support/brokers.ts'
-import { until } from '../../support/until.ts'
+import { eventually, until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
 t.setTimeout(600_000)
@@ -63,6 +63,10 @@ t.test('without a majority, no stopped broker leads, and commands say what is un
   for (const line of ['topic list', 'topic describe orders']) {
     await t.resolves(until(async () => (await run(line)).stderr.includes('only the last known state')), line)
   }
+  const api = async (path: string) => await (await fetch(`http://${last.address}/api/v1/${path}`)).json()
+  const isVoter = true
+  await eventually(t, async () => await api('brokers'), { items: [{ isVoter }, { isVoter }, { isVoter }] })
+  await eventually(t, async () => await api('cluster/placement'), { unreplicatedTopics: ['orders'] })
 
   // The new controller marks the third broker as down only after a whole session.
   await brokers.start(1)

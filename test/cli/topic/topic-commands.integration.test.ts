@@ -68,7 +68,7 @@ t.test('describe-topic shows partitions that nobody leads as well', async t => {
   t.strictSame([code, stderr], [0, ''])
   t.match(stdout, new RegExp(`^topic t {2}id ${topicId.slice(0, 8)}.* {2}3 partitions\n`))
   t.match(stdout, /│ 0 +│ 1 +│ 4 +│ 1 2 \(down\) │ 1 +│ 2 +│ 12 +│ 10 +│/)
-  t.match(stdout, /│ 1 +│ none +│ 3 +│ 2 \(down\) +│ 2 +│ +│ +│ +│/)
+  t.match(stdout, /│ 1 +│ none +│ 3 +│ 2 \(down\) +│ 2 \(down\) +│ +│ +│ +│/)
   t.match(stdout, /│ 2 +│ none +│ +│ 1 +│ +│ +│ +│ +│/)
   const json = JSON.parse((await run('describe-topic', '--topic', topic, '--json')).stdout)
   t.match(json, {

@@ -1,6 +1,7 @@
 /** The routes for the cluster, its brokers, and the placement of replicas. */
 import { levelFor } from '../../../protocol/domain/versions.ts'
 import { type MoveWait, waitText } from '../../../protocol/domain/placement/move-waits.ts'
+import { placementRisks } from '../../../protocol/domain/placement/risks.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { type BrokerStatus, ClusterAdmin, type ClusterStatus, keyOf } from '../../../client/admin/cluster-admin.ts'
 import { type PartitionView, PlacementReader } from '../../../client/admin/placement-view.ts'
@@ -87,14 +88,25 @@ export const clusterRoutes = [
 
   route(schemas.getPlacement, async context => {
     const survey = new Survey(context)
-    const { status } = await members(survey)
+    const { status, brokers } = await members(survey)
     const read = async () => await new Rebalancer(context.cluster, status!).placement()
     const placement = status && await survey.attempt('the placement', read)
     if (placement?.hiddenPartitions !== undefined) {
       survey.note('TOPIC_AUTHORIZATION_FAILED', hiddenText('the placement', placement.hiddenPartitions))
     }
-    const unknown = { exposedPartitions: [], exposedVoters: null, unreplicatedTopics: [], rebalance: null }
-    return { ...placement ?? unknown, waitingMoves: placement?.waitingMoves?.map(withText), incomplete: survey.gaps }
+    const lastKnown = async () => {
+      const placed = await survey.attempt(
+        'the replicas',
+        async () => await new ClusterAdmin(context.cluster).placed([])
+      )
+      const voters = brokers.filter(({ isVoter }) => isVoter).map(({ id }) => id)
+      return { ...placementRisks(brokers, voters, placed ?? []), rebalance: null }
+    }
+    return {
+      ...placement ?? await lastKnown(),
+      waitingMoves: placement?.waitingMoves?.map(withText),
+      incomplete: survey.gaps
+    }
   }),
 
   route(schemas.rebalance, async ({ cluster }, { body: { dryRun, ...options } }) => ({
@@ -172,7 +184,12 @@ async function members (survey: Survey): Promise<Members> {
     const known = response !== undefined && response.brokers.length > 0
       ? response.brokers
       : live.map(({ id, host, port }) => ({ nodeId: id, name: String(id), host, port, rack: null, fenced: false }))
-    return { status, lastBackup, brokers: await Promise.all(known.map(async broker => await probe(survey, broker))) }
+    const voters = response?.voters.map(({ nodeId }) => nodeId) ?? []
+    const probed = known.map(async broker => ({
+      ...await probe(survey, broker),
+      isVoter: voters.includes(broker.nodeId)
+    }))
+    return { status, lastBackup, brokers: await Promise.all(probed) }
   }
   check(status.errorCode, status.errorMessage, { cluster: 'Describe' })
   const brokers = status.brokers.map((
@@ -207,10 +224,10 @@ async function probe (
     BrokerStatus,
     'nodeId' | 'name' | 'host' | 'port' | 'rack' | 'fenced'
   >
-): Promise<Member> {
+): Promise<Omit<Member, 'isVoter'>> {
   const ask = async () => await survey.context.request(describeBroker, 0, { withSettings: false }, id)
   const isUp = id === survey.context.nodeId || (!fenced && await survey.attempt('the details', ask, id) !== undefined)
-  const unknown = { unfit: null, isController: false, isVoter: false, replicas: null, leaders: null, behind: null }
+  const unknown = { unfit: null, isController: false, replicas: null, leaders: null, behind: null }
   return { id, name, host, port, rack, state: isUp ? 'up' : fenced ? 'down' : 'unknown', ...unknown }
 }
 

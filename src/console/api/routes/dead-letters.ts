@@ -165,7 +165,12 @@ async function count (survey: Survey, names: RetryNames, timeout: AbortSignal): 
   } catch (error) {
     if (isDenial(error)) return []
     if (timeout.aborted) {
-      survey.note('TIMEOUT', `not all letters in ${deadLetters} were counted in ${countingMs / 1000} s`)
+      survey.note(
+        'TIMEOUT',
+        `not all letters in ${deadLetters} were counted in ${
+          countingMs / 1000
+        } s; there are many, or a partition has no leader`
+      )
     } else survey.note(problemOf(error).code ?? 'CORRUPT_MESSAGE', `${deadLetters}: ${problemOf(error).detail}`)
   }
   const sorted = [...errors.values()].sort((a, b) => b.count - a.count)

@@ -141,8 +141,10 @@ async function describe (
   limits: Parameters<typeof lagsOf>[3],
   isCounting: boolean
 ) {
+  let lacksGroups = false
   const readLags = async () => {
     const positions = await groupPositions(survey, await allGroups(survey))
+    lacksGroups = survey.gaps.length > 0
     const logs = await logsOf(survey, topics)
     const lags = await lagsOf(survey, logs, positions, limits)
     const [stored] = isCounting ? await Promise.all([countStored(survey, logs), countUnread(survey, logs, lags)]) : []
@@ -182,7 +184,7 @@ async function describe (
       outRate: sample('topic.messagesOut', name),
       groups,
       lag: largest(groups.map(({ lag }) => lag)),
-      isLagPartial: groups.some(({ isLagPartial }) => isLagPartial),
+      isLagPartial: lacksGroups || groups.some(({ isLagPartial }) => isLagPartial),
       lagSeconds: largest(groups.map(({ lagSeconds }) => lagSeconds))
     }
   })

@@ -18,7 +18,7 @@ const brokerFields = {
     'Why it is unfit to lead: `disk`, `space`, `clock`, `archive`, `cut` or `flapping`.'
   ),
   isController: v.boolean(),
-  isVoter: doc(v.boolean(), 'Also false if no controller responds, which `incomplete` then reports.'),
+  isVoter: doc(v.boolean(), 'If no controller responds, this is the last known state.'),
   replicas: known,
   leaders: known,
   behind: doc(known, 'The number of its replicas that are not in sync.'),

@@ -29,7 +29,10 @@ export const lagFields = {
   unread: messageCount('The messages that are left to read.'),
   lagSeconds: doc(known, 'The age of the oldest unread message. It needs Read on the topic.')
 }
-const isLagPartial = doc(v.boolean(), 'Whether `lag` omits partitions, as they have no committed offset or no leader.')
+const isLagPartial = doc(
+  v.boolean(),
+  'Whether `lag` omits partitions, as they have no committed offset, leader or coordinator.'
+)
 export const lagTotals = { ...lagFields, isLagPartial }
 
 const archive = doc(

@@ -104,5 +104,5 @@ t.test('without a controller, operators see no leader where the only replica is 
     { index, leader: leaderId, leaderEpoch: 1, replicas: replicaNodes, inSync: isrNodes, offline: offlineReplicas }
   ))
   const [partition] = withoutOffline({ name: 'solo', id: '', internal: false, partitions }).partitions
-  t.same([partition!.leader, partition!.inSync, partition!.offline], [-1, [], [2]])
+  t.same([partition!.leader, partition!.offline], [-1, [2]])
 })

@@ -213,7 +213,7 @@ export const handleClusterStatus: Handler<'clusterStatus'> = (exchange, _request
       reassigning: quorum.reassigning,
       waitingMoves: quorum.waitingMoves ?? [],
       lastBackup: context.metadata.cluster.lastBackup ?? null,
-      voters: quorum.voters.map(member),
+      voters: (quorum.errorCode === ErrorCode.NONE ? quorum.voters : knownVoters(context)).map(member),
       observers: quorum.observers.map(member),
       brokers: [...quorum.brokers, ...unlisted(quorum, context)].map(({ member, silentMs, ...broker }) => ({
         ...broker,
@@ -224,6 +224,12 @@ export const handleClusterStatus: Handler<'clusterStatus'> = (exchange, _request
     })
   )
   return true
+}
+
+/** Lists the voters from this broker's metadata, for when no controller responds. */
+function knownVoters ({ metadata: { cluster } }: RequestContext): QuorumMember[] {
+  return cluster.brokers.filter(({ nodeId }) => cluster.placement?.voters.includes(nodeId))
+    .map(({ member, nodeId }) => ({ member, nodeId, directoryId: '', endOffset: -1, silentMs: -1 }))
 }
 
 /**
