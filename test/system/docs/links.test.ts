@@ -61,6 +61,7 @@ function isMissing (target: string): boolean {
 const printed = [
   'docs/operations/damaged-data.md',
   'docs/operations/damaged-data.md#if-no-copy-is-intact',
+  'docs/operations/damaged-data.md#replace-one-replica',
   'docs/operations/damaged-data.md#rebuild-a-topic',
   'docs/operations/disasters.md',
   'docs/operations/folder-copy.md',

@@ -44,7 +44,6 @@ export class ReplacementConsent {
 
   /** Records that the log was read to its end. Any damage is on the log's list by now. */
   checked (begunMs: number, now: number): void {
-    this.needsCheck = false
     this.#intactUntilMs = now + validMsMin + 2 * (now - begunMs)
   }
 }

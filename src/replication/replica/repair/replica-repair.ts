@@ -222,7 +222,8 @@ export class ReplicaRepair {
       const found = await damage.check(suspect, task.signal).catch(() => undefined)
       if (found !== undefined) damage.note(found)
     }
-    if (this.#consent.needsCheck) await this.#checkLog(task).catch(() => this.#consent.needsCheck = false)
+    if (this.#consent.needsCheck) await this.#checkLog(task).catch(() => {})
+    this.#consent.needsCheck = false
     for (const segment of this.#due) if (!task.signal.aborted) await this.#attempt(task, segment)
     if (!damage.isSaved && this.#options.repair.isSupported() === true) await damage.save().catch(() => {})
     return { kind: 'repair-ended' }

@@ -11,22 +11,35 @@
  */
 import type { Offset } from '../../../base/ids.ts'
 import { baseOffsetOf, isControl, maxTimestampOf, nextOffsetOf } from '../../../protocol/record/record-batch.ts'
+import type { Disk } from '../../disk/disk.ts'
 import type { FoundCheckpoint } from '../recovery/checkpoint.ts'
-import type { LogDamage, RecoveryOptions } from '../recovery/recovery.ts'
 import { walkValidBatches } from '../recovery/scan.ts'
 import { type Segment, segmentPath } from '../segments/segment.ts'
+
+interface Folder {
+  readonly disk: Disk
+  readonly directory: string
+  readonly indexIntervalBytes: number
+}
+
+interface FirstHole {
+  readonly segmentBase: Offset
+  readonly position: number
+  readonly offset: Offset
+  readonly reason: string
+}
 
 /**
  * Extends the segment, whose next batch begins at `next`, up to the checkpoint. Returns the first damage, or undefined
  * if that cannot be skipped. The segment is then unusable.
  */
 export async function skipHoles (
-  { disk, directory, indexIntervalBytes }: RecoveryOptions,
+  { disk, directory, indexIntervalBytes }: Folder,
   segment: Segment,
   next: Offset,
   { trusted, state }: FoundCheckpoint
-): Promise<LogDamage | undefined> {
-  let first: LogDamage | undefined
+): Promise<FirstHole | undefined> {
+  let first: FirstHole | undefined
   let holesEnd = 0
   const skipTo = (position: number, offset: Offset): void => {
     first ??= { segmentBase: segment.base, position: segment.size, offset: next, reason: 'a batch is invalid' }
@@ -42,7 +55,8 @@ export async function skipHoles (
     // Without an index entry, nothing could find the batches after a hole.
     const timestamp = isControl(batch, 0) ? -1 : maxTimestampOf(batch, 0)
     segment.add(base, batch.length, timestamp, followsHole ? 0 : indexIntervalBytes)
-    return next = nextOffsetOf(batch, 0) as Offset
+    next = nextOffsetOf(batch, 0) as Offset
+    return next
   })
   if (segment.size < trusted.segmentSize) skipTo(trusted.segmentSize, trusted.offset)
   return holesEnd <= state.highWatermark && segment.size === trusted.segmentSize ? first : undefined
