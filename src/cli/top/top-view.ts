@@ -15,7 +15,8 @@ const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignif
 const count = (value: number): string =>
   value < 10_000 ? String(Number(value.toFixed(value < 10 ? 1 : 0))) : compact.format(value)
 const bytes = (value: number): string => formatBytes(Math.round(value)).replace(/(?<=\d{3})\.\d/, '')
-const age = (seconds: number): string => seconds < 1 ? '0s' : spanAsText(1000 * seconds)
+/** A broker counts an age from when it first saw the message or job, so anew after its start or a takeover. */
+const age = (seconds: number): string => seconds < 1 ? '0s' : `≥${spanAsText(1000 * seconds)}`
 
 /** The columns of each table, most important first: they set the sort order, and narrow terminals omit later ones. */
 const sections = {
@@ -29,8 +30,7 @@ const sections = {
   ],
   groups: [
     ['group.lag', 'lag', count],
-    // The broker knows only since when it has seen the messages, which began anew at its last start or takeover.
-    ['group.lagSeconds', 'behind', seconds => `≥${age(seconds)}`],
+    ['group.lagSeconds', 'behind', age],
     ['group.messagesOut', 'read/s', count],
     ['group.members', 'members', count]
   ],
