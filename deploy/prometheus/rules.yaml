@@ -69,7 +69,8 @@ groups:
         annotations:
           summary: A broker knows no active controller
           description: Start the missing brokers, or repair the network. Until then, topics and users cannot change, and
-            partitions that lack a majority serve nothing. /cluster/status names the brokers and partitions.
+            partitions that lack a majority serve nothing. /cluster/status names the brokers and partitions. If their
+            disks are lost, see docs/operations/disasters.md.
       - alert: RingMQOfflinePartitions
         expr: max by (job) (ringmq_offline_partitions and ringmq_active_controller == 1) > 0
         for: 1m

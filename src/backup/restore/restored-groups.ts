@@ -29,16 +29,18 @@ export function rewriteGroups (table: GroupTable, boundsOf: BoundsOf, at: number
   }
 }
 
-/** Removes the progress that lies beyond the logs, because the groups would skip the next messages. */
+/**
+ * Removes the progress that lies beyond the logs, because the groups would skip the next messages. In an empty
+ * partition a group starts at 0: without an offset, most clients would begin at the end.
+ */
 function fitOffsets (offsets: CommittedOffsets, boundsOf: BoundsOf): void {
   for (const [topicId, at, numbers, savedMetadata] of offsets.save()) {
     const metadata = new Map(savedMetadata)
-    // Each offset takes three numbers. The loop runs backwards, because deleting an offset moves the later ones.
-    for (let end = numbers.length; end > 0; end -= 3) {
-      const [partition, offset, leaderEpoch] = numbers.slice(end - 3, end) as [number, number, number]
+    for (let start = 0; start < numbers.length; start += 3) {
+      const [partition, offset, leaderEpoch] = numbers.slice(start, start + 3) as [number, number, number]
       const log = boundsOf(topicId, partition)
       const reached = finishedEndOf({ offset, metadata: metadata.get(partition) }) ?? offset
-      if (log === undefined) offsets.delete(topicId, [partition])
+      if (log === undefined) offsets.commit(topicId, [[partition, 0, -1, '']], at)
       else if (reached > log.end || leaderEpoch > log.lastTerm) {
         // The epoch of a valid offset can be newer than the log, because a leader need not write in its term.
         const keptMetadata = reached > log.end ? '' : metadata.get(partition) ?? ''
@@ -50,8 +52,7 @@ function fitOffsets (offsets: CommittedOffsets, boundsOf: BoundsOf): void {
 
 /**
  * Removes the locks of a share group, and its progress beyond the logs. The leaders cannot do that later, because new
- * messages may by then have the same offsets and terms. In an empty partition the group starts at 0: without an offset,
- * it would by default skip the messages that arrive before its first consumer does.
+ * messages may by then have the same offsets and terms.
  */
 function fitShareStates ({ groups, shares }: GroupTable, groupId: string, boundsOf: BoundsOf, at: number): void {
   const committed = groups.get(groupId)!.offsets

@@ -144,7 +144,8 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'critical',
       condition: 'A broker knows no active controller',
       remedy: 'Start the missing brokers, or repair the network. Until then, topics and users cannot change, and ' +
-        'partitions that lack a majority serve nothing. /cluster/status names the brokers and partitions.',
+        'partitions that lack a majority serve nothing. /cluster/status names the brokers and partitions. If their ' +
+        'disks are lost, see docs/operations/disasters.md.',
       promql: 'ringmq_controller_known == 0',
       check: above('hasNoController', 0),
       summary: (broker, _, { signals }) => {

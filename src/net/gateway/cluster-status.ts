@@ -37,7 +37,7 @@ export interface BrokerLine {
   readonly raftPort: number
   readonly rack: string | null
   readonly state: 'live' | 'fenced'
-  /** Set if this broker cannot reach it while no controller is known. Nobody can fence a broker then. */
+  /** Set if this broker cannot reach it. Fencing takes some seconds, and needs a controller. */
   readonly unreachable?: true
   /** Why the broker is unfit to lead; omitted if it is fit. */
   readonly unfit?: UnfitCause
@@ -108,7 +108,7 @@ export function clusterStatus (
     })
   })).sort((a, b) => a.name < b.name ? -1 : 1)
   const brokers = cluster.brokers.map((
-    { nodeId, name, host, port, raftHost, raftPort, rack, fenced, unfit }
+    { nodeId, member, name, host, port, raftHost, raftPort, rack, fenced, unfit }
   ): BrokerLine => ({
     nodeId,
     name,
@@ -118,7 +118,7 @@ export function clusterStatus (
     raftPort,
     rack,
     state: fenced ? 'fenced' : 'live',
-    ...unreachable.has(nodeId) && { unreachable: true },
+    ...down?.has(member) === true && { unreachable: true },
     ...unfit && { unfit },
     ...counts.get(nodeId)!
   })).sort((a, b) => a.nodeId - b.nodeId)

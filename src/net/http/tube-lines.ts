@@ -21,7 +21,7 @@ const tubeMetrics: readonly TubeMetric[] = [
   { name: 'done', help: 'Jobs that are kept for their results', value: ({ done = 0 }) => done },
   {
     name: 'oldest_ready_seconds',
-    help: 'How long the oldest ready job has waited for a worker',
+    help: 'How long the oldest ready job has waited for a worker under the current leader',
     value: ({ oldestReadyMs }) => oldestReadyMs / 1000
   },
   { name: 'waiting_workers', help: 'Requests that wait for a job', value: ({ waiting }) => waiting },

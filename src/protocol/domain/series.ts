@@ -57,7 +57,7 @@ export const seriesKinds = {
   'tube.delayed': max('count', 'Jobs that are not due yet'),
   'tube.reserved': max('count', 'Jobs that a worker has reserved'),
   'tube.buried': max('count', 'Buried jobs'),
-  'tube.oldestReady': max('seconds', 'How long the oldest ready job has waited for a worker'),
+  'tube.oldestReady': max('seconds', 'How long the oldest ready job has waited for a worker under the current leader'),
   'tube.put': sum('count/s', 'Jobs put'),
   'tube.deleted': sum('count/s', 'Jobs completed or deleted')
 } as const satisfies Record<`${SeriesScope}.${string}`, SeriesKind>

@@ -15,7 +15,7 @@ t.test('an offset from a term without entries keeps its metadata, and one beyond
   const { partitions } = table.groups.get('g')!.offsets.fetch(null)[0]!
   t.strictSame(
     partitions.map(({ partition, offset, leaderEpoch, metadata }) => [partition, offset, leaderEpoch, metadata]),
-    [[0, 9, 3, 'fits'], [1, 9, -1, 'empty term'], [3, 9, -1, '']]
+    [[0, 9, 3, 'fits'], [1, 9, -1, 'empty term'], [2, 0, -1, ''], [3, 9, -1, '']]
   )
 })
 
