@@ -26,9 +26,9 @@ export async function listAlerts ({ cluster, config }: Session, flags: AlertsFla
   if (shown.length > 0) console.log(alertsAsText(shown, nowMs))
   if (firing.length === 0) {
     printLine(incomplete.length === 0 ? 'no alert is firing' : 'no alert is firing on the brokers that have responded')
-    const command = commandLine('cluster status', config)
-    printNote(`note: an alert may wait for minutes before it fires; for the present state, run: ${command}`)
   }
+  const delay = firing.length === 0 ? 'may wait for minutes before it fires' : 'resolves some seconds after its cause'
+  printNote(`note: an alert ${delay}; for the present state, run: ${commandLine('cluster status', config)}`)
   for (const [rule, remedy] of new Map(firing.map(({ rule, remedy }) => [rule, remedy]))) {
     printLine(`${rule}: ${remedy}`)
   }

@@ -49,7 +49,9 @@ export async function showStatus ({ cluster, config }: Session, flags: ClusterFl
   const admin = new ClusterAdmin(cluster)
   const status = await admin.status().catch(error => failWithOwnView(cluster, flags, error))
   const moving = await admin.moving()
-  const placed = await admin.placed(moving)
+  // A new controller takes a whole session to remove the leaderships of a broker that it cannot reach.
+  const unreached = status.brokers.filter(({ silentMs }) => silentMs < 0).map(({ nodeId }) => nodeId)
+  const placed = (await admin.placed(moving)).map(one => unreached.includes(one.leader) ? { ...one, leader: -1 } : one)
   const placement = await new Rebalancer(cluster, status).placement(placed)
   const disks = await disksOf(cluster, status.brokers)
   console.log(
