@@ -379,14 +379,14 @@ groups:
           summary: A transaction is open for longer than the maximum timeout
           description: It blocks read-committed consumers. Check that all partitions of __transactions have a leader.
       - alert: RingMQLimitNear
-        expr: ringmq_limit_used_ratio > 0.8
+        expr: ringmq_limit_used_ratio > 0.8 or ringmq_quota_used_ratio > 0.8
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: More than 80 % of a limit that all clients share is in use
+          summary: More than 80 % of a limit that all clients share, or of a quota for names, is in use
           description: The line "the limit on" in the broker's log says what uses it. Delete what is unused, or stop the client
-            that adds it; see docs/operations/troubleshooting.md.
+            that adds it; see docs/operations/troubleshooting.md. For a quota, see "ringmq quota use".
       - alert: RingMQIncompleteChain
         expr: ringmq_certificate_chains_incomplete > 0
         for: 1m

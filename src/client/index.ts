@@ -29,6 +29,7 @@ export type { Acl, AclFilter, AclOperation } from './admin/acls.ts'
 export type { AlertList, MissingPart, NewSilence, UnavailableSource } from './admin/monitor-admin.ts'
 export type { ListedAlert } from './admin/monitor-merge.ts'
 export type { Alert, Silence } from '../protocol/domain/alert.ts'
+export type { PrefixLimits, PrefixQuota } from './admin/prefix-quotas.ts'
 export type { Quota, QuotaChanges, QuotaEntity, QuotaName } from './admin/quotas.ts'
 export type {
   PartitionMove,

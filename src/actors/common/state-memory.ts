@@ -15,6 +15,7 @@
 import type { MemberId } from '../../base/ids.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { memoryShortageText } from '../../protocol/domain/memory-shortage.ts'
+import { QuotaIndex, type QuotaSet } from '../../protocol/domain/prefix-quota.ts'
 import type { Configuration } from '../../replication/raft/configuration.ts'
 import type { Fullness, MemoryBudget } from '../../runtime/memory-budget.ts'
 
@@ -52,8 +53,11 @@ export interface Shortage {
   readonly text: string
 }
 
-/** The memory of one partition's replicas. */
+/** The memory of one partition's replicas, and the quotas that divide it. */
 export interface ReplicaMemory {
+  readonly topic?: string | undefined
+  /** Returns the cluster's quotas for names, as the same object until they change. */
+  readonly quotas?: () => QuotaIndex
   /** Returns what is free of this broker's own memory limit. */
   leftBytes?(): number
   /** Returns what the copies of one lookup may take. */
@@ -94,6 +98,7 @@ export interface StateMemoryOptions {
     Partial<Pick<MemoryBudget, 'leftBytes' | 'usableBytes' | 'isShort'>>
   /** Returns the cluster's brokers, as the same list until it changes. */
   readonly brokers: () => readonly Broker[] | undefined
+  readonly quotas?: () => QuotaSet | undefined
   readonly monotonicMs: () => number
   readonly onRefusal: () => void
 }
@@ -104,12 +109,13 @@ export class StateMemory {
   #brokers: readonly Broker[] | undefined
   /** The critical ones come first. */
   #shortages: readonly BrokerShortage[] = []
+  #quotaIndex = new QuotaIndex()
 
   constructor (options: StateMemoryOptions) {
     this.#options = options
   }
 
-  of (replica: { readonly configuration: Configuration }): ReplicaMemory {
+  of (replica: { readonly configuration: Configuration }, topic?: string): ReplicaMemory {
     const isReplica = ({ member }: BrokerShortage): boolean => {
       const { voters, outgoing, learners } = replica.configuration
       return voters.includes(member) || outgoing.includes(member) || learners.includes(member)
@@ -121,6 +127,8 @@ export class StateMemory {
     const { memory } = this.#options
     const leftBytes = (): number => memory.leftBytes ?? Infinity
     return {
+      topic,
+      quotas: this.#quotas,
       leftBytes,
       // With its garbage, a lookup takes three times what it needs, and a full broker has only its reserve for that.
       usableBytes: () => (memory.usableBytes ?? Infinity) / (memory.fullness === 'room' ? 1 : 3),
@@ -128,6 +136,13 @@ export class StateMemory {
       isShortAnywhere: this.#isShortAnywhere,
       refusal: (kind, growth) => this.#refusal(shortage(), kind, growth)
     }
+  }
+
+  /** The quotas stay in force while the thread's network actor restarts, or has older metadata. */
+  readonly #quotas = (): QuotaIndex => {
+    const set = this.#options.quotas?.()
+    if (set !== undefined && set.version > this.#quotaIndex.version) this.#quotaIndex = new QuotaIndex(set)
+    return this.#quotaIndex
   }
 
   readonly #isShortAnywhere = (): boolean => {

@@ -161,6 +161,7 @@ export function clusterImage (
     ...self.lag?.isBehind === true && { isBehind: true },
     ...Object.keys(state.brokerConfigs).length === 0 ? {} : { brokerConfigs: state.brokerConfigs },
     ...state.silences.length === 0 ? {} : { silences: state.silences },
+    ...state.prefixQuotas && { prefixQuotas: state.prefixQuotas },
     ...state.security.quotas.size > 0 && { hasQuotas: true },
     ...state.lastBackup && { lastBackup: state.lastBackup }
   }

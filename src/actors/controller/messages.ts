@@ -8,7 +8,7 @@ import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/ids.ts
 import type { SecurityEdit } from '../../security/edit.ts'
 import type { PackedSecurity } from '../../security/tables.ts'
 import type { BrokerImage, BrokerRegistration, MetadataImage } from './metadata/image-messages.ts'
-import type { AlterSilence, NoteBackup, NoteDecided, SilenceAltered } from './monitor-messages.ts'
+import type { AlterPrefixQuota, AlterSilence, NoteBackup, NoteDecided, SilenceAltered } from './monitor-messages.ts'
 import type { Outcome } from './outcome.ts'
 import type { Rebalance, RebalanceDescribed } from './rebalance-messages.ts'
 
@@ -498,6 +498,7 @@ export type ControllerRequest =
   AlterConfigs |
   AlterSecurity |
   AlterSilence |
+  AlterPrefixQuota |
   NoteBackup |
   AlterReassignments |
   ListReassignments |

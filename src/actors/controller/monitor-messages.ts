@@ -1,6 +1,7 @@
-/** The controller's requests that store what alerts depend on: silences, and the newest backup. */
+/** The controller's requests that store what alerts depend on: silences, quotas for names, and the newest backup. */
 import type { Silence } from '../../protocol/domain/alert.ts'
 import type { BackupNote, NotedStore } from '../../protocol/domain/backup-note.ts'
+import type { StoredQuota } from '../../protocol/domain/prefix-quota.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { Outcome } from './outcome.ts'
 
@@ -15,6 +16,14 @@ export interface AlterSilence extends Request {
 
 export interface SilenceAltered extends Reply, Outcome {
   readonly kind: 'silence-altered'
+}
+
+/** Changes limits of a quota for names. Since feature level 18. The reply is {@link NoteDecided}. */
+export interface AlterPrefixQuota extends Request {
+  readonly kind: 'alter-prefix-quota'
+  readonly name: string
+  /** -1 removes a limit. */
+  readonly changes: StoredQuota['limits']
 }
 
 /** Records a finished backup, unless a newer one is known. Since feature level 14. The reply is {@link NoteDecided}. */

@@ -74,6 +74,7 @@ export function rejection (request: ActiveRequest, errorCode: number, errorMessa
       return { kind: 'security-altered', ...problem, results: [] }
     case 'alter-silence':
       return { kind: 'silence-altered', ...problem }
+    case 'alter-prefix-quota':
     case 'note-backup':
       return { kind: 'note-decided', ...problem }
     case 'alter-reassignments':

@@ -17,6 +17,7 @@ import {
   type SignalsTried,
   Tried
 } from './messages.ts'
+import { isQuotaUse, type MeasureQuotas, type QuotasMeasured, quotaUsesMax } from './quota-messages.ts'
 
 const isNull: Guard<null> = value => value === null
 const isForwardedSignal = objectOf<ForwardedSignal>({
@@ -51,6 +52,8 @@ export const remotePartitionKinds: RemoteKinds = new Map([
   ],
   ['count-pending', remoteKind<CountPending>({}, 'pending-counted')],
   ['pending-counted', remoteKind<PendingCounted>({ errorCode: isErrorCode, pending: integerOf(0) })],
+  ['measure-quotas', remoteKind<MeasureQuotas>({}, 'quotas-measured')],
+  ['quotas-measured', remoteKind<QuotasMeasured>({ errorCode: isErrorCode, uses: listOf(isQuotaUse, quotaUsesMax) })],
   ['find-pending-keys', remoteKind<FindPendingKeys>({}, 'pending-keys-found')],
   ['pending-keys-found', remoteKind<PendingKeysFound>({ errorCode: isErrorCode, hasKeys: isBoolean })],
   [

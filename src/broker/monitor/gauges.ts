@@ -2,6 +2,7 @@
 import { unfitCauses } from '../../protocol/domain/unfitness.ts'
 import type { Gauge } from '../../protocol/domain/series.ts'
 import type { Monitor } from './monitor.ts'
+import { parseQuotaSubject } from './quota-samples.ts'
 import type { Signal } from './sample.ts'
 
 type Exported = readonly [signal: Signal, name: string, label: string, help: string]
@@ -89,6 +90,14 @@ export function gaugesOf (
     label: 'consumergroup',
     values: Array.from(sample?.blockages ?? [], ([group, { topic, partition, offset }]) => {
       return [group, offset, { topic, partition: String(partition) }]
+    })
+  }, {
+    name: 'quota_used_ratio',
+    help: 'Used fraction of each limit of a quota for names, as far as this broker leads what it counts',
+    label: 'quota',
+    values: [...sample?.signals.get('used.quota') ?? []].filter(([, ratio]) => ratio >= 0).map(([subject, ratio]) => {
+      const { name, kind } = parseQuotaSubject(subject)
+      return [name, ratio, { limit: kind }]
     })
   }, {
     name: 'alerts_firing',

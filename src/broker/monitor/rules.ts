@@ -11,6 +11,8 @@ import type { RuleName } from '../../protocol/domain/alert.ts'
 import { exactDuration } from '../../base/text/units.ts'
 import { blockageAsText } from './blocked-keys.ts'
 import { firstCountOf, increaseOf, rateOf } from './counter-queries.ts'
+import { quotaKinds } from '../../protocol/domain/prefix-quota.ts'
+import { parseQuotaSubject } from './quota-samples.ts'
 import type { Sample, Signal, Values } from './sample.ts'
 import { nearLimitRatio, type SharedLimit, sharedLimits } from '../../runtime/metrics/shared-limits.ts'
 
@@ -567,13 +569,23 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       ...own,
       severity: 'warning',
       resource: 'limit',
-      condition: `More than ${100 * nearLimitRatio} % of a limit that all clients share is in use`,
+      condition: `More than ${
+        100 * nearLimitRatio
+      } % of a limit that all clients share, or of a quota for names, is in use`,
       remedy: `The line "the limit on" in the broker's log says what uses it. Delete what is unused, or stop the ` +
-        'client that adds it; see docs/operations/troubleshooting.md.',
-      promql: `ringmq_limit_used_ratio > ${nearLimitRatio}`,
-      check: above('used.limit', nearLimitRatio),
-      summary: (limit, ratio) =>
-        `${Math.floor(100 * ratio)} % of the limit on ${sharedLimits[limit as SharedLimit]} is in use`
+        'client that adds it; see docs/operations/troubleshooting.md. For a quota, see "ringmq quota use".',
+      promql: `ringmq_limit_used_ratio > ${nearLimitRatio} or ringmq_quota_used_ratio > ${nearLimitRatio}`,
+      check: sample => {
+        const [shared, quotas] = (['used.limit', 'used.quota'] as const).map(signal =>
+          above(signal, nearLimitRatio)(sample)
+        )
+        return shared && new Map([...shared, ...quotas ?? []])
+      },
+      summary: (subject, ratio) => {
+        const { name, kind } = parseQuotaSubject(subject)
+        const what = sharedLimits[subject as SharedLimit] ?? `${quotaKinds[kind]} of the quota "${name}"`
+        return `${Math.floor(100 * ratio)} % of the limit on ${what} is in use`
+      }
     },
     IncompleteChain: {
       ...own,

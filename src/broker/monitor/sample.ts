@@ -44,6 +44,7 @@ type RuleInput =
   'hanging' |
   'retentionPaused' |
   'used.limit' |
+  'used.quota' |
   'certificateLeft' |
   'incompleteChains' |
   'loginsUnavailable' |

@@ -111,6 +111,7 @@ export class PartitionFactory {
       self: { member: init.membership.member, name: init.config.nodeId },
       memory,
       brokers,
+      quotas: () => options.gateway()?.metadata.cluster.prefixQuotas,
       monotonicMs: () => clock.monotonicMs(),
       onRefusal: () => report.memoryRefused()
     })
@@ -242,7 +243,7 @@ export class PartitionFactory {
         await markers.settled()
       }
     }
-    const stateMemory = this.#stateMemory.of(replica)
+    const stateMemory = this.#stateMemory.of(replica, topic)
     const common = {
       topicId,
       partition,

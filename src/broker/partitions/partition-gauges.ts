@@ -220,7 +220,14 @@ export class PartitionGauges {
         if (actor instanceof Partition) actor.measureLimits(report, () => [[topic, 1]])
       }
       for (const { coordinator } of this.#shards) coordinator?.measureLimits(report)
-      this.#options.shareSupport.measureLimits(report)
+      const now = this.#options.clock.monotonicMs()
+      this.#options.shareSupport.measureLimits(
+        report,
+        () =>
+          this.#open.values().map(({ topic, actor }) =>
+            [topic, actor instanceof Partition ? [...actor.measureShares(now)].length : 0] as const
+          )
+      )
     })
   }
 

@@ -12,7 +12,7 @@ import type { SegmentReader } from '../../storage/log/reading/segment-reader.ts'
 import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
 import type { Actor } from '../../runtime/actor.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
-import type { ReportLimit } from '../../runtime/metrics/shared-limits.ts'
+import type { Holders, ReportLimit } from '../../runtime/metrics/shared-limits.ts'
 import { shareLimits } from '../../actors/partition/share/limits.ts'
 
 export interface ShareSupportOptions {
@@ -76,8 +76,8 @@ export class ShareSupport {
     counters.set(metrics.shareMemoryBytes, windowBytes + cacheBytes)
   }
 
-  measureLimits (report: ReportLimit): void {
-    report('share_windows', this.#memory.windowBytes, shareLimits.windowBytesMax)
+  measureLimits (report: ReportLimit, topics: Holders): void {
+    report('share_windows', this.#memory.windowBytes, shareLimits.windowBytesMax, topics)
   }
 
   #eventsOf (topic: string, partition: number): ShareEvents {

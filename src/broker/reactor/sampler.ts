@@ -17,6 +17,7 @@ import type { Disk, DiskUsage } from '../../storage/disk/disk.ts'
 import { KeyWatchdog } from '../monitor/blocked-keys.ts'
 import { type Counters, sampleBroker, sampleTopics, totalsOf } from '../monitor/counter-samples.ts'
 import { LagTracker, type Offsets, sampleOffsets } from '../monitor/offset-samples.ts'
+import { sampleQuotas } from '../monitor/quota-samples.ts'
 import { lagStepMs } from '../monitor/rules.ts'
 import { Sample } from '../monitor/sample.ts'
 import { offlinePartitions, replicasBehindByBroker, risksOf } from '../../net/gateway/cluster-status.ts'
@@ -24,6 +25,7 @@ import { settingsInForce } from '../../net/gateway/retry-owners.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { GroupLagReader } from '../../net/http/group-lag.ts'
 import { partitionRanges } from '../../net/gateway/partition-ranges.ts'
+import { readQuotaUse } from '../../net/gateway/quota-use.ts'
 import { readTubes } from '../../net/http/tube-counts.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import { readKeys } from './key-readings.ts'
@@ -121,10 +123,11 @@ export class Sampler {
     const isReady = gateway?.metadata.ready === true
     const counters = await this.#counters()
     const isDue = isReady && this.#ageMs(before.offsets) >= offsetsEveryMs
-    const [usage, tubes, read] = await Promise.all([
+    const [usage, tubes, read, quotas] = await Promise.all([
       inTime(this.#diskUsage()),
       isReady ? inTime(this.#tubes(gateway)) : undefined,
-      isDue ? inTime(this.#offsets(gateway)) : undefined
+      isDue ? inTime(this.#offsets(gateway)) : undefined,
+      isReady ? inTime(readQuotaUse(gateway, 'own')) : undefined
     ])
     const [offsetsBefore, offsets] = isDue ? [base, read] : [before.offsetsBefore, before.offsets]
 
@@ -155,6 +158,7 @@ export class Sampler {
     await this.#pause()
     const seconds = (counters.monotonicMs - before.counters.monotonicMs) / 1000
     if (tubes !== undefined) sampleTubes(sample, before.tubes, tubes, seconds)
+    if (quotas !== undefined) sampleQuotas(sample, quotas)
     if (offsets !== undefined) sampleOffsets(sample, offsetsBefore, offsets)
     await this.#pause()
     return { counters, tubes, offsets, offsetsBefore, sample }

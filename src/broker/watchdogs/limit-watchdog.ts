@@ -14,6 +14,7 @@ import {
 export const repeatMs = 10 * 60_000
 /** These bound the search for a prefix, because there can be half a million tubes, and names of 32 KB. */
 const [holdersMax, prefixLengthMax] = [50_000, 64]
+const largestMax = 3
 
 interface Use {
   readonly used: number
@@ -59,14 +60,19 @@ export class LimitWatchdog {
     const now = this.#dependencies.clock.monotonicMs()
     if (now - (this.#loggedAt.get(text) ?? -Infinity) < repeatMs) return
     this.#loggedAt.set(text, now)
-    const prefix = holders === undefined ? '' : majorityPrefix(holders)
-    this.#dependencies.logger.warn({ limit, used, max, ...prefix !== '' && { prefix } }, text)
+    const all = Iterator.from(holders?.() ?? []).take(holdersMax).toArray()
+    const prefix = majorityPrefix(all)
+    const largest = all.toSorted((a, b) => b[1] - a[1]).slice(0, largestMax).map(([name]) =>
+      name.slice(0, prefixLengthMax)
+    )
+    // Connections belong to the threads' network actors, which cannot be read from here.
+    const names = holders === undefined ? { see: 'ringmq top, which lists the clients' } : { largest }
+    this.#dependencies.logger.warn({ limit, used, max, ...prefix !== '' && { prefix }, ...names }, text)
   }
 }
 
 /** Returns the longest prefix whose names hold more than half of the total. */
-function majorityPrefix (holders: Holders): string {
-  const all = Iterator.from(holders()).take(holdersMax).toArray()
+function majorityPrefix (all: ReadonlyArray<readonly [name: string, amount: number]>): string {
   const half = all.reduce((sum, [, amount]) => sum + amount, 0) / 2
   let prefix = ''
   for (let left = all; prefix.length < prefixLengthMax;) {

@@ -1,7 +1,8 @@
-/** Implements `quota set`, `list` and `remove`. */
+/** Implements `quota set`, `list` and `remove` for clients, and passes the quotas for names on. */
 import { exactSize, parseSize } from '../../base/text/units.ts'
 import type { Quota, QuotaEntity } from '../../client/admin/quotas.ts'
 import { SecurityAdmin } from '../../client/admin/security-admin.ts'
+import { quotaKindNames } from '../../protocol/domain/prefix-quota.ts'
 import { canHaveQuota } from '../../security/quota.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
@@ -12,6 +13,9 @@ import { printJson, printLine, printNote, printResult } from '../terminal/output
 import { Table } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
 import { noteUnknownUser } from '../user/unknown-user.ts'
+import { flagOf, type PrefixFlags, removeForNames, setForNames, valueOf } from './prefix-quotas.ts'
+
+export { showUse } from './prefix-quotas.ts'
 
 const limits = [
   { option: 'produceRate', flag: 'produce-rate', key: 'producer_byte_rate', isSize: true },
@@ -23,12 +27,14 @@ const limits = [
 ] as const
 type Limit = typeof limits[number]
 
-type QuotaFlags = ClientFlags & Partial<Record<Limit['option'] | keyof QuotaEntity, string>>
+type QuotaFlags = PrefixFlags & Partial<Record<Limit['option'] | keyof QuotaEntity, string>>
 
 /** The name that stands for Kafka's default quota entity: each user, client id or IP without a quota of its own. */
 const each = '*'
 
-export async function setQuota ({ cluster }: Session, flags: QuotaFlags): Promise<void> {
+export async function setQuota (session: Session, flags: QuotaFlags): Promise<void> {
+  if (isForNames(flags)) return await setForNames(session, flags, flags.name!)
+  const { cluster } = session
   const entity = entityIn(flags)
   const given = limits.filter(({ option }) => flags[option] !== undefined)
   if (given.length === 0) throw usageError(`no limit named; use ${flagsOf(limits)}`)
@@ -46,6 +52,7 @@ export async function listQuotas ({ cluster, config }: Session, { json }: Client
   const quotas = (await new SecurityAdmin(cluster).listQuotas())
     .toSorted((a, b) => entityAsText(a.entity) < entityAsText(b.entity) ? -1 : 1)
   if (json === true) return printJson(quotas)
+  printNote(`note: for the quotas of tubes and topics, run: ${commandLine('quota use', config)}`)
   if (quotas.length === 0) {
     return printLine(
       `no quotas yet; set one with: ${commandLine('quota set --client-id ID --produce-rate 10MB', config)}`
@@ -56,7 +63,9 @@ export async function listQuotas ({ cluster, config }: Session, { json }: Client
   console.log(table.toString())
 }
 
-export async function removeQuota ({ cluster, config }: Session, flags: QuotaFlags): Promise<void> {
+export async function removeQuota (session: Session, flags: QuotaFlags): Promise<void> {
+  if (isForNames(flags)) return await removeForNames(session, flags, flags.name!)
+  const { cluster, config } = session
   const entity = entityIn(flags)
   const admin = new SecurityAdmin(cluster)
   const isSame = ({ entity: { user, clientId, ip } }: Quota): boolean =>
@@ -70,9 +79,23 @@ export async function removeQuota ({ cluster, config }: Session, flags: QuotaFla
   printResult(flags, `removed for ${entityAsText(entity)}: ${valuesAsText(quota.values)}`)
 }
 
+/** @throws CliError  if the flags mix the two kinds of quotas */
+function isForNames (flags: QuotaFlags): boolean {
+  const ofNames = quotaKindNames.find(kind => valueOf(flags, kind) !== undefined)
+  if (flags.name === undefined) {
+    if (ofNames === undefined) return false
+    throw usageError(`${flagOf(ofNames)} applies to tubes and topics, not to clients; name them with --name 'PREFIX*'`)
+  }
+  const ofClients = [flags.user, flags.clientId, flags.ip, ...limits.map(({ option }) => flags[option])]
+  if (ofClients.every(value => value === undefined)) return true
+  throw usageError(`--name goes only with ${quotaKindNames.map(flagOf).join(', ')}`)
+}
+
 function entityIn ({ user, clientId, ip }: QuotaFlags): QuotaEntity {
   if ((ip === undefined) === ((user ?? clientId) === undefined)) {
-    throw usageError('name the clients with --user, --client-id or both, or else with --ip')
+    throw usageError(
+      'name the clients with --user, --client-id or both, or else with --ip; name tubes and topics with --name'
+    )
   }
   const named = (name: string | undefined): string | null | undefined => name === each ? null : name
   const address = ip === undefined || ip === each ? ip : canonicalIp(ip) ?? reject('--ip', ip, "one IP address, or '*'")

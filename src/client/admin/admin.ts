@@ -8,7 +8,7 @@ import { withoutUnit } from '../../config/topic-config.ts'
 import { optionsProblem, requireKnownOptions, requireObject, topicProblem, warnOfMap } from '../arguments.ts'
 import type { Cluster, CreatedTopic, PartitionInfo, TopicInfo } from '../cluster/cluster.ts'
 import { requireWhole } from '../consumer/consumer-options.ts'
-import { BrokerError, ignoreDenial } from '../errors/broker-error.ts'
+import { BrokerError, ignoreDenial, withLaterRetry } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
 import { invalidArgument } from '../errors/error.ts'
@@ -21,6 +21,7 @@ import { requirePartitions, startOf } from '../reader/reader.ts'
 import type { AlertList, MonitorAdmin, NewSilence } from './monitor-admin.ts'
 import type { OpenClient } from '../open-client.ts'
 import type { ReleasedSlots, ReleaseSlotsOptions } from '../ordered/slot-release.ts'
+import type { PrefixLimits, PrefixQuota } from './prefix-quotas.ts'
 import type { Quota, QuotaChanges, QuotaEntity } from './quotas.ts'
 import type { PlacementStatus, RebalanceOptions, RebalancePlan, Rebalancer } from './rebalancer.ts'
 import type { WaitingMessages } from './retry-now.ts'
@@ -534,6 +535,26 @@ export class Admin {
     await this.#security(async admin => await admin.setQuotas(entity, values))
   }
 
+  /** Returns the quotas for names that the user may see, each with its use. */
+  async listPrefixQuotas (): Promise<PrefixQuota[]> {
+    return await this.#read(async ({ router }) =>
+      await (await import('./prefix-quotas.ts')).listPrefixQuotas(router.cluster)
+    )
+  }
+
+  /**
+   * Caps what the tubes and topics with a prefix, or with one whole name, may hold. Nothing is deleted. Null removes a
+   * limit, and those that are not named keep their values.
+   * @example await admin.setPrefixQuota('shop-*', { jobs: 100_000, partitions: 200 })
+   */
+  async setPrefixQuota (name: string, limits: PrefixLimits<number | null>): Promise<void> {
+    warnOfMap('limits', limits)
+    limits = copyArgument(limits)
+    await this.#admit(async ({ router }) =>
+      await (await import('./prefix-quotas.ts')).setPrefixQuota(router.cluster, name, limits)
+    )
+  }
+
   /**
    * Returns the firing and past alerts of all brokers, and the silences.
    * @example const { firing } = await admin.listAlerts()
@@ -624,7 +645,9 @@ export class Admin {
 
   async #admit<T> (work: (client: OpenClient) => Promise<T>): Promise<T> {
     const client = await this.#load()
-    return await client.admission.run(() => work(client))
+    return await client.admission.run(() => work(client)).catch((error: unknown) => {
+      throw withLaterRetry(error)
+    })
   }
 }
 

@@ -1,4 +1,5 @@
 import { isMemoryShortage } from '../../protocol/domain/memory-shortage.ts'
+import { isQuotaRefusal } from '../../protocol/domain/prefix-quota.ts'
 import { clusterResource, tubeResource } from '../../protocol/domain/acl.ts'
 import { ErrorCode, type ErrorName, errorName, isRetriable } from '../../protocol/domain/error-code.ts'
 import { RingMQError, shown } from './error.ts'
@@ -82,10 +83,13 @@ export const isDenial = (error: unknown): error is BrokerError =>
 export const lacksController = (error: unknown): boolean =>
   error instanceof BrokerError && error.code === 'NOT_CONTROLLER'
 
-/** Whether a full broker refused with a final code. That ends a client's own retries, but a later call may succeed. */
+/**
+ * Whether a full broker or a quota refused with a final code. That ends a client's own retries, but a later call may
+ * succeed.
+ */
 export const isMemoryRefusal = (error: RingMQError): boolean =>
   (error.code === 'POLICY_VIOLATION' || error.code === 'INVALID_PARTITIONS') &&
-  isMemoryShortage(error.message)
+  (isMemoryShortage(error.message) || isQuotaRefusal(error.message))
 
 /** Sets `canRetry` for such a refusal. Call it only outside the client's retry loops. */
 export const withLaterRetry = (error: unknown): unknown =>

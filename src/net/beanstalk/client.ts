@@ -20,6 +20,7 @@ import { Reservations } from './reservations.ts'
 import type { ClientHost } from './client-host.ts'
 import { dependsOnReferences } from './tube-references.ts'
 import { isMemoryShortage } from '../../protocol/domain/memory-shortage.ts'
+import { isQuotaRefusal } from '../../protocol/domain/prefix-quota.ts'
 
 /** The most commands that one client may have in flight; further commands wait. A power of two. */
 const commandsMax = 64
@@ -428,9 +429,11 @@ export class Client implements JobRequester {
     if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) this.#respond(part, responses.notPermitted)
     else if (errorCode !== ErrorCode.NONE) {
       this.#recover(open)
-      const lacksMemory = isMemoryShortage((reply as JobDone | undefined)?.errorMessage)
+      const text = (reply as JobDone | undefined)?.errorMessage
+      const lacksMemory = isMemoryShortage(text)
       this.#wasRefused ||= lacksMemory
-      const isFull = lacksMemory || (command.name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR)
+      const isFull = lacksMemory || isQuotaRefusal(text) ||
+        (command.name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR)
       this.#respond(part, isFull ? responses.outOfMemory : responses.internalError)
     } else if (reply!.kind === 'jobs-claimed') {
       this.#claimed(part, open, (reply as JobsClaimed).jobs[0])

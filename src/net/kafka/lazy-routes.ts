@@ -15,6 +15,7 @@ import {
   handleNoteBackup,
   handleTestWebhooks
 } from './requests/admin/monitor.ts'
+import { handleAlterPrefixQuota, handleDescribePrefixQuotas } from './requests/admin/prefix-quotas.ts'
 import {
   handleExplainAccess,
   handleOwnAcls,
@@ -35,6 +36,8 @@ export const lazyRoutes = {
   describeAlerts: handleDescribeAlerts,
   alterSilence: handleAlterSilence,
   testWebhooks: handleTestWebhooks,
+  describePrefixQuotas: handleDescribePrefixQuotas,
+  alterPrefixQuota: handleAlterPrefixQuota,
   backupRead: handleBackupRead,
   backupStep: handleBackupStep,
   noteBackup: handleNoteBackup,

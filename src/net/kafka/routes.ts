@@ -127,6 +127,8 @@ export const routes: Routes = {
   describeHistory: loadedLate('describeHistory'),
   describeAlerts: loadedLate('describeAlerts'),
   alterSilence: loadedLate('alterSilence'),
+  describePrefixQuotas: loadedLate('describePrefixQuotas'),
+  alterPrefixQuota: loadedLate('alterPrefixQuota'),
   backupRead: loadedLate('backupRead'),
   backupStep: loadedLate('backupStep'),
   noteBackup: loadedLate('noteBackup'),

@@ -201,7 +201,9 @@ export const levelFor = {
   /** Replicas fetch damaged batches from each other, and list unrepaired ones in a file. */
   segmentRepair: 18,
   /** A committed offset can have a leader epoch below -1, which earlier versions would pass on to Kafka's clients. */
-  fetchedEpochs: 18
+  fetchedEpochs: 18,
+  /** The metadata stores quotas for names, and brokers ask each other for their use. */
+  prefixQuotas: 18
 }
 
 export type Feature = keyof typeof levelFor

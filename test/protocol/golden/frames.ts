@@ -623,6 +623,16 @@ export const requests: readonly GoldenRequest[] = [
       02 69  0000000000000100  02 72  01  02 63  00`)
   },
   {
+    api: apis.alterPrefixQuota,
+    version: 0,
+    correlationId: 31,
+    clientId: 'a',
+    message: { name: 'a*', limits: [{ kind: 'jobs', max: 256 }] },
+    frame: frame(`
+      2753 0000 0000001f 0001 61 00
+      03 612a  02 05 6a6f6273 0000000000000100 00  00`)
+  },
+  {
     api: apis.drainBroker,
     version: 0,
     correlationId: 19,

@@ -272,6 +272,10 @@ const clusterCases = [
   ...casesOf('alterSilence', {
     'an unknown one': { needs: ['Cluster Alter'], request: () => ({ id: 'none', durationMs: 0 }) }
   }),
+  ...casesOf('describePrefixQuotas', { 'those that are visible': { needs: [], request: () => ({}) } }),
+  ...casesOf('alterPrefixQuota', {
+    'a limit': { needs: ['Cluster Alter'], request: () => ({ name: 'rare-*', limits: [{ kind: 'jobs', max: 1 }] }) }
+  }),
   ...casesOf('backupStep', {
     metadata: { needs: ['Cluster ClusterAction'], request: () => ({ cutId: 0, step: 'describe' }) },
     hold: { needs: ['Cluster ClusterAction'], request: () => ({ cutId: 1, step: 'hold' }) }

@@ -74,6 +74,8 @@ const details: Readonly<Record<string, Details>> = {
   'DELETE /acls': { query: 'principal=User:rare' },
   'GET /acls/explain': { query: String(new URLSearchParams(right)), owner: 'cluster' },
   'PATCH /quotas': { body: { entity: { user: 'rare' }, values: { producer_byte_rate: 1 } } },
+  'GET /prefix-quotas': { owner: 'nobody' },
+  'PATCH /prefix-quotas': { body: { name: 'rare-*', limits: { jobs: 2 } } },
   'GET /history': { query: `series=topic.bytesIn&key=${blue}` },
   'POST /alerts/silences': { body: { duration: '1m' } },
   'POST /login': { isWork: true, body: { user: 'red-app', password: sharedPassword } },

@@ -44,6 +44,7 @@ import { MoveLimiter } from './move-limiter.ts'
 import type { ControllerOptions } from '../options.ts'
 import { success } from '../outcome.ts'
 import { ProducerIds } from './producer-ids.ts'
+import { decidePrefixQuota } from './quota-decisions.ts'
 import { decideSilence } from './silence-decisions.ts'
 import { decideSlotRelease, decideSlots } from './slot-decisions.ts'
 import { arrive, hasArrived, type Place } from './reassignment.ts'
@@ -234,6 +235,8 @@ export class Active {
         return { kind: 'security-altered', ...decideSecurity(request, state, this.#dependencies.fullBrokers) }
       case 'alter-silence':
         return { kind: 'silence-altered', ...decideSilence(request.silence, state) }
+      case 'alter-prefix-quota':
+        return { kind: 'note-decided', ...decidePrefixQuota(request, state) }
       case 'note-backup':
         return { kind: 'note-decided', ...decideBackupNote(request, state) }
       case 'alter-reassignments':

@@ -7,6 +7,7 @@ import type { Capacities } from '../capacities.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { internalTopics, isInternal } from '../../../protocol/domain/internal-topics.ts'
 import type { RandomSource } from '../../../base/prng.ts'
+import { appliesTo, QuotaIndex, type StoredQuota } from '../../../protocol/domain/prefix-quota.ts'
 import { firstFeatureLevel } from '../../../protocol/domain/versions.ts'
 import type { Loads } from '../../../protocol/domain/placement/loads.ts'
 import { placeMissing } from '../../../protocol/domain/placement/planner.ts'
@@ -49,6 +50,9 @@ export class Draft {
   #live: EligibleBroker[] | undefined
   #spare: EligibleBroker[] | undefined
   #partitions = 0
+  #quotas: QuotaIndex | undefined
+  /** The partitions under each quota that the request has met, including its own. */
+  readonly #underQuota = new Map<StoredQuota, number>()
   readonly #reserved = new Map<MemberId, number>()
   /** The refusals for lack of room since the last success, and the size and reason of the latest. */
   #refused: { readonly count: number, readonly partitions: number, readonly problem: Problem } | undefined
@@ -87,8 +91,29 @@ export class Draft {
     return this.shortage(1)
   }
 
-  /** Adds these partitions to the draft, or returns why a broker has no room for them in its files or memory. */
-  reserve (assignments: readonly Members[], drains = false): Problem | undefined {
+  /**
+   * Adds a topic's new partitions to the draft, or returns why they exceed a quota or a broker has no room for them.
+   * @param drains  whether the topic takes a consumer's retries or dead letters
+   */
+  reserve (topic: string, assignments: readonly Members[], drains = false): Problem | undefined {
+    const { state } = this.#context
+    const quotas = this.#quotas ??= new QuotaIndex(state.prefixQuotas)
+    const matching = quotas.matching(topic)
+    for (const quota of matching.filter(quota => !this.#underQuota.has(quota))) {
+      const topics = state.topics.values().filter(one => !isInternal(one) && appliesTo(quota, one.name))
+      this.#underQuota.set(quota, topics.reduce((sum, { partitions }) => sum + partitions.length, 0))
+    }
+    const text = quotas.refusal(topic, 'partitions', quota => this.#underQuota.get(quota)!, assignments.length, drains)
+    const refusal = text === undefined
+      ? this.#reserveRoom(assignments, drains)
+      : problem(ErrorCode.INVALID_PARTITIONS, text)
+    if (refusal !== undefined) return refusal
+    for (const quota of matching) this.#underQuota.set(quota, this.#underQuota.get(quota)! + assignments.length)
+    return undefined
+  }
+
+  /** Returns why a broker has no room for these partitions in its files or memory, or else counts them. */
+  #reserveRoom (assignments: readonly Members[], drains: boolean): Problem | undefined {
     const { state, capacities, fullBrokers } = this.#context
     const added = Map.groupBy(assignments.flat(), member => member)
     for (const [member, { length }] of added) {

@@ -90,7 +90,7 @@ function createTopic (topic: TopicRequest, context: TopicContext, draft: Draft):
   const facts = { replicas, featureLevel, brokers, brokerConfigs, endedArchives, archive: context.archive }
   const wrong = configProblem(config, facts) ?? switchProblem({}, config, facts)
   if (wrong !== undefined) return problem(ErrorCode.INVALID_CONFIG, wrong)
-  const shortage = draft.reserve(assignments, Boolean(config[retrySourceKey]))
+  const shortage = draft.reserve(name, assignments, Boolean(config[retrySourceKey]))
   if (shortage !== undefined) return shortage
   return { kind: 'topic-created', name, id: uuidHex(random) as TopicId, partitions, replicas, config, assignments }
 }
@@ -153,7 +153,7 @@ function createPartitions (
       `the partitions of topic ${name} have ${replicas} replicas; ${assignments[0]!.length} are given`
     )
   }
-  const shortage = draft.reserve(assignments)
+  const shortage = draft.reserve(name, assignments)
   if (shortage !== undefined) return shortage
   return { kind: 'partitions-added', id: topic.id, assignments }
 }

@@ -1,5 +1,6 @@
 /** Measures the limits on the cluster's metadata. */
 import type { Holders, ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
+import { entityText } from '../../../security/quota.ts'
 import { securityLimits } from '../../../security/tables.ts'
 import type { MetadataState } from './state.ts'
 import { partitionsMax } from '../options.ts'
@@ -10,8 +11,11 @@ export const topicsOf = ({ topics }: MetadataState): Holders => () =>
 export function measureClusterLimits (state: MetadataState, report: ReportLimit): void {
   const { users, acls, quotas, bytes } = state.security
   report('partitions', state.partitionCount, partitionsMax, topicsOf(state))
-  report('users', users.size, securityLimits.users, () => users.keys().map(name => [name, 1] as const))
-  report('acls', acls.size, securityLimits.acls, () => acls.values().map(({ principal }) => [principal, 1] as const))
-  report('quotas', quotas.size, securityLimits.quotas)
-  report('security_bytes', bytes, securityLimits.bytes)
+  const ofUsers = () => users.keys().map(name => [name, 1] as const)
+  const ofAcls = () => acls.values().map(({ principal }) => [principal, 1] as const)
+  const ofQuotas = () => quotas.values().map(({ entity }) => [entityText(entity), 1] as const)
+  report('users', users.size, securityLimits.users, ofUsers)
+  report('acls', acls.size, securityLimits.acls, ofAcls)
+  report('quotas', quotas.size, securityLimits.quotas, ofQuotas)
+  report('security_bytes', bytes, securityLimits.bytes, () => [...ofUsers(), ...ofAcls(), ...ofQuotas()])
 }

@@ -5,6 +5,7 @@ import type { BrokerConfigs } from '../../../config/replication-rates.ts'
 import type { Silence } from '../../../protocol/domain/alert.ts'
 import type { BackupNote } from '../../../protocol/domain/backup-note.ts'
 import type { SlotRelease, SlotTable } from '../../../protocol/domain/message-slots.ts'
+import type { QuotaSet } from '../../../protocol/domain/prefix-quota.ts'
 import type { UnfitCause } from '../../../protocol/domain/unfitness.ts'
 import type { Message, Reply } from '../../../runtime/actor.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
@@ -88,6 +89,7 @@ export interface ClusterImage {
   readonly othersRetention?: BrokerRetention
   /** The silences, each of which mutes alerts for a time. Some may have expired. Omitted if there are none. */
   readonly silences?: readonly Silence[]
+  readonly prefixQuotas?: QuotaSet
   /** Set while any client quota exists. A broker without security loads the code for quotas only then. */
   readonly hasQuotas?: true
   readonly lastBackup?: BackupNote

@@ -3,6 +3,7 @@
  * fields.
  */
 import type { Silence } from '../../../protocol/domain/alert.ts'
+import type { StoredQuota } from '../../../protocol/domain/prefix-quota.ts'
 import type { BackupNote, StoreNote } from '../../../protocol/domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
@@ -179,6 +180,11 @@ export interface SlotReleaseChanged {
   readonly isPinned: boolean
 }
 
+/** Replaces the limits of a quota for names. Without any, it removes the quota. Since feature level 18. */
+export interface PrefixQuotaSet extends StoredQuota {
+  readonly kind: 'prefix-quota-set'
+}
+
 /** Removes the alert silences whose ids are in `removed`, then stores those in `added`. Since feature level 12. */
 export interface SilencesChanged {
   readonly kind: 'silences-changed'
@@ -234,6 +240,7 @@ export type MetadataRecord =
   SlotsTaken |
   SlotReleaseChanged |
   SilencesChanged |
+  PrefixQuotaSet |
   BackupNoted |
   ArchiveCleared |
   FeatureFinalized |

@@ -14,6 +14,7 @@ import type { BrokerConfigs } from '../../../config/replication-rates.ts'
 import { generationOf, isTiered } from '../../../config/tiering.ts'
 import { generationFolder } from '../../../protocol/domain/archive.ts'
 import type { Silence } from '../../../protocol/domain/alert.ts'
+import type { QuotaSet } from '../../../protocol/domain/prefix-quota.ts'
 import type { BackupNote, StoreNote } from '../../../protocol/domain/backup-note.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { type SlotRelease, type SlotTable, withSlots } from '../../../protocol/domain/message-slots.ts'
@@ -100,6 +101,8 @@ export interface MetadataTables {
   readonly security?: PackedSecurity
   /** The silences that mute alerts. Omitted if there are none. */
   readonly silences?: readonly Silence[]
+  /** Omitted until the first quota for names is stored. */
+  readonly prefixQuotas?: QuotaSet
   /** Omitted until the first backup has finished. */
   readonly lastBackup?: BackupNote
   /** Omitted until a backup has named its store. */
@@ -153,6 +156,7 @@ export class MetadataState {
   brokerConfigs: BrokerConfigs = {}
   /** The silences that mute alerts. The list is replaced, never modified, because clones of this state share it. */
   silences: readonly Silence[] = []
+  prefixQuotas: QuotaSet | undefined
   lastBackup: BackupNote | undefined
   storeNotes: readonly StoreNote[] | undefined
   /** The folders of deleted topics and ended generations, with the date of their first clearing once it is done. */
@@ -193,6 +197,7 @@ export class MetadataState {
       featureLevel,
       ...Object.keys(brokerConfigs).length === 0 ? {} : { brokerConfigs },
       ...this.silences.length === 0 ? {} : { silences: this.silences },
+      ...this.prefixQuotas && { prefixQuotas: this.prefixQuotas },
       ...this.lastBackup && { lastBackup: this.lastBackup },
       ...this.storeNotes && { storeNotes: this.storeNotes },
       ...(this.movePlan.hasMoves || this.movePlan.bytesPerSecond > 0) && { movePlan: this.movePlan.pack() },
@@ -233,6 +238,7 @@ export class MetadataState {
     this.featureLevel = featureLevel
     this.brokerConfigs = brokerConfigs
     this.silences = tables.silences ?? []
+    this.prefixQuotas = tables.prefixQuotas
     this.lastBackup = tables.lastBackup
     this.storeNotes = tables.storeNotes
     this.endedArchives = new Map(tables.endedArchives)
@@ -263,6 +269,7 @@ export class MetadataState {
     copy.featureLevel = this.featureLevel
     copy.brokerConfigs = this.brokerConfigs
     copy.silences = this.silences
+    copy.prefixQuotas = this.prefixQuotas
     copy.lastBackup = this.lastBackup
     copy.storeNotes = this.storeNotes
     copy.security = new SecurityTables(this.security)
@@ -405,6 +412,12 @@ export class MetadataState {
         return {}
       case 'broker-config-changed':
         return this.#configureBroker(record.broker, record.config)
+      case 'prefix-quota-set': {
+        const [{ name, limits }, { version = 0, quotas = [] } = {}] = [record, this.prefixQuotas]
+        const own = Object.keys(limits).length === 0 ? [] : [{ name, limits }]
+        this.prefixQuotas = { version: version + 1, quotas: [...quotas.filter(one => one.name !== name), ...own] }
+        return { brokers: true }
+      }
       case 'silences-changed':
         this.silences = [...this.silences.filter(({ id }) => !record.removed.includes(id)), ...record.added]
         return { brokers: true }

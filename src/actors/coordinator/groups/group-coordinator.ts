@@ -167,10 +167,12 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       this.#table.groups.entries().map(([groupId, group]) => [groupId, amountOf(group)] as const)
     report('groups', groups, config.groupsMax, by(() => 1))
     report('group_members', live.members, config.allMembersMax, by(group => group.memberCount))
-    report('group_patterns', this.#assigned.patternCount, config.allPatternsMax)
+    const patternsOf = ({ roster }: TableGroup): number =>
+      new Set(roster?.members.values().map(({ pattern }) => pattern).filter(Boolean)).size
+    report('group_patterns', this.#assigned.patternCount, config.allPatternsMax, by(patternsOf))
     // Offsets reach this limit before the one on their number.
     report('group_bytes', bytes, config.bytesMax, by(group => group.bytes + group.offsets.bytes))
-    report('share_progress', this.#table.shares.bytes, shareStateLimits.fullBytes)
+    report('share_progress', this.#table.shares.bytes, shareStateLimits.fullBytes, () => this.#table.shares.sizes())
   }
 
   /** Restores the groups that have members. Called once, when the replica leads and has applied its whole log. */

@@ -13,6 +13,7 @@ import type { JobHistories } from './queue/job-histories.ts'
 import type { JobLimits } from './job-limits.ts'
 import type { JobResponses } from './job-responses.ts'
 import type { Progress } from './flows/progress.ts'
+import type { JobQuotas } from './queue/job-quotas.ts'
 import type { Reservations } from './queue/reservations.ts'
 import type { Tubes } from './queue/tubes.ts'
 import type { ExpiryMs } from '../../../base/timing/dates.ts'
@@ -39,6 +40,7 @@ export interface AllDependencies extends QueueHost {
   readonly reservations: Reservations
   readonly histories: JobHistories
   readonly progress: Progress
+  readonly quotas: JobQuotas
 }
 
 /** The stored jobs and their indexes. A leader change replaces the fields, so components must not cache them. */

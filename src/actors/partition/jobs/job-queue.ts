@@ -38,6 +38,7 @@ import { followMemory, type JobLimits, jobLimitsOf } from './job-limits.ts'
 import type { QueueTime } from '../pending/queue-time.ts'
 import type { AllDependencies, JobTables, QueueHost } from './job-dependencies.ts'
 import { JobResponses } from './job-responses.ts'
+import { JobQuotas } from './queue/job-quotas.ts'
 import { JobRuns } from './queue/job-runs.ts'
 import { JobViews } from './queue/job-views.ts'
 import { Kicks } from './queue/kicks.ts'
@@ -106,6 +107,7 @@ export class JobQueue {
   /** Keeps the tubes and other in-memory indexes up to date. The store reports each change of a job to it. */
   readonly placement: Placement
   readonly runs: JobRuns
+  readonly quotas: JobQuotas
   readonly #replica: PendingReplica
   readonly #busy: BusySlots
   readonly #access: JobAccess
@@ -154,6 +156,7 @@ export class JobQueue {
     this.#responses = new JobResponses(replica)
     this.#histories = new JobHistories(jobLimits.historiesMax)
     this.#progress = new Progress(() => jobLimits.progressBytesMax)
+    this.quotas = new JobQuotas(tables, stateMemory?.quotas)
     const shared: AllDependencies = {
       ...host,
       replica,
@@ -170,7 +173,8 @@ export class JobQueue {
       responses: this.#responses,
       reservations: this.#reservations,
       histories: this.#histories,
-      progress: this.#progress
+      progress: this.#progress,
+      quotas: this.quotas
     }
 
     const receipts = this.#receipts = new Receipts(shared)
@@ -257,12 +261,14 @@ export class JobQueue {
 
   /** Resets the in-memory indexes of tubes, flows and debounced jobs, which only a leader maintains. */
   #forgetSlots (): void {
+    this.quotas.stop()
     const flows = this.#tables.flows = new Flows(this.#tables.slots, slot => this.placement.refresh(slot))
     const debounces = this.#tables.debounces = new Debounces(this.#tables.slots, slot => this.placement.refresh(slot))
     this.#tables.tubes = new Tubes(this.#tables.slots, {
       heldAs: slot => flows.heldAs(slot) ?? debounces.heldAs(slot),
       now: () => this.#hasManualClock ? this.#time.wallMs : this.#time.now,
-      keyOpened: tube => this.#claims.capacityFreed(tube)
+      keyOpened: tube => this.#claims.capacityFreed(tube),
+      accountsOf: this.quotas.accountsOf
     })
   }
 
@@ -460,6 +466,7 @@ export class JobQueue {
       this.#claims,
       this.#responses,
       this.#newJobs,
+      this.quotas,
       this.#bodies,
       this.#views,
       this.#limitSlots,

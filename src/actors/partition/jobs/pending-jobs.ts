@@ -13,6 +13,7 @@ import type { PendingRetry } from '../pending/slot-bodies.ts'
 import { type JobEvent, JobQueue, type JobQueueOptions, type QueueCounts } from './job-queue.ts'
 import type { JobRuns } from './queue/job-runs.ts'
 import { isJobMessage, reject, type JobMessage } from './messages.ts'
+import type { ReportUse } from '../quota-messages.ts'
 import type { ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 export class PendingJobs extends Pending {
@@ -37,6 +38,11 @@ export class PendingJobs extends Pending {
   }
   measureLimits (report: ReportLimit): void {
     if (this.isReady) this.#queue.measureLimits(report)
+  }
+  /** Returns false while the jobs are being loaded. */
+  measureQuotas (report: ReportUse): boolean {
+    if (this.counts !== undefined) this.#queue.quotas.measure(report)
+    return this.counts !== undefined
   }
   get isIdle (): boolean {
     return this.#queue.isIdle

@@ -36,7 +36,8 @@ import { RecordError } from '../../../protocol/record/records.ts'
 import type { PendingReplica, PendingState } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Signals } from './signals.ts'
-import { type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
+import { type MemoryRefusal, type ReplicaMemory, unlimitedMemory } from '../../common/state-memory.ts'
+import { SlotState } from '../../../storage/pending/slots.ts'
 import { type ClockJump, dueAfter } from '../../../storage/pending/deadlines.ts'
 
 const unpackedBytesMax = 32 * 1024 * 1024
@@ -184,6 +185,8 @@ export class Intake {
         this.#checkKeys(records, prepares, store)
       if (rejected !== undefined) return rejected
     }
+    const overQuota = this.#quotaRefusal(limits, store, isReady)
+    if (overQuota !== undefined) return overQuota
     if (this.#memory.shortage() !== undefined) {
       // A partition whose log is still being replayed looks smaller than it is.
       if (!isReady && store !== undefined) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
@@ -199,6 +202,23 @@ export class Intake {
     const mayCompress = this.featureLevel >= levelFor.schedules && !prepares
     const codec = mayCompress ? limits.waitingCodec ?? codecOf(records, 0) as Codec : Codec.none
     return this.#append(records, codec, store, nowMs, out)
+  }
+
+  #quotaRefusal (
+    { holdsFailures }: IntakeLimits,
+    store: PendingStore | undefined,
+    isReady: boolean
+  ): Taken | undefined {
+    const { topic = '', quotas } = this.#memory
+    const { delayed } = this.#batch
+    const isLimited = quotas?.().matching(topic).some(({ limits }) => limits.waitingMessages !== undefined) === true
+    if (!isLimited || delayed === 0) return undefined
+    if (!isReady && store !== undefined) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+    const held = (store === undefined ? 0 : store.slots.count - store.slots.countIn(SlotState.schedule)) + this.#slots
+    const text = quotas!().refusal(topic, 'waitingMessages', () => held, delayed, holdsFailures)
+    if (text === undefined) return undefined
+    const refusal: MemoryRefusal = { errorCode: ErrorCode.POLICY_VIOLATION, text }
+    return { ...rejection(refusal.errorCode), ...refusal }
   }
 
   hasRoomFor (signalCount: number, { pendingMax }: IntakeLimits, store: PendingStore): boolean {

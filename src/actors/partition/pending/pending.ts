@@ -179,6 +179,10 @@ export abstract class Pending implements SlotsWatcher {
     if (!this.isReady && this.replay !== undefined) return undefined
     return this.scheduleStatus?.count ?? this.store?.slots.countIn(SlotState.schedule) ?? 0
   }
+  /** Whether a leader knows all that is pending, which it does at once if nothing ever was. */
+  get isLoaded (): boolean {
+    return this.isReady || this.replay === undefined
+  }
   get scheduleStatus (): ScheduleStatus | undefined {
     return this.#schedules?.status
   }

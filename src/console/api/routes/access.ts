@@ -1,6 +1,7 @@
 /** The routes for users, ACLs and quotas. */
 import { aclText, Operation, ResourceType } from '../../../protocol/domain/acl.ts'
 import { decodeAcl } from '../../../client/admin/acls.ts'
+import { listPrefixQuotas, setPrefixQuota } from '../../../client/admin/prefix-quotas.ts'
 import { SecurityAdmin } from '../../../client/admin/security-admin.ts'
 import { check } from '../../../client/errors/broker-error.ts'
 import { explainAccess } from '../../../protocol/apis/explain-access.ts'
@@ -59,5 +60,14 @@ export const accessRoutes = [
     return { ...pageOf(quotas, ({ entity }) => JSON.stringify(entity), query), incomplete: [] }
   }),
 
-  route(schemas.setQuotas, async (context, { body }) => await admin(context).setQuotas(body.entity, body.values))
+  route(schemas.setQuotas, async (context, { body }) => await admin(context).setQuotas(body.entity, body.values)),
+
+  route(schemas.listPrefixQuotas, async ({ cluster }, { query }) => {
+    const page = pageOf(await listPrefixQuotas(cluster), ({ name }) => name, query)
+    const isKnown = page.items.every(({ used }) => !Object.values(used).includes(null))
+    const gap = { code: 'LEADER_NOT_AVAILABLE', detail: 'the use of some quotas is unknown, as a leader is missing' }
+    return { ...page, incomplete: isKnown ? [] : [gap] }
+  }),
+
+  route(schemas.setPrefixQuota, async ({ cluster }, { body }) => await setPrefixQuota(cluster, body.name, body.limits))
 ]

@@ -1,6 +1,6 @@
 /** The endpoints for users, ACLs and quotas. */
 import * as v from 'valibot'
-import { doc, dryRun, flag, page, paging, search, text, whole } from './common.ts'
+import { doc, dryRun, flag, known, page, paging, search, text, whole } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 
 const ofUser = { name: text(1) }
@@ -148,4 +148,39 @@ export const setQuotas = endpoint({
     entity,
     values: doc(v.record(text(), v.nullable(v.number())), 'Such as {"producer_byte_rate": 1000000}.')
   })
+})
+
+const prefixLimits = <Amount extends v.GenericSchema>(amount: Amount) =>
+  v.strictObject({
+    jobs: v.optional(amount),
+    jobKeys: v.optional(amount),
+    tubes: v.optional(amount),
+    schedules: v.optional(amount),
+    partitions: v.optional(amount),
+    waitingMessages: v.optional(amount)
+  })
+const quotaName = doc(text(1), 'A prefix such as `shop-*`, or the whole name of a tube or topic.')
+
+export const prefixQuota = v.object({
+  name: quotaName,
+  limits: prefixLimits(v.number()),
+  used: doc(prefixLimits(known), 'Null while a leader does not respond.')
+})
+export type PrefixQuota = Shape<typeof prefixQuota>
+
+export const listPrefixQuotas = endpoint({
+  method: 'GET',
+  path: '/prefix-quotas',
+  summary: 'List the quotas for names, with their use',
+  right: 'Describe on the cluster for all; otherwise Describe on the topics or tubes of a quota',
+  query: { search, ...paging() },
+  response: page(prefixQuota, { total: v.number() })
+})
+
+export const setPrefixQuota = endpoint({
+  method: 'PATCH',
+  path: '/prefix-quotas',
+  summary: 'Change the quota of a prefix or a whole name; null removes a limit',
+  right: 'Alter on the cluster',
+  body: v.strictObject({ name: quotaName, limits: prefixLimits(v.nullable(whole())) })
 })

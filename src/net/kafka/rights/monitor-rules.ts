@@ -1,4 +1,4 @@
-/** The authorization rules for the APIs of metric history and alerts. */
+/** The authorization rules for the APIs of metric history, alerts and quotas for names. */
 import { clusterResource, Operation, tubeResource } from '../../../protocol/domain/acl.ts'
 import { isSeriesName, scopeOf, type SeriesName, type SeriesScope } from '../../../protocol/domain/series.ts'
 import { audited, changeOf } from './changes.ts'
@@ -29,7 +29,14 @@ const describesSeries: Need<Request<'describeHistory'>> = (exchange, { names, ke
   return undefined
 }
 
-type MonitorApi = 'describeHistory' | 'describeAlerts' | 'alterSilence' | 'noteBackup' | 'testWebhooks'
+type MonitorApi =
+  'describeHistory' |
+  'describeAlerts' |
+  'alterSilence' |
+  'noteBackup' |
+  'testWebhooks' |
+  'describePrefixQuotas' |
+  'alterPrefixQuota'
 
 export const monitorRules: Rules<MonitorApi> = {
   describeHistory: chain<'describeHistory'>(
@@ -48,6 +55,15 @@ export const monitorRules: Rules<MonitorApi> = {
         ? `end silence ${id}`
         : `silence ${id}: ${rule || 'all rules'} of ${subject || 'everything'} for ${durationMs} ms`
       return [changeOf(cluster, clusterResource, detail)]
+    })
+  ),
+  // The handler selects the quotas that the caller may see, before it measures them.
+  describePrefixQuotas: chain(),
+  alterPrefixQuota: chain(
+    whole(needs(Alter, cluster), denial => denial),
+    audited(({ name, limits }) => {
+      const changes = limits.map(({ kind, max }) => `${kind}=${max < 0 ? 'unlimited' : max}`).join(' ')
+      return [changeOf(cluster, clusterResource, `set the quota ${name}: ${changes}`)]
     })
   ),
   noteBackup: chain(

@@ -69,6 +69,14 @@ export class ShareStates {
     return this.#bytes
   }
 
+  /** Lists each group with the bytes of its states. */
+  sizes (): Iterable<readonly [groupId: string, bytes: number]> {
+    return this.#groups.entries().map(([groupId, topics]) => {
+      const states = topics.values().flatMap(states => states.values())
+      return [groupId, states.reduce((sum, state) => sum + storedBytes(state), 0)]
+    })
+  }
+
   topics (): Set<TopicId> {
     return new Set(this.#groups.values().flatMap(topics => topics.keys()))
   }

@@ -249,8 +249,15 @@ export class Waiters {
   }
 
   measureLimits (report: ReportLimit): void {
-    report('result_waits', this.#byToken.size, this.#options.jobLimits.waitsMax)
-    report('awaited_jobs', this.#idCount, this.#options.jobLimits.awaitedJobsMax)
+    const { tables: { slots }, jobLimits } = this.#options
+    // A wait counts for the tube of its first job.
+    const by = (amountOf: (wait: Wait) => number) => () =>
+      this.#byToken.values().flatMap(wait => {
+        const slot = slots.find(wait.ids.values().next().value ?? 0)
+        return slot === -1 ? [] : [[slots.jobs!.tube(slot), amountOf(wait)] as const]
+      })
+    report('result_waits', this.#byToken.size, jobLimits.waitsMax, by(() => 1))
+    report('awaited_jobs', this.#idCount, jobLimits.awaitedJobsMax, by(wait => wait.ids.size))
   }
 
   checkInvariants (): void {

@@ -125,6 +125,8 @@ export class SlotKeys {
 
 export interface KeysOptions {
   readonly slotKeys: SlotKeys
+  /** Called when the tube has got or lost a key. */
+  readonly counted?: (change: 1 | -1) => void
   readonly priorityOf: (slot: number) => number
   /** Returns an empty heap that orders jobs by priority. */
   readonly newHeap: () => IndexHeap
@@ -339,6 +341,7 @@ export class Keys {
     const key = this.#options.slotKeys.create(name, this.#options.newHeap())
     key.wholeAt = this.#unknown.wholeAt(this.#options.now())
     this.#byName.set(name, key)
+    this.#options.counted?.(1)
     this.#toEnd(key)
     this.#toEnd(this.#lastServed)
     return key
@@ -387,6 +390,7 @@ export class Keys {
     if (key.timer !== undefined) timers.add(key.timer)
     if (!waits && this.#isUnused(key)) {
       slotKeys.delete(key)
+      this.#options.counted?.(-1)
       this.#byName.delete(key.name)
     } else if (waits !== key.isThrottled) {
       key.isThrottled = waits

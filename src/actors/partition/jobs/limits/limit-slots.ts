@@ -169,13 +169,13 @@ export class LimitSlots {
       const text = `at most ${limitedTubesMax} tubes may have limits: remove those of tubes that are no longer used`
       return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
     }
-    const optional = this.#columnsOf(limits, undefined)
-    newJobs.putSetting(this.#nextId++, request, { state: SlotState.limits, due: 0, optional }, time.dateMs)
-    this.#waiting.set(request.tube, [])
+    const setting = { state: SlotState.limits, due: 0, optional: this.#columnsOf(limits, undefined) } as const
+    if (newJobs.putSetting(this.#nextId++, request, setting, time.dateMs, out)) this.#waiting.set(request.tube, [])
   }
 
   measureLimits (report: ReportLimit): void {
-    report('limited_tubes', this.#limited.size, this.#options.jobLimits.limitedTubesMax)
+    const holders = () => this.#limited.values().map(({ name }) => [name, 1] as const)
+    report('limited_tubes', this.#limited.size, this.#options.jobLimits.limitedTubesMax, holders)
   }
 
   checkInvariants (): void {

@@ -564,9 +564,9 @@ export class Claims {
   }
 
   measureLimits (report: ReportLimit): void {
-    const { jobLimits, reservations } = this.#options
-    report('waiting_reserves', this.#open.size, jobLimits.claimsMax)
-    report('reserved_jobs', reservations.count, jobLimits.reservationsMax)
+    const { jobLimits, reservations, tables: { tubes } } = this.#options
+    report('waiting_reserves', this.#open.size, jobLimits.claimsMax, tubes.holders(tube => tube.waiting.size))
+    report('reserved_jobs', reservations.count, jobLimits.reservationsMax, tubes.holders(tube => tube.running))
   }
 
   checkInvariants (): void {

@@ -76,7 +76,12 @@ export class JobRuns implements Runs {
   fits (slot: number, payload: Uint8Array): boolean {
     const { newJobs } = this.#options
     const jobs = newJobsOf(this.#jobsOf(slot, payload))
-    return newJobs.hasCapacity && (jobs.length === 1 || newJobs.hasCapacityFor(jobs)) && newJobs.hasMemoryFor(jobs)
+    return newJobs.hasCapacity && (jobs.length === 1 || newJobs.hasCapacityFor(jobs)) &&
+      newJobs.quotaRefusal(jobs) === undefined && newJobs.hasMemoryFor(jobs)
+  }
+
+  quotaRefusal (slot: number, payload: Uint8Array): string | undefined {
+    return this.#options.newJobs.quotaRefusal(newJobsOf(this.#jobsOf(slot, payload)))
   }
 
   countReceipts (count: number): void {
@@ -86,7 +91,7 @@ export class JobRuns implements Runs {
   start ({ slot, name, tickMs, payload }: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined {
     const { state, newJobs, bodies } = this.#options
     const [jobs, key] = [newJobsOf(this.#jobsOf(slot, payload)), runKey(name, tickMs)]
-    const applied = newJobs.admit(jobs.at(-1)!.tube, key, jobs.length)
+    const applied = newJobs.admit(jobs, key)
     if (applied === undefined) return undefined
     const firstId = state.highestJob + 1
     for (const job of jobs) {

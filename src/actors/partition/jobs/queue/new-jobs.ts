@@ -14,7 +14,7 @@ import type { Outbox } from '../../../../runtime/actor.ts'
 import { putBytesMax } from './job-entries.ts'
 import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
-import { atOnce, optionalColumnsOf, StoredOutcome } from '../job-slots.ts'
+import { atOnce, isJob, optionalColumnsOf, StoredOutcome } from '../job-slots.ts'
 import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messages.ts'
 import { type Receipts, wasDone } from './receipts.ts'
 import type { FlowCancels } from '../flows/flow-cancels.ts'
@@ -22,6 +22,7 @@ import type { InheritedHolds } from '../limits/inherited-holds.ts'
 import type { Results } from '../flows/results.ts'
 import { type ReplicaMemory, unlimitedMemory } from '../../../common/state-memory.ts'
 import { countByTube, JobAdmission, type JobsByTube } from './job-admission.ts'
+import type { Charge } from './job-quotas.ts'
 import type { ReportLimit } from '../../../../runtime/metrics/shared-limits.ts'
 import type { Due } from '../../../../storage/pending/deadlines.ts'
 import { beganDuringJump } from '../../pending/jump-delays.ts'
@@ -30,6 +31,7 @@ import { beganDuringJump } from '../../pending/jump-delays.ts'
 const entryBytes = 64
 /** The most bytes of trace context per put. Traces and job bodies must fit into one message between brokers. */
 const putTracesBytesMax = 1 << 20
+const sampledJobsMax = 9973
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
 /** A dummy job for checking whether a scheduled job fits. All that matters is that it has an idempotency key. */
@@ -38,6 +40,10 @@ const anyRun: NewJob = { tube: '', priority: 0, delayMs: 0, ttrMs: 0, ownId: 'an
 /** Returns the bytes a debounce id adds to a batch. It is stored twice: in the job and in a record of the last put. */
 const debounceBytes = ({ tube, debounceId }: NewJob): number =>
   debounceId === undefined ? 0 : 2 * (entryBytes + Buffer.byteLength(debounceId)) + Buffer.byteLength(tube)
+
+/** Leaves out the duplicates, which have the id of an earlier job or none. */
+const newAmong = (jobs: readonly NewJob[], ids: readonly number[], highestJob: number): NewJob[] =>
+  jobs.filter((_, index) => highestJob < (highestJob = Math.max(highestJob, ids[index]!)))
 
 type Setting = Pick<Columns, 'state'> & Due
 
@@ -53,6 +59,7 @@ interface PutInFlight extends Put {
   readonly newKeys: number
   /** Set if the put was accepted while a replica was short of memory. */
   readonly byTube?: JobsByTube | undefined
+  readonly charge: Charge | undefined
   readonly bytes: number
   /** The log offset just after these jobs. They are committed once the job store has applied the log up to here. */
   end: number
@@ -61,7 +68,7 @@ interface PutInFlight extends Put {
 }
 
 type Dependencies = JobDependencies<
-  'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries' | 'bodies'
+  'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries' | 'bodies' | 'quotas'
 >
 export interface NewJobsOptions extends Dependencies {
   /** The partition's state, which every replica derives from the log. `highestJob` is the highest job id so far. */
@@ -108,7 +115,7 @@ export class NewJobs {
    * @param jobs the request's jobs; a put that had to wait passes copies of them
    */
   put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
-    const { replica, tables, entries, responses, state, respond, receipts } = this.#options
+    const { replica, tables, entries, responses, state, respond, receipts, quotas } = this.#options
     const { slots } = tables
     const bytes = jobs.reduce((sum, job) => sum + job.body.length + debounceBytes(job), 0)
     if (bytes > putBytesMax) return responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
@@ -144,16 +151,19 @@ export class NewJobs {
       const text = "the broker's clock has jumped, so an idempotency key may have expired; try again in a minute"
       return responses.reject(request, ErrorCode.LEADER_NOT_AVAILABLE, out, text)
     }
+    const numbers = numberJobs(jobs, slots, state.highestJob)
+    const { ids, known, keys } = numbers
+    const charge = quotas.areSet ? quotas.chargeOf(newAmong(jobs, ids, state.highestJob)) : undefined
+    const overQuota = quotas.refusal(charge, request.origin === 'worker')
+    if (overQuota !== undefined) return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, overQuota)
     const byTube = this.#admission.isShort && this.#hasNew(jobs) ? countByTube(jobs) : undefined
     const refusal = byTube && this.#admission.refusal(byTube, request.origin, this.#count)
     if (refusal !== undefined) return responses.reject(request, refusal.errorCode, out, refusal.text)
     // A put of duplicates gets here even if the log accepts no appends. It then adds nothing to the batch.
     if (entries.isFull(allBytes) && replica.canAppend) this.flush(dateMs, out)
-    const numbers = numberJobs(jobs, slots, state.highestJob)
-    const { ids, known, keys } = numbers
     const newJobs = this.#write(jobs, numbers, request.retry, dateMs)
     for (const key of keys) this.#waiting.set(key, [])
-    const put = { request, ids, known, newJobs, newTubes, newKeys, byTube, bytes: allBytes, keys, end: 0 }
+    const put = { request, ids, known, newJobs, newTubes, newKeys, byTube, charge, bytes: allBytes, keys, end: 0 }
     const hasReceipt = request.retry !== undefined && hasSpace && replica.canAppend
     if (hasReceipt) receipts.write(request, { ids, known })
     else if (newJobs === 0) return responses.confirm(out, () => respond(put, out))
@@ -246,6 +256,12 @@ export class NewJobs {
     return !this.#admission.isShort || this.#admission.refusal(countByTube(jobs), 'producer', this.#count) === undefined
   }
 
+  /** Names the quota that the jobs of a schedule's run would exceed, if there is one. */
+  quotaRefusal (jobs: readonly NewJob[]): string | undefined {
+    const { quotas } = this.#options
+    return quotas.areSet ? quotas.refusal(quotas.chargeOf(jobs)) : undefined
+  }
+
   /** Whether the limits allow the jobs of a scheduled flow. */
   hasCapacityFor (jobs: readonly NewJob[]): boolean {
     const { tables, jobLimits: { keysMax } } = this.#options
@@ -258,16 +274,20 @@ export class NewJobs {
    * Counts a schedule's new jobs toward the limits, and reserves the root job's idempotency key.
    * @returns a function to call once the store has applied the jobs, or undefined if the key is already in use
    */
-  admit (tube: string, idempotencyKey: string, count: number): (() => void) | undefined {
+  admit (jobs: readonly NewJob[], idempotencyKey: string): (() => void) | undefined {
+    const [{ tube }, { quotas }] = [jobs.at(-1)!, this.#options]
     const key = scopedKey(tube, idempotencyKey)
     if (this.#waiting.has(key) || this.#options.tables.slots.jobs!.findByKey(tube, idempotencyKey) !== -1) {
       return undefined
     }
     const waiting: Array<() => void> = []
     this.#waiting.set(key, waiting)
-    this.#count += count
+    const charge = quotas.areSet ? quotas.chargeOf(jobs) : undefined
+    quotas.count(charge, 1)
+    this.#count += jobs.length
     return () => {
-      this.#count -= count
+      quotas.count(charge, -1)
+      this.#count -= jobs.length
       this.#waiting.delete(key)
       for (const again of waiting) again()
     }
@@ -297,13 +317,35 @@ export class NewJobs {
 
   measureLimits (report: ReportLimit): void {
     const { tables: { slots, tubes, debounces }, limits, jobLimits } = this.#options
-    const byJobs = () => tubes.all.map(tube => [tube.name, tube.unfinishedCount] as const)
-    report('jobs', this.#limitedCount, limits().pendingMax, byJobs)
-    report('tubes', slots.jobs!.tubeCount, jobLimits.tubesMax, () => tubes.all.map(({ name }) => [name, 1] as const))
-    report('job_key_bytes', slots.jobs!.idempotencyKeysBytes, jobLimits.idempotencyKeysBytesMax)
-    report('fairness_keys', tubes.keyCount, jobLimits.keysMax)
-    report('debounce_ids', debounces.count, jobLimits.debounceIdsMax)
-    report('paused_tubes', slots.countIn(SlotState.pause), jobLimits.pausedTubesMax)
+    report('jobs', this.#limitedCount, limits().pendingMax, tubes.holders(tube => tube.unfinishedCount))
+    report('tubes', slots.jobs!.tubeCount, jobLimits.tubesMax, tubes.holders(() => 1))
+    report(
+      'job_key_bytes',
+      slots.jobs!.idempotencyKeysBytes,
+      jobLimits.idempotencyKeysBytesMax,
+      () => this.#sampled(slot => slots.jobs!.get(slot).idempotencyKey.length)
+    )
+    report('fairness_keys', tubes.keyCount, jobLimits.keysMax, tubes.holders(tube => tube.keys?.keyCount ?? 0))
+    report(
+      'debounce_ids',
+      debounces.count,
+      jobLimits.debounceIdsMax,
+      () => this.#sampled(slot => Number(slots.optional.text(slot, 'debounceId') !== ''))
+    )
+    report(
+      'paused_tubes',
+      slots.countIn(SlotState.pause),
+      jobLimits.pausedTubesMax,
+      tubes.holders(tube => Number(tube.pause !== -1))
+    )
+  }
+
+  /** Lists the tubes of some thousand jobs from all over the table, each with an amount. */
+  *#sampled (amountOf: (slot: number) => number): Generator<readonly [string, number]> {
+    const { slots } = this.#options.tables
+    for (let slot = 0; slot < slots.end; slot += Math.ceil(slots.end / sampledJobsMax)) {
+      if (isJob(slots, slot)) yield [slots.jobs!.tube(slot), amountOf(slot)]
+    }
   }
 
   /** The slots that count against the limit on jobs. */
@@ -322,7 +364,8 @@ export class NewJobs {
     return this.#bytes >= putsBytesMax ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : ErrorCode.NONE
   }
 
-  #add ({ newJobs, newTubes, newKeys, byTube, bytes }: PutInFlight, times: 1 | -1): void {
+  #add ({ newJobs, newTubes, newKeys, byTube, charge, bytes }: PutInFlight, times: 1 | -1): void {
+    this.#options.quotas.count(charge, times)
     if (byTube !== undefined) this.#admission.count(byTube, times)
     this.#count += times * newJobs
     this.#tubes += times * newTubes
@@ -330,13 +373,25 @@ export class NewJobs {
     this.#bytes += times * bytes
   }
 
-  /** Adds a tube's pause or limits to the next batch for the log. They are stored like a job without a body. */
-  putSetting (id: number, request: PauseTube | SetLimits, setting: Setting, dateMs: number): void {
+  /**
+   * Adds a tube's pause or limits to the next batch for the log. They are stored like a job without a body.
+   * @returns false if a quota allows no further tube, in which case the request has been rejected
+   */
+  putSetting (id: number, request: PauseTube | SetLimits, setting: Setting, dateMs: number, out: Outbox): boolean {
+    const { quotas, responses } = this.#options
+    const charge = quotas.chargeOfSetting(request.tube)
+    const overQuota = quotas.refusal(charge)
+    if (overQuota !== undefined) {
+      responses.reject(request, ErrorCode.POLICY_VIOLATION, out, overQuota)
+      return false
+    }
+    quotas.count(charge, 1)
     const columns = { priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 0, tube: request.tube, ...setting }
     this.#options.entries.put(id, columns, noBody, dateMs)
     this.#options.receipts.write(request, wasDone)
-    const counts = { newJobs: 0, newTubes: 0, newKeys: 0, bytes: 0 }
+    const counts = { newJobs: 0, newTubes: 0, newKeys: 0, charge, bytes: 0 }
     this.#ofTurn.push({ request, ids: nothing, known: nothing, ...counts, keys: nothing, end: 0 })
+    return true
   }
 
   /**

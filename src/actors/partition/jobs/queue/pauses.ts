@@ -90,8 +90,8 @@ export class Pauses {
       const text = `at most ${pausedTubesMax} tubes may be paused: resume those that are no longer used`
       return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
     }
-    newJobs.putSetting(this.#nextId++, request, { state: SlotState.pause, ...end }, time.dateMs)
-    this.#waiting.set(request.tube, [])
+    const setting = { state: SlotState.pause, ...end }
+    if (newJobs.putSetting(this.#nextId++, request, setting, time.dateMs, out)) this.#waiting.set(request.tube, [])
   }
 
   #respond (request: PauseTube, out: Outbox): void {

@@ -90,6 +90,17 @@ function countsOf (byStatus: readonly number[]): JobCounts {
   return { urgent, ready: plain + urgent, delayed, buried, blocked, failed, done, reserved }
 }
 
+/** What counts towards quotas, for one tube or for all that a quota applies to. */
+export interface TubeShare {
+  jobs: number
+  jobKeys: number
+  tubes: number
+}
+const noAccounts: readonly TubeShare[] = []
+
+const isUnfinished = (status: number): boolean =>
+  status !== StatusInTube.pause && status !== StatusInTube.done && status !== StatusInTube.replaced
+
 export class Tube implements HeapItem {
   /** A number that is unique among the existing tubes. */
   readonly id: number
@@ -109,6 +120,10 @@ export class Tube implements HeapItem {
   keys: Keys | undefined = undefined
   /** Enforces the tube's rate and concurrency limits. Undefined if the tube has no limits. */
   limiter: Limiter | undefined = undefined
+  /** The sums of the quotas that apply to this tube; see job-quotas.ts. */
+  accounts = noAccounts
+  /** The number of its jobs, results, pauses and limits. */
+  #storedCount = 0
   running = 0
   /** The size of the bodies and results of the tube's jobs, before compression. */
   bytes = 0
@@ -145,12 +160,38 @@ export class Tube implements HeapItem {
 
   count (status: number, change: number): void {
     this.#counts[status]! += change
+    this.#countStored(change)
+    if (isUnfinished(status)) this.addToAccounts('jobs', change)
+  }
+
+  #countStored (change: number): void {
+    const { isStored } = this
+    this.#storedCount += change
+    if (isStored !== this.isStored) this.addToAccounts('tubes', change)
+  }
+
+  addToAccounts (kind: keyof TubeShare, change: number): void {
+    for (let index = 0; index < this.accounts.length; index++) this.accounts[index]![kind] += change
+  }
+
+  /** Adds the tube to new sums, in place of the earlier ones. */
+  join (accounts: readonly TubeShare[]): void {
+    this.accounts = accounts
+    if (accounts.length === 0) return
+    for (const [kind, amount] of Object.entries(this.share)) this.addToAccounts(kind as keyof TubeShare, amount)
+  }
+
+  get share (): TubeShare {
+    return { jobs: this.unfinishedCount, jobKeys: this.keys?.keyCount ?? 0, tubes: Number(this.isStored) }
+  }
+
+  get isStored (): boolean {
+    return this.#storedCount > 0
   }
 
   /** Whether the tube has jobs or limits, or a connection or a waiting claim refers to it. */
   get isUsed (): boolean {
-    return this.#counts.some(count => count !== 0) || this.limiter !== undefined ||
-      this.using + this.watching + this.waiting.size > 0
+    return this.isStored || this.using + this.watching + this.waiting.size > 0
   }
 
   get counts (): JobCounts {
@@ -182,6 +223,7 @@ export class Tube implements HeapItem {
   }
 
   limit (limiter: Limiter | undefined): void {
+    this.#countStored(Number(limiter !== undefined) - Number(this.limiter !== undefined))
     this.limiter = limiter
     const rate = keyRateOf(limiter?.limits)
     const keys = rate === undefined ? this.keys : this.withKeys()
@@ -251,10 +293,12 @@ export interface TubesOptions {
   readonly now?: () => number
   /** Called when a fairness key of the tube is no longer held or throttled. */
   readonly keyOpened?: (tube: Tube) => void
+  readonly accountsOf?: (name: string) => readonly TubeShare[]
 }
 
 export class Tubes {
   readonly #heldAs: TubesOptions['heldAs']
+  readonly #accountsOf: TubesOptions['accountsOf']
   readonly #slots: PendingSlots
   readonly #jobs: JobTable
   readonly #places = new Places()
@@ -279,7 +323,8 @@ export class Tubes {
   readonly #byPriority: IndexOrder
   readonly #byDue: IndexOrder
 
-  constructor (slots: PendingSlots, { heldAs, now = () => 0, keyOpened }: TubesOptions = {}) {
+  constructor (slots: PendingSlots, { heldAs, now = () => 0, keyOpened, accountsOf }: TubesOptions = {}) {
+    this.#accountsOf = accountsOf
     this.#now = now
     this.#heldAs = heldAs
     this.#slots = slots
@@ -293,6 +338,7 @@ export class Tubes {
       now,
       timers: this.#keyTimers,
       opened: () => keyOpened?.(tube),
+      counted: change => tube.addToAccounts('jobKeys', change),
       slotKeys: this.#slotKeys,
       priorityOf: slot => jobs.priority(slot),
       newHeap: () => new IndexHeap(this.#byPriority, this.#places)
@@ -322,6 +368,11 @@ export class Tubes {
     return Math.ceil((this.#keyTimers.first?.rank ?? Infinity) - this.#now())
   }
 
+  /** Lists the tubes that use a limit, for the line in the log that names them. */
+  holders (amountOf: (tube: Tube) => number): () => Iterable<readonly [name: string, amount: number]> {
+    return () => this.all.map(tube => [tube.name, amountOf(tube)] as const).filter(([, amount]) => amount > 0)
+  }
+
   find (name: string): Tube | undefined {
     return this.#byName.get(name)
   }
@@ -333,6 +384,7 @@ export class Tubes {
     const heap = (order: string): IndexHeap =>
       new IndexHeap(order === 'due' ? this.#byDue : this.#byPriority, this.#places)
     const tube = this.#byNumber.add(number => new Tube(number, name, heap, this.#keysOptions))
+    tube.accounts = this.#accountsOf?.(name) ?? noAccounts
     this.#byName.set(name, tube)
     return tube
   }

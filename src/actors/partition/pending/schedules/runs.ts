@@ -47,6 +47,8 @@ export interface Runs {
   isRunning(slot: number): boolean
   /** Whether the queue's limits have room for one run of this schedule, which may create a whole tree of jobs. */
   fits(slot: number, payload: Uint8Array): boolean
+  /** Names the quota because of which a run does not fit, if there is one. */
+  quotaRefusal?(slot: number, payload: Uint8Array): string | undefined
   /** Reports how many stored items are receipts, which only detect retried calls and are exempt from the job limit. */
   countReceipts?(count: number): void
   /** Adds a run's job or message to the batch being built. Returns undefined if its idempotency key is in use. */

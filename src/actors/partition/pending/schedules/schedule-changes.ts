@@ -125,7 +125,9 @@ export class ScheduleChanges {
     const { dateMs } = call
     const slot = this.#table.slotOf(schedule)
     if (space.isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a run']
-    const problem = runs.fits(slot, payload) ? runs.pauseReason : memory.shortage()?.text ?? 'the job queue is full'
+    const problem = runs.fits(slot, payload)
+      ? runs.pauseReason
+      : runs.quotaRefusal?.(slot, payload) ?? memory.shortage()?.text ?? 'the job queue is full'
     if (problem !== undefined) return [ErrorCode.POLICY_VIOLATION, problem]
     const rejection = this.#table.owners.admitTrigger(schedule, slot, payload, call.request.sender)
     if (rejection !== undefined) return rejection
@@ -157,7 +159,7 @@ export class ScheduleChanges {
     if (loss !== undefined) this.#table.reportLoss(schedule, loss, dateMs)
   }
 
-  #setProblem ({ name }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
+  #setProblem ({ name, template: { tube } }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
     const { space, memory } = this.#dependencies
     // Updating a schedule requires less free disk space than creating one. Workers set their schedules at startup, and
     // must be able to start on a nearly full disk to clear the backlog.
@@ -170,6 +172,13 @@ export class ScheduleChanges {
         `a partition or job queue has at most ${schedulesMax} schedules: delete some, or use delays for single events`
       ]
     }
+    const overQuota = memory.quotas?.().refusal(
+      tube || memory.topic!,
+      'schedules',
+      quota => this.#table.countUnder(quota),
+      1
+    )
+    if (overQuota !== undefined) return [ErrorCode.POLICY_VIOLATION, overQuota]
     const refusal = memory.refusal('schedules', { table: this, held: this.#table.count, added: 1 })
     if (refusal !== undefined) return [refusal.errorCode, refusal.text]
     if (this.#table.named(name).size === 0) return undefined

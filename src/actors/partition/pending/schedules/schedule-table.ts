@@ -16,6 +16,7 @@ import {
 } from '../../../../protocol/domain/schedules/progression.ts'
 import { isAhead, type Position, skewMsMax, Timetable } from '../../../../protocol/domain/schedules/timetable.ts'
 import { timingOfRule } from '../../../../protocol/domain/schedules/timing.ts'
+import { appliesTo, type StoredQuota } from '../../../../protocol/domain/prefix-quota.ts'
 import { levelFor } from '../../../../protocol/domain/versions.ts'
 import { bodyHeadBytes } from '../../../../storage/pending/body.ts'
 import { Changed } from '../../../../storage/pending/entries.ts'
@@ -64,6 +65,7 @@ export class ScheduleTable {
   readonly #byDue = new Heap<Schedule>()
   #sorted: Schedule[] | undefined
   #count = 0
+  readonly #countByTube = new Map<string, number>()
   #nextId = firstId
   /** The estimate's lead in the ranks, and how far the machine's clock was then ahead of the monotonic time. */
   #leadMs = 0
@@ -86,11 +88,22 @@ export class ScheduleTable {
   get first (): Schedule | undefined {
     return this.#byDue.first
   }
+  /** The number of schedules in each tube. Those of a topic have the tube ''. */
+  get countByTube (): ReadonlyMap<string, number> {
+    return this.#countByTube
+  }
   /** All schedules, sorted by name and then by tube. */
   get sorted (): readonly Schedule[] {
     this.#sorted ??= [...this.#byName.values()].flatMap(byTube => [...byTube.values()])
       .sort((a, b) => (a.name === b.name ? a.tube < b.tube : a.name < b.name) ? -1 : 1)
     return this.#sorted
+  }
+
+  /** Returns how many schedules count towards a quota: those of its tubes, or all if they are a topic's. */
+  countUnder (quota: StoredQuota): number {
+    let count = 0
+    for (const [tube, own] of this.#countByTube) if (tube === '' || appliesTo(quota, tube)) count += own
+    return count
   }
 
   /** Indexes the stored schedules. Returns the store indexes of the receipts, which serve to detect retried calls. */
@@ -123,9 +136,16 @@ export class ScheduleTable {
   add (name: string, tube: string, id = this.takeId()): Schedule {
     const schedule = { id, name, tube, rank: 0, place: 0, isHeld: true, hasTicked: false }
     this.#byName.set(name, (this.#byName.get(name) ?? new Map<string, Schedule>()).set(tube, schedule))
-    this.#count++
-    this.#sorted = undefined
+    this.#counted(tube, 1)
     return schedule
+  }
+
+  #counted (tube: string, change: 1 | -1): void {
+    const count = (this.#countByTube.get(tube) ?? 0) + change
+    if (count === 0) this.#countByTube.delete(tube)
+    else this.#countByTube.set(tube, count)
+    this.#count += change
+    this.#sorted = undefined
   }
 
   hold (schedule: Schedule): void {
@@ -142,9 +162,7 @@ export class ScheduleTable {
       const byTube = this.#byName.get(schedule.name)!
       byTube.delete(schedule.tube)
       if (byTube.size === 0) this.#byName.delete(schedule.name)
-      this.#count--
-      this.#sorted = undefined
-      return
+      return this.#counted(schedule.tube, -1)
     }
     const rule = slots.optional.text(slot, 'rule')
     if (rule !== schedule.rule) this.#follow(schedule, rule)

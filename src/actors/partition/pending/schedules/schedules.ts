@@ -46,6 +46,8 @@ export interface SchedulesOptions extends Omit<ScheduleDependencies, 'zones' | '
 export interface ScheduleStatus {
   readonly count: number
   readonly countMax: number
+  /** The number of schedules in each tube. Those of a topic have the tube ''. */
+  readonly countByTube: ReadonlyMap<string, number>
   /** The number of schedules that are due but cannot run, because their owner lacks the permission. */
   readonly suspended: number
   /** The time of the earliest scheduled run that is not being written already, or Infinity if there is none. */
@@ -97,6 +99,7 @@ export class Schedules {
     return {
       count: this.#table.count,
       countMax: schedulesMax,
+      countByTube: this.#table.countByTube,
       suspended: this.#table.owners.suspendedCount,
       nextTickMs: this.#table.first?.rank ?? Infinity,
       ownerWarnings: topic => this.#ownerWarnings(topic)

@@ -100,7 +100,9 @@ export class Ticks {
         this.#putBack(picked, dateMs + retryMs, out)
       } else if (runs.fits(picked.slot, payload)) written.push(this.#write(picked, payload, dateMs))
       else {
-        this.#table.warn(picked.schedule, 'capacity', 'its run waits until the job queue has capacity for it', dateMs)
+        const quota = runs.quotaRefusal?.(picked.slot, payload)
+        const cause = quota === undefined ? ' until the job queue has capacity for it' : `, because ${quota}`
+        this.#table.warn(picked.schedule, 'capacity', `its run waits${cause}`, dateMs)
         this.#putBack(picked, dateMs + retryMs, out)
       }
     }

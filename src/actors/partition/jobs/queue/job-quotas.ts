@@ -1,0 +1,159 @@
+/**
+ * Enforces the quotas on jobs, job keys and tubes. Each tube adds what it holds to the quotas that match its name, so a
+ * put only compares a few numbers. The counts are derived from the tubes, and are built anew by a new leader and after
+ * each change of a quota.
+ *
+ * A worker must be able to put follow-ups, or it could not finish the jobs that fill the quota. So those may exceed a
+ * limit by its allowance. If the limit was set below the use, the allowance counts from the lowest use since then.
+ */
+import { assert } from '../../../../base/assert.ts'
+import {
+  allowanceOf,
+  QuotaIndex,
+  quotaRefusalText,
+  type StoredQuota
+} from '../../../../protocol/domain/prefix-quota.ts'
+import type { ReportUse } from '../../quota-messages.ts'
+import type { JobTables } from '../job-dependencies.ts'
+import type { NewJob } from '../messages.ts'
+import { scopedKey } from './job-numbers.ts'
+import type { TubeShare } from './tubes.ts'
+
+const kinds = ['jobs', 'jobKeys', 'tubes'] as const
+const nothing = (): TubeShare => ({ jobs: 0, jobKeys: 0, tubes: 0 })
+const noAccounts: readonly Account[] = []
+const noQuotas = new QuotaIndex()
+
+/** What the tubes of one quota hold. */
+interface Account extends TubeShare {
+  readonly quota: StoredQuota
+  /** What the puts in flight will add. */
+  readonly coming: TubeShare
+  readonly lowest: TubeShare
+}
+
+/** What one put adds to each quota. */
+export interface Charge {
+  readonly amounts: Map<Account, TubeShare>
+  /** Its new tubes and keys. Later puts do not count those again, and are applied after this one. */
+  readonly tubes: Set<string>
+  readonly keys: Set<string>
+}
+
+export class JobQuotas {
+  readonly #tables: Readonly<JobTables>
+  readonly #current: () => QuotaIndex
+  #index = noQuotas
+  #accounts = new Map<StoredQuota, Account>()
+  readonly #comingTubes = new Set<string>()
+  readonly #comingKeys = new Set<string>()
+
+  constructor (tables: Readonly<JobTables>, current = () => noQuotas) {
+    this.#tables = tables
+    this.#current = current
+  }
+
+  /** Returns the accounts to which a tube with this name adds. */
+  readonly accountsOf = (name: string): readonly Account[] =>
+    this.#accounts.size === 0 ? noAccounts : this.#index.matching(name).map(quota => this.#accounts.get(quota)!)
+
+  /** Whether any quota exists. Call it before the other methods, because it follows their changes. */
+  get areSet (): boolean {
+    const index = this.#current()
+    if (index !== this.#index) this.#recount(index)
+    return this.#accounts.size > 0
+  }
+
+  /** Returns what new jobs add, or undefined if no quota applies to them. */
+  chargeOf (jobs: readonly NewJob[]): Charge | undefined {
+    let charge: Charge | undefined
+    for (const { tube: name, key, debounceId } of jobs) {
+      const tube = this.#tables.tubes.find(name)
+      const accounts = (tube?.accounts ?? this.accountsOf(name)) as readonly Account[]
+      if (accounts.length === 0) continue
+      charge ??= { amounts: new Map(), tubes: new Set(), keys: new Set() }
+      const isNewTube = tube?.isStored !== true && claim(name, charge.tubes, this.#comingTubes)
+      const isNewKey = key !== undefined && tube?.keys?.has(key) !== true &&
+        claim(scopedKey(name, key), charge.keys, this.#comingKeys)
+      const replaces = debounceId !== undefined && this.#tables.debounces.find(name, debounceId) !== undefined
+      for (const account of accounts) {
+        const added = charge.amounts.get(account) ?? nothing()
+        charge.amounts.set(account, added)
+        added.jobs += Number(!replaces)
+        added.jobKeys += Number(isNewKey)
+        added.tubes += Number(isNewTube)
+      }
+    }
+    return charge
+  }
+
+  /** Returns what a pause or limits add, which keep a tube without jobs. */
+  chargeOfSetting (tube: string): Charge | undefined {
+    const charge = this.areSet ? this.chargeOf([{ tube } as NewJob]) : undefined
+    for (const added of charge?.amounts.values() ?? []) added.jobs = 0
+    return charge
+  }
+
+  /** Returns the text of a refusal, or undefined if the charge fits. */
+  refusal (charge: Charge | undefined, drains = false): string | undefined {
+    if (charge === undefined) return undefined
+    for (const [account, added] of charge.amounts) {
+      const { quota, coming, lowest } = account
+      for (const kind of kinds) {
+        const limit = quota.limits[kind]
+        if (limit === undefined || added[kind] === 0) continue
+        lowest[kind] = Math.min(lowest[kind], account[kind])
+        const most = drains ? Math.max(limit, lowest[kind]) + allowanceOf(kind, limit) : limit
+        if (account[kind] + coming[kind] + added[kind] > most) return quotaRefusalText(quota, kind)
+      }
+    }
+    return undefined
+  }
+
+  /** Counts a put from its acceptance (1) until its jobs are in their tubes (-1). */
+  count (charge: Charge | undefined, times: 1 | -1): void {
+    if (charge === undefined) return
+    for (const [{ coming }, added] of charge.amounts) for (const kind of kinds) coming[kind] += times * added[kind]
+    const change = times === 1 ? 'add' : 'delete'
+    for (const tube of charge.tubes) this.#comingTubes[change](tube)
+    for (const key of charge.keys) this.#comingKeys[change](key)
+  }
+
+  measure (report: ReportUse): void {
+    if (!this.areSet) return
+    for (const account of this.#accounts.values()) for (const kind of kinds) report(account.quota, kind, account[kind])
+  }
+
+  /** Call it before the tubes are replaced. */
+  stop (): void {
+    this.#index = noQuotas
+    this.#accounts = new Map()
+    this.#comingTubes.clear()
+    this.#comingKeys.clear()
+  }
+
+  checkInvariants (): void {
+    for (const account of this.#accounts.values()) {
+      const tubes = this.#tables.tubes.all.filter(({ name }) => this.accountsOf(name).includes(account)).toArray()
+      for (const kind of kinds) {
+        const sum = tubes.reduce((sum, tube) => sum + tube.share[kind], 0)
+        assert(account[kind] === sum && account.coming[kind] >= 0, 'a quota counts what its tubes hold')
+      }
+    }
+  }
+
+  #recount (index: QuotaIndex): void {
+    const earlier = new Map(this.#accounts.values().map(({ quota, coming }) => [quota.name, coming]))
+    this.#index = index
+    this.#accounts = new Map(index.quotas.map(quota => {
+      return [quota, { ...nothing(), quota, coming: earlier.get(quota.name) ?? nothing(), lowest: nothing() }]
+    }))
+    for (const tube of this.#tables.tubes.all) tube.join(this.accountsOf(tube.name))
+    for (const account of this.#accounts.values()) for (const kind of kinds) account.lowest[kind] = account[kind]
+  }
+}
+
+/** Adds a name to `own`, and returns true, unless one of the sets has it. */
+function claim (name: string, own: Set<string>, others: ReadonlySet<string>): boolean {
+  return !others.has(name) && own.size < own.add(name).size
+}

@@ -1,0 +1,83 @@
+/** Finds out how much of each quota for names is in use, from the metadata and from the partitions' leaders. */
+import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
+import type { QuotasMeasured } from '../../actors/partition/quota-messages.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
+import { isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
+import { QuotaIndex, type QuotaKind, type StoredQuota } from '../../protocol/domain/prefix-quota.ts'
+import type { Gateway } from './gateway.ts'
+import { addressTo, leaderOf } from './partition-leaders.ts'
+
+/** `used` has an entry for each limit. It is NaN if a leader has not responded. */
+export interface UsedQuota extends StoredQuota {
+  readonly used: Map<QuotaKind, number>
+}
+
+const responseMsMax = 1000
+const askingMsMax = 2000
+const requestsAtOnce = 64
+const ofJobs: readonly QuotaKind[] = ['jobs', 'jobKeys', 'tubes', 'schedules']
+const ofTopics: readonly QuotaKind[] = ['waitingMessages', 'schedules']
+
+/**
+ * Schedules and waiting messages count for the fullest partition, of which the job queue is one.
+ * @param scope  `own` counts only what this broker leads, and the partitions if it is the active controller
+ */
+export async function readQuotaUse (
+  gateway: Gateway,
+  scope: 'cluster' | 'own',
+  isWanted = (_: StoredQuota): boolean => true
+): Promise<UsedQuota[]> {
+  const { metadata } = gateway
+  const { self, controller, prefixQuotas } = metadata.cluster
+  const quotas = (prefixQuotas?.quotas ?? []).filter(isWanted).map((quota): UsedQuota => {
+    return { ...quota, used: new Map(Object.keys(quota.limits).map(kind => [kind as QuotaKind, 0])) }
+  })
+  if (quotas.length === 0) return quotas
+  const index = new QuotaIndex({ version: 0, quotas })
+  const byName = new Map(quotas.map(quota => [quota.name, quota]))
+  const raise = (name: string, kind: QuotaKind, next: (used: number) => number): void => {
+    const used = byName.get(name)?.used
+    if (used?.has(kind) === true) used.set(kind, next(used.get(kind)!))
+  }
+  const isCounted = (node: number): boolean => scope === 'cluster' || node === self || node === noNode
+  const asked: Array<{ topic: TopicImage, partition: number, concerns: readonly StoredQuota[] }> = []
+  for (const topic of metadata.topics()) {
+    const matching = isInternal(topic) ? [] : index.matching(topic.name)
+    const count = !isCounted(controller) ? 0 : scope === 'own' && controller === noNode ? NaN : topic.partitions.length
+    for (const { name } of matching) raise(name, 'partitions', used => used + count)
+    const concerns = topic.name === jobsTopic.name
+      ? quotas
+      : matching.filter(({ limits }) => ofTopics.some(kind => kind in limits))
+    if (concerns.length === 0) continue
+    for (const [partition, { leader }] of topic.partitions.entries()) {
+      if (isCounted(leader)) asked.push({ topic, partition, concerns })
+    }
+  }
+  let isLate = false
+  const timer = gateway.onTimer(askingMsMax, {
+    timeUp: () => {
+      isLate = true
+    }
+  })
+  const unasked = asked.values()
+  await Promise.all(Array.from({ length: Math.min(requestsAtOnce, asked.length) }, async () => {
+    for (const { topic, partition, concerns } of unasked) {
+      const uses = isLate ? undefined : await askLeader(gateway, topic, partition)
+      for (const [name, kind, amount] of uses ?? []) raise(name, kind, used => Math.max(used, amount))
+      if (uses !== undefined) continue
+      for (const { name } of concerns) {
+        for (const kind of isInternal(topic) ? ofJobs : ofTopics) raise(name, kind, () => NaN)
+      }
+    }
+  }))
+  gateway.cancelTimer(timer)
+  return quotas
+}
+
+async function askLeader (gateway: Gateway, topic: TopicImage, partition: number) {
+  const leader = leaderOf(gateway.metadata, topic, partition)
+  if (leader === undefined) return undefined
+  const { target, request } = addressTo(leader, gateway.links, { kind: 'measure-quotas' }, responseMsMax)
+  const { errorCode, uses } = await gateway.callAsync(target, request, responseMsMax) as Partial<QuotasMeasured>
+  return errorCode === ErrorCode.NONE ? uses : undefined
+}
