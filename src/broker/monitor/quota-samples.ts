@@ -1,6 +1,5 @@
 /** The use of the quotas for names, as subjects of the alert about limits. */
-import type { UsedQuota } from '../../net/gateway/quota-use.ts'
-import type { QuotaKind } from '../../protocol/domain/prefix-quota.ts'
+import type { QuotaKind, UsedQuota } from '../../protocol/domain/prefix-quota.ts'
 import type { Sample } from './sample.ts'
 
 /** Gives each limit a subject such as `shop-* jobs`. An unused limit of 0 is not near. */

@@ -1,16 +1,11 @@
 /** Finds out how much of each quota for names is in use, from the metadata and from the partitions' leaders. */
 import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
-import type { QuotasMeasured } from '../../actors/partition/quota-messages.ts'
+import type { QuotasMeasured } from '../../actors/partition/messages.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
-import { QuotaIndex, type QuotaKind, type StoredQuota } from '../../protocol/domain/prefix-quota.ts'
+import { QuotaIndex, type QuotaKind, type StoredQuota, type UsedQuota } from '../../protocol/domain/prefix-quota.ts'
 import type { Gateway } from './gateway.ts'
 import { addressTo, leaderOf } from './partition-leaders.ts'
-
-/** `used` has an entry for each limit. It is NaN if a leader has not responded. */
-export interface UsedQuota extends StoredQuota {
-  readonly used: Map<QuotaKind, number>
-}
 
 const responseMsMax = 1000
 const askingMsMax = 2000

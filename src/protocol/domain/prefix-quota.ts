@@ -21,6 +21,11 @@ export interface StoredQuota {
   readonly limits: { readonly [Kind in QuotaKind]?: number }
 }
 
+/** `used` has an entry for each limit. It is NaN if a leader has not responded. */
+export interface UsedQuota extends StoredQuota {
+  readonly used: Map<QuotaKind, number>
+}
+
 /** All quotas of a cluster. */
 export interface QuotaSet {
   /** Grows with each change, so that a copy need not be compared. */

@@ -14,15 +14,21 @@ import {
   type StoredQuota
 } from '../../../../protocol/domain/prefix-quota.ts'
 import type { ReportUse } from '../../quota-messages.ts'
-import type { JobTables } from '../job-dependencies.ts'
+import type { Debounces } from '../limits/debounces.ts'
 import type { NewJob } from '../messages.ts'
 import { scopedKey } from './job-numbers.ts'
-import type { TubeShare } from './tubes.ts'
+import type { Tubes, TubeShare } from './tubes.ts'
 
 const kinds = ['jobs', 'jobKeys', 'tubes'] as const
 const nothing = (): TubeShare => ({ jobs: 0, jobKeys: 0, tubes: 0 })
 const noAccounts: readonly Account[] = []
 const noQuotas = new QuotaIndex()
+
+/** A change of leader replaces the fields. */
+interface Tables {
+  readonly tubes: Tubes
+  readonly debounces: Debounces
+}
 
 /** What the tubes of one quota hold. */
 interface Account extends TubeShare {
@@ -41,14 +47,14 @@ export interface Charge {
 }
 
 export class JobQuotas {
-  readonly #tables: Readonly<JobTables>
+  readonly #tables: Tables
   readonly #current: () => QuotaIndex
   #index = noQuotas
   #accounts = new Map<StoredQuota, Account>()
   readonly #comingTubes = new Set<string>()
   readonly #comingKeys = new Set<string>()
 
-  constructor (tables: Readonly<JobTables>, current = () => noQuotas) {
+  constructor (tables: Tables, current = () => noQuotas) {
     this.#tables = tables
     this.#current = current
   }
