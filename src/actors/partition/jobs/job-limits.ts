@@ -11,7 +11,7 @@ export interface JobLimits {
   readonly reservationsMax: number
   /** The maximum number of tubes that have a concurrency, rate or attempt limit configured. */
   readonly limitedTubesMax: number
-  /** The maximum number of fairness keys with unfinished jobs, summed over all tubes. Each takes about 750 bytes. */
+  /** The maximum number of fairness keys with unfinished jobs, summed over all tubes. Each takes up to 750 bytes. */
   readonly keysMax: number
   /** The leader keeps per-job statistics, such as counts of timeouts and releases, for at least this many jobs. */
   readonly historiesMax: number
@@ -51,7 +51,7 @@ export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
     claimsMax: 100_000,
     reservationsMax: Math.floor(heapBytes / 2048),
     limitedTubesMax: 10_000,
-    keysMax: 100_000,
+    keysMax: Math.max(100_000, Math.floor(heapBytes / 2048)),
     historiesMax: Math.floor(heapBytes / 16_384),
     idempotencyKeysBytesMax: 512 << 20,
     putsBytesMax: 128 << 20,

@@ -26,6 +26,7 @@ import {
   refunded
 } from '../../../../protocol/domain/key-rate.ts'
 import type { KeyCounts } from '../messages.ts'
+import { KeyJobs } from './key-jobs.ts'
 import { UnknownKeys } from './unknown-keys.ts'
 
 export type KeyLimit = 'keyConcurrency' | 'keyRate' | 'keyHold'
@@ -43,13 +44,13 @@ export interface KeyTimer extends HeapItem {
 }
 
 /**
- * One fairness key (tenant) of one tube, which takes about 750 bytes. It exists while it has unfinished jobs, and then
- * until it has the allowance of a new key. Otherwise a program that awaits each job would escape the key's rate.
+ * One fairness key (tenant) of one tube. It exists while it has unfinished jobs, and then until it has the allowance of
+ * a new key. Otherwise a program that awaits each job would escape the key's rate.
  */
 class Key implements HeapItem {
   readonly name: string
   readonly number: number
-  readonly ready: IndexHeap
+  readonly ready: KeyJobs
   /** The number of unfinished jobs with this fairness key, in any state. */
   jobs = 0
   running = 0
@@ -71,10 +72,10 @@ class Key implements HeapItem {
   id = 0
   place = 0
 
-  constructor (name: string, number: number, ready: IndexHeap) {
+  constructor (name: string, number: number, ready?: IndexHeap) {
     this.name = name
     this.number = number
-    this.ready = ready
+    this.ready = new KeyJobs(ready)
   }
 }
 
@@ -107,9 +108,9 @@ export class SlotKeys {
     this.#numbers[from] = 0
   }
 
-  create (name: string, ready: IndexHeap): Key {
+  create (name: string): Key {
     this.#count++
-    return this.#keys.add(number => new Key(name, number, ready))
+    return this.#keys.add(number => new Key(name, number))
   }
 
   delete ({ number }: Key): void {
@@ -231,7 +232,7 @@ export class Keys {
 
   add (slot: number): void {
     const key = this.#of(slot)
-    key.ready.add(slot)
+    key.ready.add(slot, this.#options.newHeap)
     this.#count++
     if (key.ready.first === slot) this.#sort(key)
   }
@@ -338,7 +339,7 @@ export class Keys {
    * new keys went to the front, a steady stream of them would starve the older ones.
    */
   #create (name: string): Key {
-    const key = this.#options.slotKeys.create(name, this.#options.newHeap())
+    const key = this.#options.slotKeys.create(name)
     key.wholeAt = this.#unknown.wholeAt(this.#options.now())
     this.#byName.set(name, key)
     this.#options.counted?.(1)
