@@ -14,7 +14,7 @@ import { starters } from './job-storages.ts'
 
 const options = benchOptions()
 const few = 100
-/** A broker allows 100,000 keys in all its tubes, and each of the two has one that does not wait. */
+/** A broker allows at least 100,000 keys in all its tubes, and each of the two has one that does not wait. */
 const many = options.smoke ? 200 : 100_000 - few - 2
 const turns = options.smoke ? 1 : 9
 const roundsPerTurn = { memory: 5000, SQLite: 150, ringmq: 300 }

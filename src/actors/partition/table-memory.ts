@@ -18,6 +18,8 @@ export interface Tables {
 
 /** What the leader adds to each job, to keep the tubes in order. */
 export const leaderJobBytes = 21
+/** What the leader adds to each fairness key. A name that several tubes use is counted only once. */
+export const leaderKeyBytes = 320
 /** What a message takes in the timing wheel and in the queue of due messages. */
 export const dueMessageBytes = 128
 /** The outcomes of messages that a thread of a full broker keeps. */
@@ -112,10 +114,11 @@ export class TableMemory {
       const { slots } = store
       bytes[slots.jobs === undefined ? 'waiting_messages' : 'jobs'] += slots.memoryBytes +
         slots.optional.allTextMemory + outcomeBytes * store.outcomes.count
+      const leaderBytes = leaderJobBytes * slots.end + leaderKeyBytes * slots.optional.textCount('key')
       if (slots.jobs === undefined) outcomes.push(store.outcomes)
-      else if (leads) bytes.jobs += leaderJobBytes * slots.end
+      else if (leads) bytes.jobs += leaderBytes
       // A follower must keep room to become the leader.
-      else expectedBytes += leaderJobBytes * slots.end
+      else expectedBytes += leaderBytes
     }
     // Under an even load, all indexes double at about the same time, and their old arrays remain until a collection.
     this.#excessIndexBytes = bytes.partitions - this.#roomBytes / 2

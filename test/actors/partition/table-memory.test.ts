@@ -5,6 +5,7 @@ import {
   dueMessageBytes,
   fullOutcomesMax,
   leaderJobBytes,
+  leaderKeyBytes,
   TableMemory
 } from '../../../src/actors/partition/table-memory.ts'
 import { activationsMax, activeBytes, freeReturns } from '../../../src/actors/partition/writing/producer-table.ts'
@@ -135,7 +136,8 @@ t.test('the tables are reported, and a follower of the job queue keeps room to l
   watch.measure()
   t.equal(watch.producerCount, 3)
   t.same([...kit.memory.uses().keys()], ['producers', 'jobs'])
-  t.equal(kit.expectedBytes, count * leaderJobBytes)
+  const keysKib = Math.ceil(tables.store.slots.optional.textCount('key') * leaderKeyBytes / 1024)
+  t.equal(kit.expectedBytes, count * leaderJobBytes + 1024 * keysKib)
   tables.leads = true
   watch.measure()
   t.equal(kit.expectedBytes, 0)

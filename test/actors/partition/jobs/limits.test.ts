@@ -104,6 +104,7 @@ t.test('the limits grow with the heap, and those on texts stop at 64 MiB', async
   const counts = { tubesMax: 65_536, receiptsMax: 65_536, debounceIdsMax: 32_768, historiesMax: 16_384 }
   t.has(jobLimitsOf(256 << 20), { ...counts, reservationsMax: 131_072, awaitedJobsMax: 131_072, ...texts(16 << 20) })
   t.has(jobLimitsOf(2 ** 32), texts(64 << 20))
+  t.same([2 ** 27, 2 ** 31].map(bytes => jobLimitsOf(bytes).keysMax), [100_000, 2 ** 20])
 })
 
 t.test('the limit on jobs counts those in flight, but neither receipts nor kept results', async t => {

@@ -319,10 +319,16 @@ export class Keys {
     yield* this.#inTurns(this.#full)
   }
 
-  /** Scans all fairness keys for the `count` with the most ready jobs. Keys with only reserved jobs come last. */
-  busiest (count: number): KeyCounts[] {
+  /**
+   * Scans the fairness keys for the `count` with the most ready jobs. Keys with only reserved jobs come last.
+   * @param running  the tube's running jobs. The scan ends once it has seen those and the ready ones.
+   */
+  busiest (count: number, running = Infinity): KeyCounts[] {
     const top: Key[] = []
-    for (const key of [this.#keyless, ...this.#byName.values()]) {
+    const keys: Iterator<Key> = this.#byName.values()
+    let unseen = this.#count + running
+    for (let key: Key | undefined = this.#keyless; key !== undefined && unseen > 0; key = keys.next().value) {
+      unseen -= key.ready.count + key.running
       if (key.ready.count + key.running === 0 || key.ready.count <= (top[count - 1]?.ready.count ?? -1)) continue
       top.splice(top.findLastIndex(({ ready }) => ready.count >= key.ready.count) + 1, 0, key)
       if (top.length > count) top.pop()

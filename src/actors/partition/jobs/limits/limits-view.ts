@@ -13,6 +13,6 @@ export function limitsView (tube: Tube, namesKeys: boolean): LimitsView {
     ...limiter !== undefined && { limits: limiter.limits },
     ...heldBy !== undefined && { heldBy },
     ...keys !== undefined && { keys: keys.keyCount, keysAtLimit: keys.fullCount },
-    ...keys !== undefined && namesKeys && { busiestKeys: keys.busiest(busiestKeysMax) }
+    ...keys !== undefined && namesKeys && { busiestKeys: keys.busiest(busiestKeysMax, tube.running) }
   }
 }
