@@ -47,7 +47,7 @@ export interface KeyTimer extends HeapItem {
  * One fairness key (tenant) of one tube. It exists while it has unfinished jobs, and then until it has the allowance of
  * a new key. Otherwise a program that awaits each job would escape the key's rate.
  */
-class Key implements HeapItem {
+export class Key implements HeapItem {
   readonly name: string
   readonly number: number
   readonly ready: KeyJobs
@@ -137,6 +137,8 @@ export interface KeysOptions {
   readonly timers: Heap<KeyTimer>
   /** Called when a hold or a wait for the rate has ended, so that a job may start. */
   readonly opened: () => void
+  /** Called when the stored usage of a key may have to be written again, or removed. */
+  readonly usageChanged: (key: Key) => void
 }
 
 /** A tube's ready jobs, grouped by fairness key. It replaces the tube's plain heap, and has the same methods. */

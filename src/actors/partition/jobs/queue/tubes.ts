@@ -25,7 +25,7 @@ import { type PendingSlots, SlotState } from '../../../../storage/pending/slots.
 import type { TimerId } from '../../../../runtime/actor.ts'
 import type { BusySlots } from '../../pending/busy-slots.ts'
 import { isJob } from '../job-slots.ts'
-import { Keys, type KeysOptions, type KeyTimer, SlotKeys } from '../limits/keys.ts'
+import { type Key, Keys, type KeysOptions, type KeyTimer, SlotKeys } from '../limits/keys.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, JobState, TubeCounts } from '../messages.ts'
 import type { DueMs } from '../../../../base/timing/dates.ts'
@@ -294,6 +294,7 @@ export interface TubesOptions {
   /** Called when a fairness key of the tube is no longer held or throttled. */
   readonly keyOpened?: (tube: Tube) => void
   readonly accountsOf?: (name: string) => readonly TubeShare[]
+  readonly keyUsageChanged?: (key: Key, tube: Tube) => void
 }
 
 export class Tubes {
@@ -323,7 +324,7 @@ export class Tubes {
   readonly #byPriority: IndexOrder
   readonly #byDue: IndexOrder
 
-  constructor (slots: PendingSlots, { heldAs, now = () => 0, keyOpened, accountsOf }: TubesOptions = {}) {
+  constructor (slots: PendingSlots, { heldAs, now = () => 0, keyOpened, keyUsageChanged, accountsOf }: TubesOptions = {}) {
     this.#accountsOf = accountsOf
     this.#now = now
     this.#heldAs = heldAs
@@ -340,6 +341,7 @@ export class Tubes {
       opened: () => keyOpened?.(tube),
       counted: change => tube.addToAccounts('jobKeys', change),
       slotKeys: this.#slotKeys,
+      usageChanged: key => keyUsageChanged?.(key, tube),
       priorityOf: slot => jobs.priority(slot),
       newHeap: () => new IndexHeap(this.#byPriority, this.#places)
     })
