@@ -66,7 +66,7 @@ import { currentHandler, untilStopped } from './stopping.ts'
 import type { JobCounts, JobState, JobStorage, NewJob, Outcome, JobInfo } from './storage/storage.ts'
 import type { AddedJob, StoredSchedule } from './storage/storage-control.ts'
 import type { JobScheduleInfo } from './storage/storage-features.ts'
-import { checkKeyLimits, withFeature } from './queue/support.ts'
+import { checkKeyRate, withFeature } from './queue/support.ts'
 
 const cores = sharedByCopies('cores', new WeakMap<JobQueue, QueueCore>())
 export function coreOf (queue: JobQueue): QueueCore {
@@ -580,7 +580,7 @@ export class JobQueue {
   async setLimits (topic: string, limits: Limits): Promise<void> {
     checkedTopic(topic)
     const checked = storedLimits(limits)
-    if (checked.keyRate !== undefined) checkKeyLimits(this.#core.storage, 'keyRate')
+    if (checked.keyRate !== undefined) checkKeyRate(this.#core.storage, checked)
     await this.#core.use('limits', storage => storage.setLimits(topic, checked), changes.setting(topic))
     this.#core.holdsJobsBack = true
     this.#core.workers.wake()

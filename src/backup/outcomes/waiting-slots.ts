@@ -75,7 +75,7 @@ export async function checkWaitingSlots (
   return { ended: [...ended], losses }
 }
 
-/** Omits results and receipts, which only wait for their expiry. */
+/** Omits results, receipts and the usage of keys, which only wait for their expiry. */
 function* liveSlots (slots: PendingSlots): Generator<number> {
   for (let slot = 0; slot < slots.end; slot++) {
     const state = slots.state(slot)

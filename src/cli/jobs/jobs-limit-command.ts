@@ -1,5 +1,4 @@
 /** `jobs limit` shows or changes the limits of a tube. */
-import { keyIntervalMsMax } from '../../protocol/domain/key-rate.ts'
 import { jobBounds } from '../../protocol/domain/job-bounds.ts'
 import { JobClient, type TubeLimits } from '../../client/jobs/job-client.ts'
 import { holdAsText, limitsAsText } from '../../client/jobs/tube-limits.ts'
@@ -20,8 +19,7 @@ const unlimited: TubeLimits = {
 }
 const allowedRates = {
   '--rate': 'jobs per period of up to a day, such as 100/1s or 1/10m; or 0 for no limit',
-  '--key-rate': 'at least one job a minute over a period of up to a day, such as 100/1m or 60/1h; or 0 for no limit. ' +
-    'For a daily quota, postpone a job with holdKey, or use: jobs release --hold-key'
+  '--key-rate': 'jobs per period of up to a day, such as 100/1m or 20/1h; or 0 for no limit'
 }
 
 export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: string): Promise<void> {
@@ -69,9 +67,7 @@ function parseLimit (flag: string, text: string, max: number = jobBounds.limitMa
 
 function parseKeyRate (text: string): Pick<TubeLimits, 'keyRate' | 'keyPerMs'> {
   const { rate, perMs } = parseRate('--key-rate', text)
-  return perMs <= rate * keyIntervalMsMax
-    ? { keyRate: rate, keyPerMs: perMs }
-    : reject('--key-rate', text, allowedRates['--key-rate'])
+  return { keyRate: rate, keyPerMs: perMs }
 }
 
 function parseRate (flag: keyof typeof allowedRates, text: string): Pick<TubeLimits, 'rate' | 'perMs'> {

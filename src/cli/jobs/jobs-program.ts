@@ -216,7 +216,7 @@ export function addJobsCommands (program: Command): void {
     .option('--key-concurrency <n>', 'most jobs of one fairness key that are reserved at once')
     .option('--rate <n/period>', 'most reservations in any period of up to a day, such as 100/1s or 1/10m')
     .option('--burst <n>', 'make the rate an average, and let an idle tube save up this many reservations')
-    .option('--key-rate <n/period>', 'evenly spaced reservations of one fairness key, such as 100/1m; at least 1/1m')
+    .option('--key-rate <n/period>', 'evenly spaced reservations of one fairness key, such as 100/1m or 1/1d')
     .option('--key-burst <n>', 'let an idle fairness key save up this many reservations; 1 by default')
     .option('--attempts <n>', 'bury a job that loses its worker or exceeds its time to run after this many attempts')
     .option('--clear', 'remove the limits that are not given')

@@ -71,6 +71,8 @@ export class BrokerStorage implements JobStorage {
   readonly putsInSteps = true
   /** @internal */
   readonly hasKeyLimits = true
+  /** @internal */
+  readonly hasSlowKeyRates = true
   readonly #source: ClusterOptions | (() => Promise<Cluster>)
   /** The connections that this storage owns and must close. Undefined if it uses those of an existing client. */
   #cluster: Cluster | undefined

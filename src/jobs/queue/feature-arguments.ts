@@ -55,7 +55,10 @@ export interface Limits {
   readonly per?: Duration | undefined
   /** Makes `rate` an average: jobs start at even intervals, and after an idle time this many may start at once. */
   readonly burst?: number | undefined
-  /** How many jobs of one fairness `key` may start in each `keyPer`, at even intervals of at most a minute. */
+  /**
+   * How many jobs of one fairness `key` may start in each `keyPer`, at even intervals. Only `BrokerStorage` allows
+   * intervals of more than a minute.
+   */
   readonly keyRate?: number | undefined
   /** The period of `keyRate`, at most a day; `'1s'` by default. */
   readonly keyPer?: Duration | undefined

@@ -1,5 +1,6 @@
 /** Checks that a storage has an optional feature, because it would ignore the feature's options silently. */
 import { jobFields } from '../../protocol/domain/job-fields.ts'
+import { isSlowKeyRate, keyRateOf, type KeyRateLimits } from '../../protocol/domain/key-rate.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import type { JobStorage, NewJob } from '../storage/storage.ts'
 import type { ControlStorage, ScheduleControlStorage } from '../storage/storage-control.ts'
@@ -33,6 +34,15 @@ export function withFeature<Name extends keyof Features> (storage: JobStorage, f
 /** @throws RingMQError  NOT_SUPPORTED */
 export function checkKeyLimits (storage: JobStorage, option: 'keyRate' | 'holdKey'): void {
   if (storage.hasKeyLimits !== true) throw unsupported(option)
+}
+
+/** @throws RingMQError  NOT_SUPPORTED; INVALID_ARGUMENT if the rate is too slow for the storage */
+export function checkKeyRate (storage: JobStorage, limits: KeyRateLimits): void {
+  if (storage.hasSlowKeyRates !== true && isSlowKeyRate(keyRateOf(limits))) {
+    const remedy = 'for a slower pace, use BrokerStorage, or postpone a job with holdKey'
+    throw new RingMQError('INVALID_ARGUMENT', `keyRate must allow at least one job a minute in this storage; ${remedy}`)
+  }
+  checkKeyLimits(storage, 'keyRate')
 }
 
 const unsupported = (name: string): RingMQError =>

@@ -112,6 +112,8 @@ export interface JobStorage
   readonly canWait?: boolean | undefined
   /** Whether the storage obeys `keyRate` and `holdKey`. @internal */
   readonly hasKeyLimits?: boolean
+  /** Whether `keyRate` may allow less than one job a minute. @internal */
+  readonly hasSlowKeyRates?: boolean
   /** Whether `finish` could overtake a put on its way, and so must wait until that has settled. @internal */
   readonly putsInSteps?: boolean
   /** Whether puts wait for a server that is full, or for one of several that is silent or unreachable. @internal */

@@ -15,8 +15,8 @@ export interface KeyRate {
   readonly burst: number
 }
 
-/** Brokers store no usage of keys, so after an election every key waits for one interval. This bounds that wait. */
-export const keyIntervalMsMax = 60_000
+/** Up to this interval, brokers store no usage of keys, so after an election every key waits for one interval. */
+const fastIntervalMsMax = 60_000
 /** Intervals are multiples of this, so that adding them to a date is exact. */
 const grainMs = 2 ** -10
 
@@ -27,11 +27,12 @@ export function keyRateOf ({ keyRate = 0, keyPerMs = 0, keyBurst = 0 }: KeyRateL
 
 export function keyRateProblem ({ keyRate = 0, keyPerMs = 0, keyBurst = 0 }: KeyRateLimits): string | undefined {
   if (keyRate === 0) return keyPerMs + keyBurst === 0 ? undefined : 'keyPer and keyBurst need a keyRate'
-  if (keyPerMs === 0) return 'keyRate needs a period'
-  return keyPerMs <= keyRate * keyIntervalMsMax
-    ? undefined
-    : 'keyRate must allow at least one job a minute; for a slower pace, postpone a job with holdKey'
+  return keyPerMs === 0 ? 'keyRate needs a period' : undefined
 }
+
+/** Whether a rate allows less than one job a minute. Only brokers offer such rates, and store each key's usage. */
+export const isSlowKeyRate = (rate: KeyRate | undefined): boolean =>
+  rate !== undefined && rate.intervalMs > fastIntervalMsMax
 
 export const isSameRate = (a: KeyRate | undefined, b: KeyRate | undefined): boolean =>
   a?.intervalMs === b?.intervalMs && a?.burst === b?.burst

@@ -200,6 +200,8 @@ export const levelFor = {
   requestedDelays: 18,
   /** Replicas fetch damaged batches from each other, and list unrepaired ones in a file. */
   segmentRepair: 18,
+  /** A key rate can be slower than one job a minute. Earlier versions do not know the records of its usage. */
+  slowKeyRates: 18,
   /** A committed offset can have a leader epoch below -1, which earlier versions would pass on to Kafka's clients. */
   fetchedEpochs: 18,
   /** The metadata stores quotas for names, and brokers ask each other for their use. */

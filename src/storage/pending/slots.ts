@@ -46,7 +46,9 @@ export const SlotState = {
   /** A slot that stores a tube's rate and concurrency limits. */
   limits: 13,
   /** The stored response to a call, so that a retry does not take effect twice. It expires at its due time. */
-  receipt: 14
+  receipt: 14,
+  /** What a fairness key has used of a slow key rate. Its allowance is whole at the due time. It needs level 18. */
+  keyUsage: 15
 } as const
 export type SlotState = typeof SlotState[keyof typeof SlotState]
 

@@ -346,9 +346,9 @@ t.test('limits are changed one by one, and stats names the one that holds jobs b
 t.test('a key gets a rate and a hold', async t => {
   const limit = async (...flags: string[]) => await run('limit', 'keyed', ...flags)
   t.match(await limit('--key-burst', '2'), { stderr: /--key-burst needs --key-rate/ })
-  t.match(await limit('--key-rate', '1/2m'), { stderr: /at least one job a minute/ })
-  for (const rate of ['5', '500/1d']) {
-    t.match(await limit('--key-rate', rate), { code: 2, stderr: /one job a minute.*daily quota.*--hold-key/ })
+  t.match(await limit('--key-rate', '1/2m'), { stdout: /limited to: key rate 1\/2m\n/ })
+  for (const rate of ['5', '1/2d']) {
+    t.match(await limit('--key-rate', rate), { code: 2, stderr: /jobs per period of up to a day/ })
   }
   await limit('--key-rate', '1/1m')
   await limit('--key-burst', '2')

@@ -42,6 +42,7 @@ import { JobQuotas } from './queue/job-quotas.ts'
 import { JobRuns } from './queue/job-runs.ts'
 import { JobViews } from './queue/job-views.ts'
 import { Kicks } from './queue/kicks.ts'
+import { KeyUsages } from './limits/key-usages.ts'
 import { LimitSlots } from './limits/limit-slots.ts'
 import { type FromClient, isRepeatable, type JobMessage, type JobRequest, type JobsPut, reject } from './messages.ts'
 import { NewJobs, type NewJobsOptions, type Put } from './queue/new-jobs.ts'
@@ -125,6 +126,7 @@ export class JobQueue {
   readonly #handlers: Handlers
   readonly #pauses: Pauses
   readonly #limitSlots: LimitSlots
+  readonly #keyUsages: KeyUsages
   readonly #progress: Progress
   readonly #results: Results
   readonly #waiters: Waiters
@@ -136,7 +138,8 @@ export class JobQueue {
   readonly #tables = {} as JobTables
   /** The host updates it before each event, and before the store applies entries: a TTR starts at the commit. */
   readonly #time: QueueTime
-  readonly #hasManualClock: boolean
+  /** Returns the time by which the rates of fairness keys go. */
+  readonly #keysNow: () => number
   /** The monotonic time at which the {@link JobsTime} timer fires. */
   #timeAt = Infinity
   #timer: TimerId | undefined
@@ -149,7 +152,8 @@ export class JobQueue {
     this.#busy = busy
     const tables = this.#tables
     this.#time = time
-    this.#hasManualClock = options.hasManualClock === true
+    const hasManualClock = options.hasManualClock === true
+    this.#keysNow = () => hasManualClock ? time.wallMs : time.now
     this.#access = new JobAccess(options.tubeRights)
     this.#entries = new JobEntries(replica, busy, () => tables.slots)
     this.#bodies = new JobBodies(replica, reads, stateMemory?.isShortAnywhere)
@@ -179,9 +183,11 @@ export class JobQueue {
 
     const receipts = this.#receipts = new Receipts(shared)
     const inherited = this.#inherited = new InheritedReservations(shared)
+    const keyUsages = this.#keyUsages = new KeyUsages({ ...shared, now: this.#keysNow, hasManualClock })
     const claims: Claims = this.#claims = new Claims({
       ...shared,
       inherited,
+      keyUsages,
       leftBytes: () => stateMemory?.leftBytes?.() ?? Infinity,
       recordUsage: limiter => limitSlots.recordUsage(limiter)
     })
@@ -213,7 +219,8 @@ export class JobQueue {
       cancellations,
       flowCancels,
       receipts,
-      limitSlots
+      limitSlots,
+      keyUsages
     })
     const processDue = this.#processDue.bind(this)
     this.#commands = new JobCommands({ ...shared, inherited, claims, changes, receipts, statuses, processDue })
@@ -266,9 +273,10 @@ export class JobQueue {
     const debounces = this.#tables.debounces = new Debounces(this.#tables.slots, slot => this.placement.refresh(slot))
     this.#tables.tubes = new Tubes(this.#tables.slots, {
       heldAs: slot => flows.heldAs(slot) ?? debounces.heldAs(slot),
-      now: () => this.#hasManualClock ? this.#time.wallMs : this.#time.now,
-      keyOpened: tube => this.#claims.capacityFreed(tube),
-      accountsOf: this.quotas.accountsOf
+      accountsOf: this.quotas.accountsOf,
+      now: this.#keysNow,
+      keyUsageChanged: (key, tube) => this.#keyUsages.changed(key, tube),
+      keyOpened: tube => this.#claims.capacityFreed(tube)
     })
   }
 
@@ -286,6 +294,7 @@ export class JobQueue {
     this.#inherited.stop()
     this.#pauses.stop()
     this.#limitSlots.stop()
+    this.#keyUsages.stop()
     this.#newJobs.stop()
     this.#entries.clear()
     this.#bodies.stop()
@@ -418,12 +427,13 @@ export class JobQueue {
     this.#inherited.processDue()
     this.#results.processDue()
     this.#receipts.processDue()
+    this.#keyUsages.processDue()
     if (this.#claims.isDue || this.#newJobs.isDue || this.#entries.isDue) out.turnEnd()
     this.#wake(out)
   }
 
   #wake (out: Outbox): void {
-    const dueMs = this.#cancellations.isDue
+    const dueMs = this.#cancellations.isDue || this.#keyUsages.isDue
       ? 0
       : Math.min(
         this.#tables.tubes.nextDue - this.#time.dateMs,
@@ -470,6 +480,7 @@ export class JobQueue {
       this.#bodies,
       this.#views,
       this.#limitSlots,
+      this.#keyUsages,
       this.#results,
       this.#waiters,
       this.#cancellations,

@@ -31,6 +31,7 @@ export function statusOf (slots: PendingSlots, slot: number, state = slots.state
     case SlotState.done:
     case SlotState.limits:
     case SlotState.receipt:
+    case SlotState.keyUsage:
       return undefined
   }
 }

@@ -76,7 +76,7 @@ const limitTexts = {
   keyConcurrency: 'The most jobs of one key that are reserved at once.',
   rate: 'The most reservations in any period.',
   burst: 'Makes `rate` an average, and lets an idle tube save up this many reservations.',
-  keyRate: 'The reservations of one key in each period, at even intervals of at most a minute.',
+  keyRate: 'The reservations of one key in each period, at even intervals.',
   keyBurst: 'Lets an idle key save up this many reservations. 0 equals 1.',
   attemptsMax: 'A job that loses its worker or exceeds its time to run is buried once it has had this many attempts.'
 }

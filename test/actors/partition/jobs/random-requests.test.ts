@@ -59,7 +59,9 @@ class Clients {
       const more = this.of<object>({}, { error: 'oops' }, { result: Buffer.from('r') }, { priority: 2000 })
       return finishRequest(held, to, { delayMs, retry, ...more })
     }
-    const limits = this.of({}, { concurrency: 2 }, { keyConcurrency: 1 }, { rate: 1, perMs: 1100 }, { attemptsMax: 1 })
+    const keyed = { keyRate: this.of(1, 2, 600), keyPerMs: 600_000, keyBurst: this.of(1, 5) }
+    const plain = this.of({}, { concurrency: 2 }, { keyConcurrency: 1 }, { rate: 1, perMs: 1100 }, { attemptsMax: 1 })
+    const limits = this.of<object>(plain, plain, keyed, { ...plain, keyRate: 0 })
     const other = (): object =>
       this.of<object>(
         { kind: 'claim-job', id, token },
@@ -176,7 +178,7 @@ for (const seed of testSeeds(1)) {
     t.same(clients.problems, [])
 
     jobs.leader = await cluster.elected()
-    for (const tube of tubes) await jobs.call(limitsRequest({}, tube))
+    for (const tube of tubes) await jobs.call(limitsRequest({ keyRate: 0 }, tube))
     for (let rounds = 0; (await jobs.tubes()).length > 0; rounds++) {
       if (rounds === 30) throw new Error(`jobs are stuck: ${JSON.stringify(await jobs.tubes())}`)
       for (const tube of tubes) clients.send({ kind: 'kick-jobs', tube, limit: 1000 })

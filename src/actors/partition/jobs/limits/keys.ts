@@ -21,6 +21,7 @@ import {
   charged,
   converted,
   isSameRate,
+  isSlowKeyRate,
   type KeyRate,
   opensAt,
   refunded
@@ -34,6 +35,7 @@ export type KeyLimit = 'keyConcurrency' | 'keyRate' | 'keyHold'
 /**
  * A start counts from the moment at which its job was picked, so that ordinary commits do not lower a key's rate. It
  * counts from at most this long before its commit, so that a slow commit does not bring it close to the next start.
+ * A slow rate loses nothing by a commit, so its starts count from there.
  */
 export const commitSlackMs = 10
 
@@ -41,6 +43,14 @@ export const commitSlackMs = 10
 export interface KeyTimer extends HeapItem {
   readonly keys: Keys
   readonly key: Key
+}
+
+/** The usage of a slow rate that was last written to the log; see key-usages.ts. */
+interface StoredUsage {
+  /** The key's newest committed record, or 0. */
+  id: number
+  wholeAt: number
+  readonly intervalMs: number
 }
 
 /**
@@ -54,13 +64,14 @@ export class Key implements HeapItem {
   /** The number of unfinished jobs with this fairness key, in any state. */
   jobs = 0
   running = 0
-  /** The running jobs whose reservations are not committed yet, and when the last of them was picked. */
+  /** The running jobs whose reservations are not committed yet, and when the last was picked, or -1. */
   starting = 0
-  pickedAt = 0
+  pickedAt = -1
   /** The number of delayed jobs that hold this key. */
   holds = 0
   /** When the allowance of the key's rate is whole again, not counting the jobs that are starting. */
   wholeAt = -Infinity
+  stored: StoredUsage | undefined = undefined
   isThrottled = false
   timer: KeyTimer | undefined = undefined
   /** The fairness key's position in the round-robin order. It moves to the end when one of its jobs starts. */
@@ -183,13 +194,23 @@ export class Keys {
     return this.#full.count
   }
 
+  /** The rate of each key, if it is so slow that its usage is stored. */
+  get slowRate (): KeyRate | undefined {
+    return isSlowKeyRate(this.#rate) ? this.#rate : undefined
+  }
+
+  /** The name '' stands for the jobs without a key. */
+  find (name: string): Key | undefined {
+    return name === '' ? this.#keyless : this.#byName.get(name)
+  }
+
   has (name: string): boolean {
     return this.#byName.get(name) !== undefined
   }
 
   /** Returns the limit that a job's fairness key is at, if any. -1 stands for the first job that waits for one. */
   limitOn (slot: number): KeyLimit | undefined {
-    return this.#limitOf(slot === -1 ? this.#full.first! : this.#of(slot))
+    return this.#limitOf(slot === -1 ? this.#full.first! : this.of(slot))
   }
 
   /** Sets the maximum number of running jobs per fairness key. 0 means unlimited. */
@@ -207,13 +228,32 @@ export class Keys {
     const [before, now] = [this.#rate, this.#options.now()]
     if (isSameRate(before, rate)) return
     this.#rate = rate
-    this.#changeAllowances(wholeAt => converted(wholeAt, before, rate, now))
+    // What a new leader has only assumed of a fast rate must not become a wait of hours.
+    const dropsAssumed = isSlowKeyRate(rate) && !isSlowKeyRate(before)
+    this.#changeAllowances((wholeAt, hasStarted) =>
+      dropsAssumed && !hasStarted ? -Infinity : converted(wholeAt, before, rate, now)
+    )
   }
 
-  /** Treats every key's rate as used up, because a new leader does not know which jobs were just started. */
+  /** Treats every key's fast rate as used up, because a new leader does not know which jobs were just started. */
   drain (): void {
     const rate = this.#rate
-    if (rate !== undefined) this.#changeAllowances(() => this.#options.now() + rate.burst * rate.intervalMs)
+    if (rate === undefined || isSlowKeyRate(rate)) return
+    this.#changeAllowances(() => this.#options.now() + rate.burst * rate.intervalMs)
+  }
+
+  /** Gives a key the allowance that an earlier leader has stored. If it is whole, a key without jobs ends at once. */
+  restore (name: string, wholeAt: number): Key {
+    const key = this.find(name) ?? this.#create(name)
+    key.wholeAt = wholeAt
+    this.#time(key)
+    return key
+  }
+
+  /** Under a slow rate, counts a job's start from now, because its worker has missed the first response. */
+  startAgain (slot: number): void {
+    const [key, rate] = [this.of(slot), this.slowRate]
+    if (rate !== undefined) this.#setAllowance(key, Math.max(key.wholeAt, this.#options.now() + rate.intervalMs))
   }
 
   /** Records that a job with the fairness key `name` has entered the tube. */
@@ -233,14 +273,14 @@ export class Keys {
   }
 
   add (slot: number): void {
-    const key = this.#of(slot)
+    const key = this.of(slot)
     key.ready.add(slot, this.#options.newHeap)
     this.#count++
     if (key.ready.first === slot) this.#sort(key)
   }
 
   remove (slot: number): void {
-    const key = this.#of(slot)
+    const key = this.of(slot)
     key.ready.remove(slot)
     this.#count--
     this.#sort(key)
@@ -248,17 +288,17 @@ export class Keys {
 
   /** Called when the store moves a ready job to another index. Call {@link SlotKeys.move} afterwards. */
   replace (from: number, to: number): void {
-    this.#of(from).ready.replace(from, to)
+    this.of(from).ready.replace(from, to)
   }
 
   countRunning (slot: number, change: 1 | -1): void {
-    const key = this.#of(slot)
+    const key = this.of(slot)
     key.running += change
     this.#sort(key)
   }
 
   countHolds (slot: number, change: 1 | -1): void {
-    const key = this.#of(slot)
+    const key = this.of(slot)
     key.holds += change
     this.#sort(key)
     if (key.holds === 0) this.#options.opened()
@@ -266,7 +306,7 @@ export class Keys {
 
   /** Sets a start aside from the key's allowance, while the job's reservation is being committed. */
   beginStart (slot: number): void {
-    const key = this.#of(slot)
+    const key = this.of(slot)
     key.starting++
     if (this.#rate === undefined) return
     key.pickedAt = this.#options.now()
@@ -275,25 +315,23 @@ export class Keys {
 
   /** @param isReserved  whether the reservation was committed, which charges the key's rate */
   endStart (slot: number, isReserved: boolean): void {
-    const key = this.#of(slot)
+    const key = this.of(slot)
     key.starting--
     if (this.#rate === undefined) return
-    if (isReserved) key.wholeAt = charged(key.wholeAt, this.#rate, this.#startOf(key))
-    this.#time(key)
+    this.#setAllowance(key, isReserved ? charged(key.wholeAt, this.#rate, this.#startOf(key)) : key.wholeAt)
   }
 
   /** Returns a function that undoes the charge of a job that was reserved just now, even after the job has ended. */
   refundOf (slot: number): (() => void) | undefined {
     const rate = this.#rate
     if (rate === undefined) return undefined
-    const key = this.#of(slot)
+    const key = this.of(slot)
     const chargedAt = this.#startOf(key)
     return () => {
       const now = this.#options.now()
       const isRemoved = this.#isUnused(key) && key.timer === undefined
       if (this.#rate !== rate || key.wholeAt <= now || isRemoved) return
-      key.wholeAt = refunded(key.wholeAt, rate, now - chargedAt)
-      this.#time(key)
+      this.#setAllowance(key, refunded(key.wholeAt, rate, now - chargedAt))
     }
   }
 
@@ -303,7 +341,7 @@ export class Keys {
 
   /** Moves the job's fairness key to the end of the round-robin order, because the job was given to a worker. */
   served (slot: number): void {
-    this.#toEnd(this.#lastServed = this.#of(slot))
+    this.#toEnd(this.#lastServed = this.of(slot))
   }
 
   /** Returns an unsorted sample of at most `count` ready jobs, taken from the front of each fairness key's queue. */
@@ -338,7 +376,7 @@ export class Keys {
     return top.map(({ name, ready, running }) => ({ key: name, ready: ready.count, reserved: running }))
   }
 
-  #of (slot: number): Key {
+  of (slot: number): Key {
     return this.#options.slotKeys.of(slot) ?? this.#keyless
   }
 
@@ -362,16 +400,21 @@ export class Keys {
   }
 
   #startOf ({ pickedAt }: Key): number {
-    return Math.max(pickedAt, this.#options.now() - commitSlackMs)
+    return Math.max(pickedAt, this.#options.now() - (isSlowKeyRate(this.#rate) ? 0 : commitSlackMs))
   }
 
-  #changeAllowances (change: (wholeAt: number) => number): void {
+  #changeAllowances (change: (wholeAt: number, hasStarted: boolean) => number): void {
     const now = this.#options.now()
-    this.#unknown.set(change(this.#unknown.wholeAt(now)), this.#rate, now)
+    this.#unknown.set(change(this.#unknown.wholeAt(now), false), this.#rate, now)
     for (const key of [this.#keyless, ...this.#byName.values()]) {
-      key.wholeAt = change(key.wholeAt)
-      this.#time(key)
+      this.#setAllowance(key, change(key.wholeAt, key.pickedAt !== -1))
     }
+  }
+
+  #setAllowance (key: Key, wholeAt: number): void {
+    key.wholeAt = wholeAt
+    if (key.stored !== undefined || (isSlowKeyRate(this.#rate) && wholeAt > -Infinity)) this.#options.usageChanged(key)
+    this.#time(key)
   }
 
   /** Returns when the rate lets a key start another job, or Infinity if it must first wait for a commit. */
@@ -401,6 +444,7 @@ export class Keys {
       slotKeys.delete(key)
       this.#options.counted?.(-1)
       this.#byName.delete(key.name)
+      if (key.stored !== undefined) this.#options.usageChanged(key)
     } else if (waits !== key.isThrottled) {
       key.isThrottled = waits
       this.#sort(key)
@@ -461,7 +505,7 @@ export class Keys {
   checkInvariants (belongs: (slot: number) => boolean): void {
     const keys = [this.#keyless, ...this.#byName.values()]
     for (const key of keys) {
-      key.ready.checkInvariants(slot => belongs(slot) && this.#of(slot) === key)
+      key.ready.checkInvariants(slot => belongs(slot) && this.of(slot) === key)
       assert(key.heap === this.#heapFor(key), 'a key with ready jobs is open or full, as its limits say')
       const dueAt = this.#dueOf(key)
       const isTimed = key.isThrottled ? (key.timer?.rank ?? Infinity) === dueAt : dueAt <= this.#options.now()
@@ -484,7 +528,7 @@ export class Keys {
     keyConcurrency = 0
   ): void {
     assert(this.#runningMax === (keyConcurrency || Infinity), 'the keys have the limit of their tube')
-    const byKey = Map.groupBy(jobs, slot => this.#of(slot))
+    const byKey = Map.groupBy(jobs, slot => this.of(slot))
     for (const key of [this.#keyless, ...this.#byName.values()]) {
       const own = byKey.get(key) ?? []
       assert(key === this.#keyless || key.jobs === own.length, 'a key counts its jobs')

@@ -6,7 +6,7 @@
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../protocol/domain/error-code.ts'
 import { jobBounds } from '../../../../protocol/domain/job-bounds.ts'
-import { keyRateProblem } from '../../../../protocol/domain/key-rate.ts'
+import { isSlowKeyRate, keyRateOf, keyRateProblem } from '../../../../protocol/domain/key-rate.ts'
 import { featureProblem, levelFor } from '../../../../protocol/domain/versions.ts'
 import type { OptionalColumns } from '../../../../storage/pending/optional-columns.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
@@ -69,6 +69,10 @@ export class LimitSlots {
     const limits = changed(limiter?.limits ?? noLimits, request)
     const problem = limitsProblem(limits)
     if (problem !== undefined) return responses.reject(request, ErrorCode.INVALID_REQUEST, out, problem)
+    const slowProblem = isSlowKeyRate(keyRateOf(limits))
+      ? featureProblem('a keyRate of less than one job a minute needs', 'slowKeyRates', featureLevel())
+      : undefined
+    if (slowProblem !== undefined) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, slowProblem)
     const done = (): void => responses.done(request, true, out)
     // The limits are already set, so there is nothing to write. Confirm leadership before replying, because a newer
     // leader may have changed the limits.

@@ -28,6 +28,7 @@ import { jobBytes } from './job-bodies.ts'
 import { allTubesMax } from '../job-limits.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
 import { keepsResult, runOf } from '../job-slots.ts'
+import type { KeyUsages } from '../limits/key-usages.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
 import type { Claim, Tube } from './tubes.ts'
@@ -92,6 +93,7 @@ type Dependencies = JobDependencies<
 >
 export interface ClaimsOptions extends Dependencies {
   readonly inherited: InheritedReservations
+  readonly keyUsages: KeyUsages
   readonly leftBytes: () => number
   /** Saves a rate limit's usage and returns -1. If the limit is being changed, returns its store index to wait on. */
   readonly recordUsage: (limiter: Limiter) => number
@@ -367,6 +369,7 @@ export class Claims {
           )
         ) return retake()
         reservations.restart(request.token, deadlineOf)
+        for (const [i, { tube }] of jobs.entries()) tables.tubes.find(tube)!.keys?.startAgain(slots[i]!)
         const isRead = slots.every((_, i) => read[i] !== undefined)
         this.#respond(
           request,
@@ -488,10 +491,17 @@ export class Claims {
   }
 
   #reserve (claim: Claim, slot: number, body: Uint8Array, out: Outbox): void {
-    const { entries, tables, busy, inherited, reservations, time, recordUsage } = this.#options
+    const { tables, busy, keyUsages, recordUsage } = this.#options
     const limiter = tables.tubes.limiterOf(slot)
     const busySlot = limiter === undefined ? -1 : recordUsage(limiter)
     if (busySlot !== -1) return busy.wait(busySlot, () => this.#reserve(claim, slot, body, out))
+    if (limiter?.limits.keyRate === undefined) this.#writeReservation(claim, slot, body, out)
+    else keyUsages.cover(slot, () => this.#writeReservation(claim, slot, body, out))
+  }
+
+  #writeReservation (claim: Claim, slot: number, body: Uint8Array, out: Outbox): void {
+    const { entries, tables, inherited, reservations, time } = this.#options
+    const limiter = tables.tubes.limiterOf(slot)
     const { token } = claim.request
     const attempts = tables.slots.jobs!.attempts(slot) + 1
     const change = { state: SlotState.reserved, token, attempts }

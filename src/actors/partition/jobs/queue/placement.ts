@@ -11,6 +11,7 @@ import type { FlowCancels } from '../flows/flow-cancels.ts'
 import type { InheritedReservations } from './inherited-reservations.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
 import type { JobViews } from './job-views.ts'
+import type { KeyUsages } from '../limits/key-usages.ts'
 import type { LimitSlots } from '../limits/limit-slots.ts'
 import type { Pauses } from './pauses.ts'
 import type { Receipts } from './receipts.ts'
@@ -33,6 +34,7 @@ export interface PlacementOptions extends Dependencies {
   readonly flowCancels: FlowCancels
   readonly receipts: Receipts
   readonly limitSlots: LimitSlots
+  readonly keyUsages: KeyUsages
 }
 
 export class Placement {
@@ -63,6 +65,10 @@ export class Placement {
   /** Indexes the next batch of stored records after an election. Repeat until {@link isComplete} is true. */
   step (out: Outbox): void {
     const slots = this.#options.tables.slots
+    // The usage of a key can be restored only once its tube has its rate.
+    if (this.#placedEnd === 0 && slots.countIn(SlotState.keyUsage) > 0) {
+      for (let slot = 0; slot < slots.end; slot++) if (slots.state(slot) === SlotState.limits) this.place(slot, out)
+    }
     const end = Math.min(slots.end, this.#placedEnd + slotsPerTurn)
     for (let slot = this.#placedEnd; slot < end; slot++) if (slots.state(slot) !== 0) this.place(slot, out)
     this.#placedEnd = end
@@ -123,6 +129,9 @@ export class Placement {
         return undefined
       case SlotState.receipt:
         this.#options.receipts.place(slot)
+        return undefined
+      case SlotState.keyUsage:
+        this.#options.keyUsages.place(slot, !this.#isComplete)
         return undefined
       case SlotState.pause:
         tables.tubes.put(slot, time.dateMs)
@@ -214,6 +223,7 @@ export class Placement {
     if (!this.#isComplete) return this.#placedEnd === 0
     const state = this.#options.tables.slots.state(slot)
     if (state === SlotState.limits || state === SlotState.schedule || state === SlotState.receipt) return true
+    if (state === SlotState.keyUsage) return true
     return this.#options.tables.tubes.isInOrder(slot) && !this.#options.views.isReading
   }
 

@@ -152,7 +152,7 @@ function EditLimits ({ tube, limits }: { tube: string, limits: TubeLimits | unde
               label='Key period'
               initial={typedDuration(limits?.keyPerMs)}
               placeholder='1s'
-              hint='Up to 1m for each job.' />
+              hint='Up to 1d.' />
             {field('keyBurst', 'What an idle key saves up.', '1')}
           </>}
         </Row>
