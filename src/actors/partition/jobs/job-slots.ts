@@ -25,6 +25,10 @@ export function isJob (slots: PendingSlots, slot: number): boolean {
     state === SlotState.done
 }
 
+/** Counts the records, except for receipts and the usage of keys, which have limits of their own. */
+export const chargedSlots = (slots: PendingSlots): number =>
+  slots.count - slots.countIn(SlotState.receipt) - slots.countIn(SlotState.keyUsage)
+
 /** Returns whether the job completed, failed or was cancelled, or undefined if it has not ended. */
 export function outcomeOf ({ optional }: PendingSlots, slot: number): JobOutcome | undefined {
   const outcome = optional.number(slot, 'outcome')

@@ -5,6 +5,7 @@
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import { type MemoryRefusal, type ReplicaMemory, stateLimits } from '../../../common/state-memory.ts'
 import type { JobTables } from '../job-dependencies.ts'
+import { chargedSlots } from '../job-slots.ts'
 import type { NewJob, PutJobs } from '../messages.ts'
 
 export type JobsByTube = ReadonlyMap<string, number>
@@ -43,7 +44,7 @@ export class JobAdmission {
     const isSmall = Math.max(added, largest) <= stateLimits.smallTableMax
     const mayBeWorker = origin === undefined && slots.countIn(SlotState.reserved) > 0
     const drains = origin === 'worker' || (isSmall && haveWorkers) || (mayBeWorker && 'perhaps')
-    const held = slots.count - slots.countIn(SlotState.receipt) + unapplied
+    const held = chargedSlots(slots) + unapplied
     return this.#memory.refusal('jobs', { table: this, held, added, isSmall, drains })
   }
 

@@ -14,7 +14,7 @@ import type { Outbox } from '../../../../runtime/actor.ts'
 import { putBytesMax } from './job-entries.ts'
 import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
-import { atOnce, isJob, optionalColumnsOf, StoredOutcome } from '../job-slots.ts'
+import { atOnce, chargedSlots, isJob, optionalColumnsOf, StoredOutcome } from '../job-slots.ts'
 import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messages.ts'
 import { type Receipts, wasDone } from './receipts.ts'
 import type { FlowCancels } from '../flows/flow-cancels.ts'
@@ -351,7 +351,7 @@ export class NewJobs {
   /** The slots that count against the limit on jobs. */
   get #limitedCount (): number {
     const { tables: { slots }, results } = this.#options
-    return slots.count - slots.countIn(SlotState.receipt) - this.scheduleReceipts - results.expiringCount + this.#count
+    return chargedSlots(slots) - this.scheduleReceipts - results.expiringCount + this.#count
   }
 
   #limitError (jobs: readonly NewJob[], newTubes: number): number {
