@@ -324,7 +324,10 @@ export class Tubes {
   readonly #byPriority: IndexOrder
   readonly #byDue: IndexOrder
 
-  constructor (slots: PendingSlots, { heldAs, now = () => 0, keyOpened, keyUsageChanged, accountsOf }: TubesOptions = {}) {
+  constructor (
+    slots: PendingSlots,
+    { heldAs, now = () => 0, keyOpened, keyUsageChanged, accountsOf }: TubesOptions = {}
+  ) {
     this.#accountsOf = accountsOf
     this.#now = now
     this.#heldAs = heldAs
