@@ -38,15 +38,17 @@ export const remotePartitionKinds: RemoteKinds = new Map([
       committedOnly: optional(isBoolean),
       visibleOnly: optional(isBoolean),
       confirmsLeader: optional(isBoolean),
-      acceptsStale: optional(isBoolean)
+      acceptsStale: optional(isBoolean),
+      firstFrom: optional(integerOf(0))
     }, 'listed-offset')
   ],
   [
     'listed-offset',
-    remoteKind<Omit<ListedOffset, 'timestamp'>>({
+    remoteKind<ListedOffset>({
       errorCode: isErrorCode,
       offset: integerOf(-1),
       leaderEpoch: integerOf(-1),
+      timestamp: optional(integerOf(-1)),
       plan: isNull
     })
   ],

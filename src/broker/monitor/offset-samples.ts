@@ -1,6 +1,6 @@
 /** Uses committed and end offsets to compute consumer groups' lag and rates, and how uneven each topic's load is. */
 import type { BlockedKeyStats } from './blocked-keys.ts'
-import { PartitionEnds } from './lag-ages.ts'
+import { type AskLog, type Backlog, LagAges, PartitionEnds } from './lag-ages.ts'
 import type { Sample } from './sample.ts'
 
 export interface GroupOffsets {
@@ -31,7 +31,10 @@ interface GroupReading {
   readonly members: number
   readonly idleMs: number
   readonly lag: number
+  /** The age of the oldest unread message; NaN if that is unknown. */
   readonly lagSeconds: number
+  /** A lower bound of that age, which is always known. */
+  readonly leastSeconds: number
   readonly lostCount?: number | undefined
   /** How much the lag has grown over about the last `stepMs` of {@link LagTracker}; NaN if that is unknown. */
   readonly growth: number
@@ -53,10 +56,13 @@ export interface Offsets {
 
 /** How many past lag values are kept within `stepMs`, the period over which the growth of a lag is measured. */
 const lagsPerStep = 10
+/** Kafka's clients commit this often by default. */
+const commitMsMax = 5000
 
 /** Computes each consumer group's lag, its age and its growth, and keeps the past readings needed for that. */
 export class LagTracker {
   readonly #stepMs: number
+  readonly #ages = new LagAges()
   #ends = new Map<string, PartitionEnds[]>()
   /** The lag of each consumer group at earlier times, oldest first. */
   readonly #lags: Array<{ readonly atMs: number, readonly byGroup: ReadonlyMap<string, number> }> = []
@@ -69,34 +75,61 @@ export class LagTracker {
   async read (
     groups: readonly GroupOffsets[],
     nowMs: number,
-    pause: () => Promise<void> | undefined
+    pause: () => Promise<void> | undefined,
+    log?: AskLog
   ): Promise<Map<string, GroupReading>> {
-    const ends = await this.#observe(groups, nowMs, pause)
+    const ages = await this.#agesOf(groups, nowMs, pause, log)
     const lags = this.#lags
     while (lags.length > 1 && nowMs - lags[1]!.atMs >= this.#stepMs) lags.shift()
     const earlier = lags.length > 0 && nowMs - lags[0]!.atMs >= this.#stepMs ? lags[0]!.byGroup : undefined
     const readings = new Map<string, GroupReading>()
     for (const { groupId, members, idleMs, lostCount, topics } of groups) {
       const committed = new Map<string, readonly [number, number]>()
-      let [lag, ageMs] = [0, 0]
+      let lag = 0
       for (const { topic, partitions, rest } of topics) {
         lag += rest?.lag ?? 0
         const progress = partitions.reduce((sum, { committed, finished = 0 }) => sum + committed + finished, 0)
         committed.set(topic, [progress + (rest?.progress ?? 0), partitions.length + (rest?.count ?? 0)])
-        for (const { index, lag: own = NaN, end = NaN, finished = 0 } of partitions) {
-          lag += own
-          if (own > 0) ageMs = Math.max(ageMs, ends.get(topic)![index]!.ageMs(end - own - finished, nowMs))
-        }
+        for (const { lag: own = NaN } of partitions) lag += own
         await pause()
       }
       const growth = lag - (earlier?.get(groupId) ?? NaN)
-      const lagSeconds = Number.isNaN(lag) ? NaN : ageMs / 1000
-      readings.set(groupId, { members, idleMs, lag, lagSeconds, lostCount, growth, committed })
+      const [ageMs, leastMs] = ages.get(groupId) ?? [0, 0]
+      const [lagSeconds, leastSeconds] = [Number.isNaN(lag) ? NaN : ageMs / 1000, leastMs / 1000]
+      readings.set(groupId, { members, idleMs, lag, lagSeconds, leastSeconds, lostCount, growth, committed })
     }
     if (nowMs - (lags.at(-1)?.atMs ?? -Infinity) >= this.#stepMs / lagsPerStep) {
       lags.push({ atMs: nowMs, byGroup: new Map(readings.entries().map(([groupId, { lag }]) => [groupId, lag])) })
     }
     return readings
+  }
+
+  /** Returns the age of each lagging group's oldest unread message, and a lower bound for the case that it is NaN. */
+  async #agesOf (
+    groups: readonly GroupOffsets[],
+    nowMs: number,
+    pause: () => Promise<void> | undefined,
+    log: AskLog | undefined
+  ): Promise<Map<string, readonly [ageMs: number, leastMs: number]>> {
+    const ends = await this.#observe(groups, nowMs, pause)
+    const backlogs: Backlog[] = []
+    for (const { groupId, topics } of groups) {
+      for (const { topic, partitions } of topics) {
+        for (const { index, lag = 0, end = NaN, finished = 0 } of partitions) {
+          if (lag === 0) continue
+          backlogs.push({ groupId, topic, index, start: end - lag - finished, end, ends: ends.get(topic)![index]! })
+        }
+      }
+      await pause()
+    }
+    const ages = new Map<string, readonly [number, number]>()
+    for (const [at, ownMs] of (await this.#ages.read(backlogs, nowMs, log)).entries()) {
+      const { groupId, start, ends } = backlogs[at]!
+      const [ageMs, leastMs] = ages.get(groupId) ?? [0, 0]
+      const ownLeastMs = Number.isNaN(ownMs) ? ends.seenMs(start, nowMs) : ownMs
+      ages.set(groupId, [Math.max(ageMs, ownMs), Math.max(leastMs, ownLeastMs)])
+    }
+    return ages
   }
 
   /** Records the end offset of each partition that a consumer group reads. Forgets topics that no group reads. */
@@ -123,10 +156,23 @@ export class LagTracker {
   }
 }
 
-/** Adds consumer lags and rates, and each topic's partition imbalance, to the sample. Rates need `before`. */
-export function sampleOffsets (sample: Sample, before: Offsets | undefined, after: Offsets): void {
+/**
+ * Adds consumer lags and rates, and each topic's partition imbalance, to the sample. Rates need `before`.
+ * @param nowMs  the sample's monotonic time, up to which the lags have aged since they were read
+ */
+export function sampleOffsets (
+  sample: Sample,
+  before: Offsets | undefined,
+  after: Offsets,
+  nowMs = after.monotonicMs
+): void {
   const seconds = (after.monotonicMs - (before?.monotonicMs ?? NaN)) / 1000
   if (after.groups !== undefined) sampleGroups(sample, before?.groups, after.groups, seconds)
+  for (const [group, reading] of after.groups ?? []) {
+    const aged = agingOf(before?.groups?.get(group), reading, seconds) * (nowMs - after.monotonicMs) / 1000
+    sample.set('group.lagSeconds', reading.lagSeconds + aged, group)
+    sample.set('leastLagSeconds.group', reading.leastSeconds + aged, group)
+  }
   sample.blockages = after.blockages
   if (after.retries !== undefined) sample.signals.set('retries.group', new Map(after.retries))
   sample.measured('busiestRate.topic')
@@ -141,6 +187,19 @@ export function sampleOffsets (sample: Sample, before: Offsets | undefined, afte
   }
 }
 
+/**
+ * Returns by how many seconds a lag ages in a second. A group that is reading keeps its trend, because a consumer that
+ * keeps up always has a few uncommitted messages, and those do not grow old.
+ */
+function agingOf (before: GroupReading | undefined, after: GroupReading, seconds: number): number {
+  if (after.leastSeconds === 0) return 0
+  const trend = (after.lagSeconds - (before?.lagSeconds ?? NaN)) / seconds
+  const isReading = after.committed.entries().some(([topic, [sum]]) => sum !== before?.committed.get(topic)?.[0])
+  // Without members and recent commits, the group has stopped reading.
+  const hasLeft = after.members === 0 && after.idleMs > commitMsMax
+  return isReading && !hasLeft && !Number.isNaN(trend) ? Math.min(1, Math.max(0, trend)) : 1
+}
+
 function sampleGroups (
   sample: Sample,
   before: Offsets['groups'],
@@ -149,11 +208,10 @@ function sampleGroups (
 ): void {
   sample.measured('group.lag', 'lost.group')
   let total = 0
-  for (const [group, { members, idleMs, lag, lagSeconds, lostCount, growth, committed }] of after) {
+  for (const [group, { members, idleMs, lag, lostCount, growth, committed }] of after) {
     sample.set('group.members', members, group)
     sample.set('idleSeconds.group', idleMs / 1000, group)
     sample.set('group.lag', lag, group)
-    sample.set('group.lagSeconds', lagSeconds, group)
     if (lostCount !== undefined) sample.set('lost.group', lostCount, group)
     // A group without lag is not falling behind, whatever its earlier lag was.
     sample.set('lagGrowth.group', lag === 0 ? 0 : growth, group)

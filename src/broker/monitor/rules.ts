@@ -469,8 +469,13 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
         select(
           sample,
           'group.lag',
-          group => sample.get('lagGrowth.group', group),
-          group => sample.get('group.lagSeconds', group) > lagAge && sample.get('idleSeconds.group', group) < abandoned
+          group => {
+            const growth = sample.get('lagGrowth.group', group)
+            // While the age is unknown, its lower bound can raise the alert, but cannot end it.
+            const isOld = sample.get('leastLagSeconds.group', group) > lagAge
+            return growth > 0 && !isOld ? sample.get('group.lagSeconds', group) - lagAge : growth
+          },
+          group => sample.get('idleSeconds.group', group) < abandoned
         ),
       summary: (group, lag) => `Group ${group} is ${counted(lag, 'offset')} behind, and its lag keeps rising`
     },

@@ -20,6 +20,7 @@ type RuleInput =
   'busiestRate.topic' |
   'deadLetters.topic' |
   'lagGrowth.group' |
+  'leastLagSeconds.group' |
   'idleSeconds.group' |
   'lost.group' |
   'retries.group' |

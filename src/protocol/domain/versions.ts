@@ -202,6 +202,8 @@ export const levelFor = {
   segmentRepair: 18,
   /** A key rate can be slower than one job a minute. Earlier versions do not know the records of its usage. */
   slowKeyRates: 18,
+  /** A group's coordinator asks other brokers for the time of the group's first unread message. */
+  messageAges: 18,
   /** A committed offset can have a leader epoch below -1, which earlier versions would pass on to Kafka's clients. */
   fetchedEpochs: 18,
   /** The metadata stores quotas for names, and brokers ask each other for their use. */

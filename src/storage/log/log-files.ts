@@ -123,6 +123,10 @@ export class LogFiles {
     ) as Offset
   }
 
+  get disk (): Disk {
+    return this.#disk
+  }
+
   /** Whether all written data is on disk. */
   get isSynced (): boolean {
     return this.synced.offset === this.written.offset

@@ -7,6 +7,7 @@ import { noneAborted } from './aborted-range.ts'
 import type { Appender } from './writing/appender.ts'
 import type { LeaderEpoch } from './leader-epochs.ts'
 import type { LogFiles } from './log-files.ts'
+import { findFirstMessage, type FirstMessage } from './reading/first-message.ts'
 import { planRead, type ReadPlan } from './reading/read-plan.ts'
 import type { SeenSpans } from './reading/seen-spans.ts'
 import type { Segment } from './segments/segment.ts'
@@ -180,6 +181,15 @@ export abstract class ReadableLog {
   timestampPlan (timestamp: number, endOffset: Offset): TimestampPlan {
     this.files.deferred?.flushForRead()
     return planTimestampSearch(this.directory, this.segments, timestamp, this.logStartOffset, endOffset)
+  }
+
+  /** Looks for the first message in `[from, end)`. After a bounded effort, it tells how far it has come. */
+  async firstMessage (from: number, end: Offset): Promise<FirstMessage> {
+    const offset = this.skipHidden(Math.max(from, this.logStartOffset))
+    if (offset >= end) return { offset: Math.max(from, end), timestamp: -1 }
+    this.files.deferred?.flushForRead()
+    const segment = this.segments.findLast(({ base }) => base <= offset)!
+    return await findFirstMessage(this.files.disk, this.directory, segment, { offset, end })
   }
 
   /**

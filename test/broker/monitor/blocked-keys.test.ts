@@ -101,10 +101,10 @@ t.test('a share group has the rate of its finished records, and the age of its f
   const [tracker, sample] = [new LagTracker(minuteMs), new Sample()]
   let before: Offsets | undefined
   for (let minute = 0; minute <= 10; minute++) {
-    const [finished, monotonicMs] = [600 * minute, minute * minuteMs]
-    const topics = [{ topic: 't', partitions: [{ index: 0, committed: 7, finished, lag: 1, end: 8 + finished }] }]
+    const [finished, lag, monotonicMs] = [600 * minute, Math.min(1, minute), minute * minuteMs]
+    const topics = [{ topic: 't', partitions: [{ index: 0, committed: 7, finished, lag, end: 7 + lag + finished }] }]
     const groups = await tracker.read([{ groupId: 'g', members: 1, idleMs: 0, topics }], monotonicMs, () => undefined)
     sampleOffsets(sample, before, before = { monotonicMs, groups, orderedEnds: new Map() })
   }
-  t.same([sample.get('group.messagesOut', 'g'), sample.get('group.lagSeconds', 'g')], [10, 600])
+  t.same([sample.get('group.messagesOut', 'g'), Math.round(sample.get('group.lagSeconds', 'g'))], [10, 600])
 })

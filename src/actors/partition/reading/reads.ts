@@ -2,6 +2,7 @@
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { Offset, Term } from '../../../base/ids.ts'
 import { abortedRangesMax } from '../../../storage/log/aborted-range.ts'
+import type { FirstMessage } from '../../../storage/log/reading/first-message.ts'
 import { planFiller, type ReadPlan } from '../../../storage/log/reading/read-plan.ts'
 import type { TimestampPlan } from '../../../storage/log/reading/timestamp-search.ts'
 import type { Message, Outbox } from '../../../runtime/actor.ts'
@@ -20,7 +21,10 @@ import {
 } from '../messages.ts'
 import type { PartitionState } from '../partition-state.ts'
 
-/** The result of a tiered partition's search by time. */
+/** The most searches for a first message that run at once, so that they cannot pile up while the disk hangs. */
+const firstSearchesMax = 32
+
+/** The result of a tiered partition's search by time, or of any partition's search for a first message. */
 export interface ArchiveSearched extends Message, SearchResult {
   readonly kind: 'archive-searched'
   readonly request: ListOffset
@@ -32,6 +36,7 @@ export class Reads {
   readonly #replica: Replica
   readonly #state: PartitionState
   readonly #offsets: ClientOffsets
+  #firstSearches = 0
 
   constructor (replica: Replica, state: PartitionState, offsets: ClientOffsets) {
     this.#replica = replica
@@ -298,11 +303,34 @@ export class Reads {
     if (!(established || mayBeStale) || isInDoubt) return respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
     const logEnd = committedOnly === true ? offsets.stableEnd(highWatermark) : highWatermark
     const end = visibleOnly === true ? offsets.visibleEnd(logEnd) : offsets.reportedEnd(logEnd)
+    const { firstFrom } = request
+    if (firstFrom !== undefined) return search(() => this.#findFirst(firstFrom))
     if (timestamp === offsetQuery.latest) return respond(ErrorCode.NONE, end)
     const wanted = timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp
     if (searches !== undefined) search(() => searches.find(wanted, end))
     else if (hasCold) respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
     else respond(ErrorCode.NONE, -1, log.timestampPlan(wanted, end))
+  }
+
+  async #findFirst (from: number): Promise<SearchResult> {
+    const { log } = this.#replica
+    const offset = Math.max(from, this.logStart)
+    const resultOf = (first: FirstMessage): SearchResult => ({
+      errorCode: ErrorCode.NONE,
+      found: { offset: first.offset as Offset, timestamp: Math.max(-1, first.timestamp), leaderEpoch: 0 as Term }
+    })
+    const extent = offset < log.visibleStart
+      ? this.#state.archive?.known.rows.find(({ end, maxTimestamp }) => end > offset && maxTimestamp >= 0)
+      : undefined
+    if (extent !== undefined) {
+      return resultOf({ offset, timestamp: Math.floor(Math.min(extent.maxTimestamp, extent.newestMs)) })
+    }
+    const failure = { errorCode: ErrorCode.OFFSET_NOT_AVAILABLE }
+    if (this.#firstSearches >= firstSearchesMax) return failure
+    this.#firstSearches++
+    const result = await log.firstMessage(offset, this.readableEnd).then(resultOf, () => failure)
+    this.#firstSearches--
+    return result
   }
 
   searched ({ request: { replyTo, correlation }, errorCode, found }: ArchiveSearched, out: Outbox): void {
