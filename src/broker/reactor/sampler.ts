@@ -28,6 +28,7 @@ import { partitionRanges } from '../../net/gateway/partition-ranges.ts'
 import { readQuotaUse } from '../../net/gateway/quota-use.ts'
 import { readTubes } from '../../net/http/tube-counts.ts'
 import type { ReactorInit } from '../actor-specs.ts'
+import { askingLeaders } from './age-readings.ts'
 import { readKeys } from './key-readings.ts'
 import { readRetries } from './retry-readings.ts'
 
@@ -159,7 +160,7 @@ export class Sampler {
     const seconds = (counters.monotonicMs - before.counters.monotonicMs) / 1000
     if (tubes !== undefined) sampleTubes(sample, before.tubes, tubes, seconds)
     if (quotas !== undefined) sampleQuotas(sample, quotas)
-    if (offsets !== undefined) sampleOffsets(sample, offsetsBefore, offsets)
+    if (offsets !== undefined) sampleOffsets(sample, offsetsBefore, offsets, this.#dependencies.clock.monotonicMs())
     await this.#pause()
     return { counters, tubes, offsets, offsetsBefore, sample }
   }
@@ -212,10 +213,10 @@ export class Sampler {
     )
     this.#partitionsRead = (lags?.groups ?? []).flatMap(({ topics }) => topics)
       .reduce((sum, { partitions }) => sum + partitions.length, wanted.length)
-    const groups = lags && await this.#groups.read(lags.groups, monotonicMs, () => this.#pause())
     const active = lags?.groups.filter(({ members, idleMs }) => members > 0 || idleMs < config.alertsAbandonedAfterMs)
     const hasTime = (): boolean => this.#ageMs({ monotonicMs }) < askingMsMax
-    const [keys, retries] = await Promise.all([
+    const [groups, keys, retries] = await Promise.all([
+      lags && this.#groups.read(lags.groups, monotonicMs, () => this.#pause(), askingLeaders(gateway, clock)),
       active && readKeys(gateway, active, hasTime),
       active && readRetries(gateway, active, hasTime)
     ])
