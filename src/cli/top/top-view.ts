@@ -15,8 +15,9 @@ const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignif
 const count = (value: number): string =>
   value < 10_000 ? String(Number(value.toFixed(value < 10 ? 1 : 0))) : compact.format(value)
 const bytes = (value: number): string => formatBytes(Math.round(value)).replace(/(?<=\d{3})\.\d/, '')
-/** A broker counts an age from when it first saw the message or job, so anew after its start or a takeover. */
-const age = (seconds: number): string => `≥${seconds < 1 ? '0s' : spanAsText(1000 * seconds)}`
+const age = (seconds: number): string => seconds < 1 ? '0s' : spanAsText(1000 * seconds)
+/** A broker counts a job's age from when it first saw the job, so anew after its start or a takeover. */
+const leastAge = (seconds: number): string => `≥${age(seconds)}`
 
 /** The columns of each table, most important first: they set the sort order, and narrow terminals omit later ones. */
 const sections = {
@@ -36,7 +37,7 @@ const sections = {
   ],
   tubes: [
     ['tube.ready', 'ready', count],
-    ['tube.oldestReady', 'oldest', age],
+    ['tube.oldestReady', 'oldest', leastAge],
     ['tube.put', 'put/s', count],
     ['tube.deleted', 'done/s', count],
     ['tube.buried', 'buried', count],
