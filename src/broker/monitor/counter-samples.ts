@@ -49,7 +49,7 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   const rate = (metric: Metric): number => growth(metric).reduce((sum, value) => sum + value) / seconds
   const percentile = (metric: Metric, share: number): number => quantile(metric.bounds, growth(metric), share)
 
-  sample.set('broker.messagesIn', rate(metrics.appendedRecords))
+  sample.set('broker.messagesIn', rate(metrics.arrivedRecords))
   sample.set('broker.bytesIn', rate(metrics.appendedBytes))
   sample.set('broker.bytesOut', rate(metrics.fetchedMemoryBytes) + rate(metrics.fetchedFileBytes))
   sample.set('broker.requests', rate(metrics.requests))
@@ -110,7 +110,7 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
 
 const column = (name: keyof typeof topicMetrics): number => topicMetricList.indexOf(topicMetrics[name])
 const [records, bytesIn, bytesOut] = [column('appendedRecords'), column('appendedBytes'), column('fetchedBytes')]
-const [logBytes, pending] = [column('logBytes'), column('pendingMessages')]
+const [arrived, logBytes, pending] = [column('arrivedRecords'), column('logBytes'), column('pendingMessages')]
 
 export function sampleTopics (sample: Sample, before: Counters, after: Counters, topicOf: TopicOf): void {
   const seconds = (after.monotonicMs - before.monotonicMs) / 1000
@@ -120,7 +120,7 @@ export function sampleTopics (sample: Sample, before: Counters, after: Counters,
     if (topic === undefined) continue
     const earlier = before.topics.get(id)
     const rate = (at: number): number => Math.max(0, values[at]! - (earlier?.[at] ?? 0)) / seconds
-    sample.set('topic.messagesIn', rate(records), topic.name)
+    sample.set('topic.messagesIn', rate(arrived), topic.name)
     sample.set('topic.bytesIn', rate(bytesIn), topic.name)
     sample.set('topic.bytesOut', rate(bytesOut), topic.name)
     sample.set('topic.logBytes', values[logBytes]!, topic.name)

@@ -3,13 +3,14 @@ import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
 import type { ScheduleSupport } from '../../actors/partition/pending/pending.ts'
 import { SignalAction } from '../../protocol/domain/conditions.ts'
 import { debouncedKickText } from '../../protocol/domain/debounced-kicks.ts'
+import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { PendingStatus } from '../../protocol/domain/pending-status.ts'
 import type { PartitionMetrics } from '../../actors/partition/partition.ts'
 import type { GuardedClock } from '../clock/guarded-clock.ts'
 import type { LostLeaders } from '../watchdogs/lost-leaders.ts'
 import type { BulkDetector } from '../../runtime/linux/bulk-detector.ts'
 import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
-import { topicMetrics, type TopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
+import { type TopicCounts, topicMetrics, type TopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
 import { RetentionReport, type RetentionReportOptions } from '../../storage/maintenance/retention-lines.ts'
 import type { RepairReport } from '../../replication/replica/repair/options.ts'
 import type { RoundOutcome } from '../../storage/log/compaction/round.ts'
@@ -105,7 +106,8 @@ export class PartitionReports {
     const { clock, leaders, logger, metrics: counters, topics } = this.#options
     const counts = topics.of(topicId)
     return {
-      appended: (batches, records, bytes) => {
+      appended: (batches, records, bytes, arrived) => {
+        this.#arrived(counts, arrived)
         counters.add(metrics.appendedBatches, batches)
         counters.add(metrics.appendedRecords, records)
         counters.add(metrics.appendedBytes, bytes)
@@ -125,6 +127,7 @@ export class PartitionReports {
       duplicate: () => counters.add(metrics.duplicateBatches),
       repeated: records => counters.add(metrics.repeatedRecords, records),
       delivered: lateMs => {
+        this.#arrived(counts, 1)
         counters.add(metrics.pendingDelivered)
         counters.observe(metrics.pendingLateSeconds, lateMs / 1000)
       },
@@ -159,6 +162,11 @@ export class PartitionReports {
     }
   }
 
+  #arrived (counts: TopicCounts, records: number): void {
+    this.#options.metrics.add(metrics.arrivedRecords, records)
+    counts.add(topicMetrics.arrivedRecords, records)
+  }
+
   replayBehind ({ topic, partition }: PartitionSpec, isBehind: boolean): void {
     const { logger } = this.#options
     if (!isBehind) return logger.info({ topic, partition }, 'the replica no longer waits for memory')
@@ -179,10 +187,12 @@ export class PartitionReports {
     this.#options.logger.error({ topic, partition, error }, 'cannot load the code that runs schedules; trying again')
   }
 
-  scheduleEventsOf ({ topic, partition }: PartitionSpec): ScheduleSupport['events'] {
-    const { clock, logger, metrics: counters } = this.#options
+  scheduleEventsOf ({ topic, topicId, partition }: PartitionSpec): ScheduleSupport['events'] {
+    const { clock, logger, metrics: counters, topics } = this.#options
+    const counts = topic === jobsTopic.name ? undefined : topics.of(topicId)
     return {
       ticked: (runs, droppedTicks) => {
+        if (counts !== undefined) this.#arrived(counts, runs)
         counters.add(metrics.scheduleRuns, runs)
         counters.add(metrics.scheduleDroppedTicks, droppedTicks)
       },

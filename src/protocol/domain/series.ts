@@ -19,7 +19,7 @@ const sum = (unit: SeriesKind['unit'], help: string): SeriesKind => ({ unit, mer
 const max = (unit: SeriesKind['unit'], help: string): SeriesKind => ({ unit, merge: 'max', help })
 
 export const seriesKinds = {
-  'broker.messagesIn': sum('count/s', 'Messages appended by leaders'),
+  'broker.messagesIn': sum('count/s', 'Messages appended by leaders; delayed ones count at their delivery'),
   'broker.messagesOut': sum('count/s', 'Offsets that consumer groups have committed'),
   'broker.bytesIn': sum('bytes/s', 'Bytes appended by leaders'),
   'broker.bytesOut': sum('bytes/s', 'Bytes fetched by clients'),
@@ -42,7 +42,7 @@ export const seriesKinds = {
   'broker.overdue': max('seconds', 'How long a due message has been waiting for its delivery'),
   'broker.transactions': sum('count', 'Open transactions'),
   'thread.utilization': max('ratio', 'Share of time that the thread was busy'),
-  'topic.messagesIn': sum('count/s', 'Messages appended'),
+  'topic.messagesIn': sum('count/s', 'Messages appended; delayed ones count at their delivery'),
   'topic.messagesOut': sum('count/s', 'Offsets that consumer groups have committed'),
   'topic.bytesIn': sum('bytes/s', 'Bytes appended'),
   'topic.bytesOut': sum('bytes/s', 'Bytes fetched by clients'),

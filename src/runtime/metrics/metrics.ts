@@ -191,6 +191,7 @@ const byName = {
 
   appendedBatches: counter('appended_batches_total', 'Record batches appended', { perThread: true }),
   appendedRecords: counter('appended_records_total', 'Records appended', { perThread: true }),
+  arrivedRecords: counter('arrived_records_total', 'Records added for consumers; delayed ones count at their delivery'),
   appendedBytes: counter('appended_bytes_total', 'Bytes of record batches appended', { perThread: true }),
   memoryRefusals: counter('memory_refusals_total', 'Writes refused because a replica is short of memory'),
   duplicateBatches: counter('duplicate_batches_total', 'Duplicate batches from idempotent producers'),

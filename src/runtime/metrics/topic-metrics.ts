@@ -55,6 +55,11 @@ export const topicMetrics = {
     'gauge',
     'topic_archive_backlog_bytes',
     'Size of the closed segments that wait for their upload, by topic'
+  ),
+  arrivedRecords: declare(
+    'counter',
+    'topic_arrived_records_total',
+    'Records added for consumers by leaders on this broker, by topic; delayed ones count at their delivery'
   )
 }
 export const topicMetricList: readonly TopicMetric[] = declared

@@ -205,8 +205,8 @@ export class PartitionCluster extends Cluster<PartitionState> {
             loadShareGroups: async () => undefined,
             controller: controllerId,
             metrics: {
-              appended: (...totals) => {
-                this.appended.push(totals)
+              appended: (batches, records, bytes) => {
+                this.appended.push([batches, records, bytes])
               },
               replicated: () => {},
               leading: leads => {

@@ -30,7 +30,8 @@ import {
   isTransactional,
   lastOffsetDeltaOf,
   producerEpochOf,
-  producerIdOf
+  producerIdOf,
+  recordCountOf
 } from '../../../protocol/record/record-batch.ts'
 import { RecordError } from '../../../protocol/record/records.ts'
 import type { PendingReplica, PendingState } from './io.ts'
@@ -69,6 +70,8 @@ export interface Taken extends AppendRejection {
   readonly baseOffset: Offset
   /** The offset after the appended batch, which is committed once the high watermark reaches it. */
   readonly endOffset: Offset
+  /** How many of the batch's messages consumers can read without a delivery. */
+  readonly undelayedCount?: number
   /** Whether a delayed message of the batch is due already. */
   readonly hasDue?: boolean
   /** A {@link Match} for each record, if any cancels, releases or replaces a message now. */
@@ -377,6 +380,7 @@ export class Intake {
       badRecords: [],
       baseOffset,
       endOffset,
+      undelayedCount: rest === undefined ? 0 : recordCountOf(rest, 0),
       hasDue,
       matches
     }

@@ -3,8 +3,11 @@
  * slow to update for every request.
  */
 export interface AppendMetrics {
-  /** Reports the totals that the leader appended in one event loop turn. */
-  appended(batches: number, records: number, bytes: number): void
+  /**
+   * Reports the totals that the leader appended in one event loop turn.
+   * @param arrived  the records that are neither delayed nor half messages, nor mere signals
+   */
+  appended(batches: number, records: number, bytes: number, arrived: number): void
   duplicate(): void
   /** Reports records that deduplication dropped because the partition already has them. */
   repeated(records: number): void
@@ -15,20 +18,26 @@ export class AppendCounts {
   #batches = 0
   #records = 0
   #bytes = 0
+  #arrived = 0
 
   constructor (metrics: AppendMetrics) {
     this.#metrics = metrics
   }
 
-  add (records: number, bytes: number): void {
+  add (records: number, bytes: number, arrived: number): void {
     this.#batches++
     this.#records += records
     this.#bytes += bytes
+    this.#arrived += arrived
   }
 
   endTurn (): void {
     if (this.#batches === 0) return
-    this.#metrics.appended(this.#batches, this.#records, this.#bytes)
-    this.#batches = this.#records = this.#bytes = 0
+    this.#metrics.appended(this.#batches, this.#records, this.#bytes, this.#arrived)
+    this.#batches =
+      this.#records =
+      this.#bytes =
+      this.#arrived =
+        0
   }
 }

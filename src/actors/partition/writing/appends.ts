@@ -220,7 +220,8 @@ export class Appends {
     }
     const end = this.#store(batch, baseOffset, delayed, canLend, out)
     this.#options.maintenance.watchLog(out, now)
-    this.#counts.add(recordCount - duplicateCount, batch.length)
+    const storedCount = recordCount - duplicateCount
+    this.#counts.add(storedCount, batch.length, delayed?.undelayedCount ?? storedCount)
 
     const acks = inTransaction ? -1 : append.acks
     const replyOffset = repeated?.original?.baseOffset ?? baseOffset
