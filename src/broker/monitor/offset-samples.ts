@@ -216,18 +216,17 @@ function sampleGroups (
     // A group without lag is not falling behind, whatever its earlier lag was.
     sample.set('lagGrowth.group', lag === 0 ? 0 : growth, group)
     const earlier = before?.get(group)?.committed
-    if (earlier === undefined) continue
     let own = 0
     for (const [topic, [sum, partitions]] of committed) {
-      const [earlierSum, earlierPartitions] = earlier.get(topic) ?? [0, 0]
+      const [earlierSum, earlierPartitions] = earlier?.get(topic) ?? [0, 0]
       // The rate is the growth of the sum of committed offsets. A partition's first commit makes that sum jump by its
-      // whole offset, so report 0 if the number of partitions has changed.
-      const rate = partitions === earlierPartitions ? Math.max(0, sum - earlierSum) / seconds : 0
-      sample.set('topic.messagesOut', (sample.get('topic.messagesOut', topic) || 0) + rate, topic)
+      // whole offset, so the rate is unknown if the number of partitions has changed.
+      const rate = partitions === earlierPartitions ? Math.max(0, sum - earlierSum) / seconds : NaN
+      sample.set('topic.messagesOut', (sample.signals.get('topic.messagesOut')?.get(topic) ?? 0) + rate, topic)
       own += rate
     }
     sample.set('group.messagesOut', own, group)
-    total += own
+    total += own || 0
   }
   if (before !== undefined) sample.set('broker.messagesOut', total)
 }

@@ -76,3 +76,15 @@ t.test('more partitions move than one reading may ask about: they take turns', a
   t.same([await read(0, 0, 1000), asked.length], [NaN, 1000])
   t.same([Math.round(await read(30, 100, 1000)), asked.length], [930, 1600])
 })
+
+t.test("a group's rate is unknown until it has been read twice", async t => {
+  const { read, sampleAt } = watching(() => 0)
+  const ratesAt = (second: number): number[] => {
+    const { signals } = sampleAt(second)
+    return [signals.get('group.messagesOut')!.get('g')!, signals.get('topic.messagesOut')!.get('t')!]
+  }
+  await read(0, 0, 100)
+  t.same(ratesAt(0), [NaN, NaN])
+  await read(30, 60, 100)
+  t.same(ratesAt(30), [2, 2])
+})

@@ -198,8 +198,10 @@ function summaryOf (
     ...group,
     ...lag,
     lagSeconds: lagSeconds ?? (sample('group.lagSeconds', group.name) || null),
-    inRate: total(topics.map(({ inRate }) => inRate)),
-    outRate: sample('group.messagesOut', group.name),
+    inRate: topics.some(({ inRate }) => inRate === null) ? null : total(topics.map(({ inRate }) => inRate)),
+    // The brokers sample only the groups that have committed.
+    outRate: sample('group.messagesOut', group.name) ??
+      (lags.length > 0 && lags.every(({ committed }) => committed === null) ? 0 : null),
     failures: failures.of(group.name),
     topics
   }

@@ -181,7 +181,7 @@ async function describe (
       },
       ...sumOfSizes(partitions.map(({ index }) => sizes.get(name, index))),
       inRate: sample('topic.messagesIn', name),
-      outRate: sample('topic.messagesOut', name),
+      outRate: sample('topic.messagesOut', name) ?? (lacksGroups || groups.length > 0 ? null : 0),
       groups,
       lag: largest(groups.map(({ lag }) => lag)),
       isLagPartial: lacksGroups || groups.some(({ isLagPartial }) => isLagPartial),

@@ -109,7 +109,7 @@ export function lagFindings (group: Group, open: readonly TransactionInfo[], now
         'message yet, or reads only new messages.'
     )
     const behind = lagging.filter(one => one.member !== null && isBehind(one) && !isHeld(one) && !one.isStuck)
-    if (behind.length > 0 && failing.length === 0) add(...speedFinding(inRate ?? 0, outRate, group))
+    if (behind.length > 0 && failing.length === 0) add(...speedFinding(inRate, outRate, group))
   }
   about(
     'messages-lost',
@@ -134,20 +134,22 @@ function slowFinding ({ topic, partition, offset, runningMs }: Group['blockedKey
     'messages wait. If its handler hangs, restart that consumer, or skip the message.'
 }
 
-function speedFinding (inRate: number, outRate: number | null, group: Group): [code: string, detail: string] {
+function speedFinding (inRate: number | null, outRate: number | null, group: Group): [code: string, detail: string] {
   const rounded = (rate: number): number => Number(rate.toPrecision(3))
   const remedy = group.type === 'share'
     ? 'Add members, or make the handler faster.'
     : group.members.length < group.partitions.length
     ? `Add members, up to ${group.partitions.length}, or make the handler faster.`
     : 'Each partition has its own member already, so make the handler faster, or add partitions.'
-  if (outRate === null) return ['behind', `The members are connected, but have not caught up. ${remedy}`]
   if (outRate === 0) {
     return [
       'not-committing',
       'The members are connected, but have committed nothing lately. Their handler may hang ' +
       'or keep failing on the message at the committed offset, or they are paused.'
     ]
+  }
+  if (outRate === null || inRate === null) {
+    return ['behind', `The members are connected, but have not caught up. ${remedy}`]
   }
   const rates = `The group commits ${rounded(outRate)} offsets a second, and ${rounded(inRate)} messages arrive.`
   if (outRate <= inRate) return ['too-slow', `${rates} ${remedy}`]

@@ -22,7 +22,5 @@ export async function currentSamples (survey: Survey, names: readonly SeriesName
   )
   if (history === undefined) return () => null
   const values = new Map(history.series.map(({ name, key, values }) => [`${name} ${key}`, values.at(-1)]))
-  // Brokers do not record a metric until it first exceeds 0. So if all of them responded, a missing metric means 0.
-  const absent = history.incomplete.length === 0 ? 0 : null
-  return (name, key) => values.get(`${name} ${key}`) ?? absent
+  return (name, key) => values.get(`${name} ${key}`) ?? null
 }

@@ -98,9 +98,11 @@ export function Gaps ({ gaps = [] }: { gaps: readonly Gap[] | undefined }): VNod
 /** Shows the causes that the broker has found for a lag or a failure. */
 export function Findings ({ title, findings }: { title: string, findings: readonly Finding[] }): VNode | null {
   if (findings.length === 0) return null
-  return <Notice tone='warning' title={title}>
-    {findings.map(({ detail }, index) => <p key={index}>{sentence(detail)}</p>)}
-  </Notice>
+  const lines = findings.map(({ detail }, index) => <p key={index}>{sentence(detail)}</p>)
+  // A limit that holds jobs back works as configured.
+  return findings.every(({ code }) => code === 'limited')
+    ? <Notice tone='info'>{lines}</Notice>
+    : <Notice tone='warning' title={title}>{lines}</Notice>
 }
 
 export function Failure ({ problem }: { problem: Problem }): VNode {

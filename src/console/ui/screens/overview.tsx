@@ -34,6 +34,7 @@ export function Overview (): VNode {
   const firing = alerts.data && distinct(alerts.data.firing)
   const trouble = items && partitionTrouble(items, cluster)
   const backup = cluster?.lastBackup
+  const inRate = items && sum(items, topic => topic.inRate)
   return <Page title='Overview'>
     {me.mode === 'off' && <Notice tone='warning' title='Security is off.'>
       Whoever reaches this port can read and delete everything. Run <code>ringmq security init</code>{' '}
@@ -78,7 +79,8 @@ export function Overview (): VNode {
         note={items && <>
           <Count of={totalOf(items.map(topic => topic.stored))} /> stored
         </>}>
-        {rate(items && sum(items, topic => topic.inRate))}
+        {inRate !== null && items?.some(topic => topic.inRate === null) && '≥ '}
+        {rate(inRate)}
       </Stat>
       <Stat
         label='Consumer groups'
