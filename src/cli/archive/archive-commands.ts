@@ -1,15 +1,16 @@
 /** Implements the `ringmq archive` commands. */
 import { Archives } from '../../backup/archives.ts'
 import { returnChunks } from '../../backup/returned-chunks.ts'
+import { hiddenText } from '../../client/admin/rebalancer.ts'
 import { markerFolder } from '../../protocol/domain/archive.ts'
 import { EndMarks } from '../../storage/objects/end-marks.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import type { Store } from '../../storage/objects/store.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode, notFoundError, usageError } from '../failure.ts'
-import { printLine, printNote, printResult } from '../terminal/output.ts'
+import { printLine, printNote, printResult, printWarning } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
-import { checkReplicas, tieredTopics } from './replica-checks.ts'
+import { checkReplicas, countHidden, tieredTopics } from './replica-checks.ts'
 
 export { replaceStore } from './replace-store.ts'
 
@@ -54,10 +55,18 @@ export async function checkArchive (session: Session, flags: CheckFlags, names: 
     const errors = failures.map(({ text }) => text)
     for (const loss of flags.json === true ? [] : losses) printLine(`${loss.topic}-${loss.partition}: ${loss.message}`)
     for (const text of errors) printNote(text)
-    const text = `${plural(partitions, 'tiered partition')}: ${
-      plural(repaired, 'object')
-    } stored again, ${losses.length} lost`
-    printResult(flags, text, { partitions, repaired, losses, errors })
+    const hiddenPartitions = names.length === 0 ? await countHidden(session) : 0
+    const checked = plural(partitions, hiddenPartitions === 0 ? 'tiered partition' : 'visible tiered partition')
+    const text = `${checked}: ${plural(repaired, 'object')} stored again, ${losses.length} lost`
+    printResult(flags, text, {
+      partitions,
+      repaired,
+      losses,
+      errors,
+      ...hiddenPartitions !== 0 && { hiddenPartitions }
+    })
+    if (hiddenPartitions === null) printWarning('cannot tell whether the client may describe all topics')
+    else if (hiddenPartitions > 0) printWarning(hiddenText('the check', hiddenPartitions))
     if (losses.length > 0) {
       const remedy = backups === undefined ? 'try --from-backups' : 'the backups lack them too'
       throw new CliError(`the archive has lost messages; ${remedy}`, exitCode.damaged)

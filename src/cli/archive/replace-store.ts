@@ -6,6 +6,7 @@
 import { Archives } from '../../backup/archives.ts'
 import { inOrder } from '../../base/overlap.ts'
 import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
+import { hiddenText } from '../../client/admin/rebalancer.ts'
 import { deleteBelow } from '../../client/admin/topic-admin.ts'
 import type { TopicInfo } from '../../client/cluster/cluster.ts'
 import { check } from '../../client/errors/broker-error.ts'
@@ -18,7 +19,7 @@ import type { Store } from '../../storage/objects/store.ts'
 import type { Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
 import { CliError, exitCode, notFoundError } from '../failure.ts'
-import { printLine, printResult } from '../terminal/output.ts'
+import { printLine, printResult, printWarning } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { checkReplicas, tieredTopics } from './replica-checks.ts'
 
@@ -35,9 +36,18 @@ type History = Offsets & Readonly<{ folder: string, stores: string[] }>
 const requestsMax = 16
 
 export async function replaceStore (session: Session, flags: ReplaceFlags): Promise<void> {
-  const { clusterId, brokers } = await new ClusterAdmin(session.cluster).status()
+  const admin = new ClusterAdmin(session.cluster)
+  const status = await admin.status()
+  const { clusterId, brokers } = status
   const topics = await tieredTopics(session, [])
-  if (topics.length === 0) throw notFoundError('there is no tiered topic')
+  const hiddenPartitions = await admin.countHidden(status)
+  if (hiddenPartitions > 0) {
+    printWarning(
+      `${hiddenText('this command', hiddenPartitions)}. The store is replaced for those other partitions too, ` +
+        'but their losses are neither listed nor deleted'
+    )
+  }
+  if (topics.length === 0) throw notFoundError(`there is no ${hiddenPartitions > 0 ? 'visible ' : ''}tiered topic`)
   const partitions = topics.flatMap(topic => topic.partitions.map(({ index }) => [topic, index] as const))
   const histories = await Array.fromAsync(inOrder(partitions, requestsMax, place => historyOf(session, ...place)))
   const [named, ...others] = new Set(histories.flatMap(({ stores }) => stores))
@@ -51,10 +61,17 @@ export async function replaceStore (session: Session, flags: ReplaceFlags): Prom
     for (const { topic, partition, start, end } of flags.json === true ? [] : lost) {
       printLine(`${topic}-${partition}: offsets ${start} to ${end - 1} are neither in ${store.url} nor on a broker`)
     }
-    const result = { store: store.url, lost, executed: flags.execute === true }
+    const result = {
+      store: store.url,
+      lost,
+      executed: flags.execute === true,
+      ...hiddenPartitions > 0 && { hiddenPartitions }
+    }
     if (!result.executed) {
       const text =
-        `this store lacks the oldest messages of ${plural(lost.length, 'partition')}; nothing was changed. ` +
+        `this store lacks the oldest messages of ${
+          plural(lost.length, hiddenPartitions > 0 ? 'visible partition' : 'partition')
+        }; nothing was changed. ` +
         'Check archive.store and the mount first, because the messages may be intact in another store. ' +
         'Only if that one is gone for good, add --execute, which accepts this store'
       const deletes = lost.length > 0 && flags.keepLost !== true

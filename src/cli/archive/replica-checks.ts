@@ -3,8 +3,10 @@ import type { PlacedLoss } from '../../backup/returned-chunks.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
 import type { TopicId } from '../../base/ids.ts'
 import { inOrder } from '../../base/overlap.ts'
+import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
 import type { TopicInfo } from '../../client/cluster/cluster.ts'
 import { check, isDenial } from '../../client/errors/broker-error.ts'
+import { RingMQError } from '../../client/errors/error.ts'
 import { tieringSetting } from '../../config/tiering.ts'
 import type { CheckStep } from '../../protocol/domain/archive.ts'
 import { brokerIdOf, leadingBroker } from '../../protocol/domain/thread-node.ts'
@@ -24,6 +26,17 @@ export async function tieredTopics ({ cluster }: Session, names: readonly string
   const absent = names.find(name => !tiered.some(topic => topic.name === name))
   if (absent !== undefined) throw notFoundError(`there is no tiered topic ${absent}`)
   return tiered
+}
+
+/** Counts the partitions, tiered or not, that {@link tieredTopics} cannot see. Returns null if that is unknown. */
+export async function countHidden ({ cluster }: Session): Promise<number | null> {
+  const admin = new ClusterAdmin(cluster)
+  try {
+    return await admin.countHidden(await admin.status())
+  } catch (error) {
+    if (!(error instanceof RingMQError)) throw error
+    return null
+  }
 }
 
 export async function checkReplicas (session: Session, topics: readonly TopicInfo[], step: CheckStep) {
