@@ -66,3 +66,21 @@ t.test('waiting for a plan succeeds only if it has covered all partitions', asyn
   t.has(await run(t, 'whole', rebalance), { code: 0, stderr: '' })
   t.same((await stage.admin.getPlacement()).unreplicatedTopics, [])
 })
+
+t.test('the commands for the archive count the partitions that they leave out', async t => {
+  await stage.admin.deleteTopic('shown')
+  await until(async () => (await apiAs('partial')('GET /topics/shown')).status === 404)
+  t.match(await run(t, 'partial', 'archive check'), { code: 0, stdout: /^0 visible tiered/, stderr: warning })
+  t.has(JSON.parse((await run(t, 'partial', 'archive check --json')).stdout), { hiddenPartitions })
+  t.match(await run(t, 'partial', 'archive replace-store'), { stderr: /replaced for those other partitions too/ })
+})
+
+t.test('a replay without AlterConfigs creates no topic', async t => {
+  const rights = ['Create', 'Write'] as const
+  await stage.allow(rights.map(operation => ({ principal: 'User:partial', operation, ...literal('Topic', 'copy') })))
+  await until(async () => (await apiAs('partial')('GET /topics/copy')).status === 404)
+  t.match(await run(t, 'partial', `backup replay --topic hidden --as copy --store ${await temporaryFolder(t)}`), {
+    code: exitCode.denied,
+    stderr: /this user lacks AlterConfigs/
+  })
+})

@@ -19,6 +19,7 @@ import type { Store } from '../../storage/objects/store.ts'
 import type { Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
 import { CliError, exitCode, notFoundError } from '../failure.ts'
+import { requireRight } from '../rights-check.ts'
 import { printLine, printResult, printWarning } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { checkReplicas, tieredTopics } from './replica-checks.ts'
@@ -76,6 +77,10 @@ export async function replaceStore (session: Session, flags: ReplaceFlags): Prom
         'Only if that one is gone for good, add --execute, which accepts this store'
       const deletes = lost.length > 0 && flags.keepLost !== true
       return printResult(flags, deletes ? `${text} and deletes the offsets above` : text, result)
+    }
+    await requireRight(session.cluster, 'Alter')
+    for (const topic of new Set(flags.keepLost === true ? [] : lost.map(({ topic }) => topic))) {
+      await requireRight(session.cluster, 'Delete', topic)
     }
     const mark = async (text: string): Promise<void> => {
       for (const { memberId } of brokers) {

@@ -13,6 +13,7 @@ import { metadata } from '../../protocol/apis/metadata.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, describeFailure, usageError } from '../failure.ts'
+import { requireRight } from '../rights-check.ts'
 import { printNote, printResult, printWarning } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
@@ -50,6 +51,7 @@ export async function replayTopic (session: Session, flags: ReplayFlags, [id]: r
       const advice = 'If a producer has created it again, see docs/operations/replay.md'
       throw new BackupError('rejected', `topic ${target} exists already; choose another name with --as. ${advice}`)
     }
+    for (const right of ['Write', 'AlterConfigs'] as const) await requireRight(session.cluster, right, target)
     const original = hasBackup
       ? await inBackup(store, archives, id, session, flags)
       : await inArchive(store, id, session, flags)
@@ -63,7 +65,12 @@ export async function replayTopic (session: Session, flags: ReplayFlags, [id]: r
     const { text, code } = describeFailure(error, { ...placeOf(session.config), topic: target })
     if (error instanceof BrokerError && isDenial(error)) {
       const rights = 'Create, Write, DescribeConfigs and AlterConfigs'
-      throw new CliError(`a replay needs the rights ${rights} on topic ${target}, and this user lacks some`, code)
+      throw new CliError(
+        `a replay needs the rights ${rights} on topic ${target}, and this user lacks ${
+          error.missingRight?.operation ?? 'some'
+        }`,
+        code
+      )
     }
     throw new CliError(text, code)
   } finally {
