@@ -16,3 +16,11 @@ t.test('an outage that a route has noticed invites a retry, but a cancelled requ
   t.has(problemOf(new Refusal(503, 'LEADER_NOT_AVAILABLE', 'orders/0 has no leader')), { canRetry: true })
   t.has(problemOf(new Refusal(503, 'CLOSED', 'a change may have taken effect')), { canRetry: false })
 })
+
+t.test('a limit of the job queue can be retried, as in the SDK, and keeps its status', async t => {
+  const error = new BrokerError(ErrorCode.POLICY_VIOLATION, 'at most 5 keys may have unfinished jobs')
+  for (const path of ['/tubes/:tube/jobs', '/flows', '/tubes/:tube/limits']) {
+    t.has(problemOf(error, { path }), { status: 409, code: 'POLICY_VIOLATION', canRetry: true }, path)
+  }
+  t.has(problemOf(error, { path: '/topics/:topic/messages' }), { canRetry: false })
+})

@@ -55,7 +55,7 @@ async function respond ({ endpoint, handle }: Route, context: RouteContext, requ
   } catch (error) {
     if (error instanceof ProblemError) return problemResponse(error.problem)
     const ended = new Refusal(503, 'CLOSED', 'the request was cancelled; a change may have taken effect')
-    return problemResponse(problemOf(context.signal.aborted ? ended : error, endpoint.right))
+    return problemResponse(problemOf(context.signal.aborted ? ended : error, endpoint))
   } finally {
     maybeCollectGarbage()
   }

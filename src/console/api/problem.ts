@@ -61,13 +61,17 @@ const missingRightOf = (error: unknown): MissingRight | undefined =>
   (error instanceof BrokerError ? error.missingRight : undefined) ??
     (error instanceof Error ? missingRightOf(error.cause) : undefined)
 
-/** @param right  the permissions that the route needs, shown if an authorization error names no missing one */
-export function problemOf (error: unknown, right?: string): Problem {
+/** On these routes, POLICY_VIOLATION is a limit of the job queue, which the SDK reports as a retriable QUEUE_FULL. */
+const queuePaths = /^\/(tubes|flows)\b/
+
+/** The route's `right` is shown if an authorization error names no missing one. */
+export function problemOf (error: unknown, { right, path = '' }: { right?: string, path?: string } = {}): Problem {
   if (!(error instanceof RingMQError)) {
     return { type: 'about:blank', title: titles[500], status: 500, detail: `the console failed: ${String(error)}` }
   }
   const { code, message, canRetry } = error
   const status = statusOf(error)
+  const isQueueFull = code === 'POLICY_VIOLATION' && queuePaths.test(path)
   const missingRight = missingRightOf(error)
   const hint = isDenial(error) && missingRight === undefined && right !== undefined
     ? `; the request needs ${right}`
@@ -78,7 +82,7 @@ export function problemOf (error: unknown, right?: string): Problem {
     status,
     detail: message + hint,
     code,
-    canRetry: (canRetry || isMemoryRefusal(error)) && status >= 429,
+    canRetry: isQueueFull || ((canRetry || isMemoryRefusal(error)) && status >= 429),
     missingRight
   }
 }

@@ -42,8 +42,8 @@ import { isMemoryShortage } from '../../protocol/domain/memory-shortage.ts'
 export type BrokerStorageOptions = RingMQOptions
 
 interface CallOptions {
-  /** The error codes that mean that the queue is full. */
-  readonly full?: ReadonlySet<string>
+  /** What the call adds to the queue, such as `jobs`. Only such a call can find the queue full. */
+  readonly adds?: string
   /** Whether the call waits for jobs, in which case `close()` does not wait for it. */
   readonly waits?: boolean
   /** Set for the request that `open()` sends. UNSUPPORTED_VERSION then means that the brokers have no job queue. */
@@ -169,7 +169,7 @@ export class BrokerStorage implements JobStorage {
         end < toPut.length && (bytes += toPut[end]!.body.length) <= atomicBytesMax;
       ) end++
       const put = toPut.slice(start, end)
-      added.push(...await this.#request(client => client.put(put), { full: fullErrors }))
+      added.push(...await this.#request(client => client.put(put), { adds: 'jobs' }))
       start = end
     }
     return added
@@ -267,7 +267,7 @@ export class BrokerStorage implements JobStorage {
 
   async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
     const put = jobs.map(({ topic, ...job }) => ({ ...job, tube: tubeOf(topic), onChildFailure }))
-    return (await this.#request(async client => await client.put(put), { full: fullErrors })).at(-1)!
+    return (await this.#request(async client => await client.put(put), { adds: 'jobs' })).at(-1)!
   }
 
   async children (id: number): Promise<StoredChild[]> {
@@ -286,7 +286,7 @@ export class BrokerStorage implements JobStorage {
 
   async setPaused (topic: string, isPaused: boolean): Promise<void> {
     await this.#request(async client => await client.pause(tubeOf(topic), isPaused ? Infinity : 0), {
-      full: fullErrors
+      adds: 'pauses'
     })
   }
 
@@ -305,7 +305,7 @@ export class BrokerStorage implements JobStorage {
   }
 
   async setLimits (topic: string, limits: StoredLimits): Promise<void> {
-    await this.#request(async client => await client.setLimits(tubeOf(topic), limits), { full: fullErrors })
+    await this.#request(async client => await client.setLimits(tubeOf(topic), limits), { adds: 'limits' })
   }
 
   async limits (topic: string): Promise<StoredLimits> {
@@ -316,7 +316,7 @@ export class BrokerStorage implements JobStorage {
   async setSchedule (schedule: NewSchedule): Promise<void> {
     const [{ name, timing }, job] = [schedule, scheduledJob(schedule)]
     const warn = (other: string): void => warnOfNamesake(schedule, other)
-    await this.#request(async client => await client.schedules.set(name, job, timing, warn), { full: fullErrors })
+    await this.#request(async client => await client.schedules.set(name, job, timing, warn), { adds: 'schedules' })
   }
 
   async deleteSchedule (name: string, topic?: string): Promise<boolean> {
@@ -337,7 +337,7 @@ export class BrokerStorage implements JobStorage {
   }
 
   async triggerSchedule (name: string, topic?: string): Promise<number | undefined> {
-    return await this.#request(async client => await client.schedules.trigger(name, topic), { full: fullErrors })
+    return await this.#request(async client => await client.schedules.trigger(name, topic), { adds: 'jobs' })
   }
 
   async #isIn (id: number, wanted: Outcome['from']): Promise<boolean> {
@@ -383,20 +383,19 @@ const ownErrors: ReadonlySet<string> = new Set(['INVALID_ARGUMENT', 'TOO_MANY_WA
 
 const isUnsupported = (error: unknown): boolean => error instanceof RingMQError && error.code === 'NOT_SUPPORTED'
 
-function failure (error: unknown, { full, opens = false }: CallOptions): unknown {
+function failure (error: unknown, { adds, opens = false }: CallOptions): unknown {
   if (!(error instanceof RingMQError) || ownErrors.has(error.code)) return error
   const { code, message, canRetry } = error
   if (code === 'UNSUPPORTED_VERSION' && !opens) return new RingMQError('NOT_SUPPORTED', message, { cause: error })
-  if (full?.has(code) === true || isMemoryShortage(message)) {
-    return new RingMQError('QUEUE_FULL', `the brokers accept no more jobs: ${message}`, {
+  if ((adds !== undefined && fullErrors.has(code)) || isMemoryShortage(message)) {
+    return new RingMQError('QUEUE_FULL', `the brokers accept no more ${adds ?? 'jobs'}: ${message}`, {
       canRetry: true,
       cause: error
     })
   }
   // The user may have given the beanstalkd port, which accepts the connection but never answers Kafka requests.
   const advice = opens && code === 'TIMEOUT' ? '; `brokers` must name the Kafka port, not the one for jobs' : ''
-  // Only calls that add to the queue can find it full.
-  const doubt = canRetry && full !== undefined ? '; the call may or may not have taken effect' : ''
+  const doubt = canRetry && adds !== undefined ? '; the call may or may not have taken effect' : ''
   return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `the brokers: ${message}${advice}${doubt}`, {
     canRetry,
     cause: error
