@@ -205,7 +205,10 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
         `replicas that are down or full, which ${command('cluster status')} shows; try again in half a minute`
     case 'MESSAGE_TOO_LARGE':
     case 'RECORD_LIST_TOO_LARGE':
-      return 'a message is larger than the broker accepts; see message_max_bytes in its configuration'
+      // Earlier brokers give no reason.
+      return /^(message|record list) too large/.test(error.message)
+        ? "a message is larger than its topic accepts; see the topic's max.message.bytes"
+        : error.message
     case 'CORRUPT_MESSAGE':
       return `${error.message} (${error.code})`
     case 'COORDINATOR_NOT_AVAILABLE':

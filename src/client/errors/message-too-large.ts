@@ -8,8 +8,8 @@ export class MessageTooLargeError extends RingMQError {
   /** The size of the key and value. */
   readonly bytes: number
 
-  constructor (ordinal: number, bytes: number) {
-    super('MESSAGE_TOO_LARGE', `message ${ordinal} is too large`)
+  constructor (ordinal: number, bytes: number, cause: RingMQError) {
+    super('MESSAGE_TOO_LARGE', `message ${ordinal} is too large: ${cause.message}`)
     this.ordinal = ordinal
     this.bytes = bytes
   }

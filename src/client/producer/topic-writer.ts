@@ -8,7 +8,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { RingMQError } from '../errors/error.ts'
 import type { QueuedBatch } from './accumulator.ts'
 import type { HeaderBlock } from './header-block.ts'
-import { MessageTooLargeError } from '../errors/message-too-large.ts'
+import { MessageTooLargeError, tooLargeFor } from '../errors/message-too-large.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { BatchResponse } from './open-batch.ts'
 import { PartitionWriter } from './partition-writer.ts'
@@ -149,7 +149,7 @@ export class TopicWriter {
     if (this.#failure !== undefined) throw this.#failure
     const bytes = (key?.length ?? 0) + (value?.length ?? 0) + (headers?.length ?? 0)
     if (bytes > this.bytesMax && this.#options.compression === 'none') {
-      throw new MessageTooLargeError(this.#offered + 1, bytes)
+      throw new MessageTooLargeError(this.#offered + 1, bytes, tooLargeFor(this.#topic, bytes))
     }
     const slot = this.#slotOf(this.#partitionOf(key))
     const { writer } = slot
@@ -256,7 +256,11 @@ export class TopicWriter {
     const mayBeStored = error.code === 'OUTCOME_UNKNOWN'
     if (mayBeStored) this.#unknownOutcomes += count
     const isTooLarge = count === 1 && error.code === 'MESSAGE_TOO_LARGE'
-    this.#failure ??= isTooLarge ? new MessageTooLargeError(lastOrdinal, lastBytes) : mayBeStored ? error.cause : error
+    this.#failure ??= isTooLarge
+      ? new MessageTooLargeError(lastOrdinal, lastBytes, error)
+      : mayBeStored
+      ? error.cause
+      : error
     this.#options.onFailure?.(this.#failure)
   }
 }

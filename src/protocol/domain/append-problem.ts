@@ -64,7 +64,10 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
     "the cluster's feature level does not allow delayed messages yet; " +
     'wait until all brokers of a new cluster are up, or run: ringmq cluster upgrade'
   ],
-  [ErrorCode.MESSAGE_TOO_LARGE, 'a delayed message or its decompressed batch is too large'],
+  [
+    ErrorCode.MESSAGE_TOO_LARGE,
+    'a batch with delayed messages is too large: it may store 24 MiB, and decompress to 32 MiB'
+  ],
   [
     ErrorCode.INVALID_RECORD,
     'a half message needs a header ringmq-transaction with GROUP/TRANSACTION, at most 255 bytes (letters, ' +

@@ -38,7 +38,7 @@ t.test('a batch may have the maximum size, and unwritten batches may fill their 
     topic: { batchBytesMax: 1500 },
     partition: { pendingBytesMax: 1000 }
   })
-  t.has(await append(sized(1501)), { errorCode: MESSAGE_TOO_LARGE })
+  t.match(await append(sized(1501)), { errorCode: MESSAGE_TOO_LARGE, text: /1501 bytes .* 1500 \(max.message.bytes\)/ })
   t.has(await append(sized(1500)), { errorCode: NONE }, 'a single batch may exceed the limit on unwritten bytes')
   const sent = [600, 401, 400].map(bytes => send(sized(bytes)))
   await cluster.run(10)

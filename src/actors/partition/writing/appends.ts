@@ -95,6 +95,12 @@ const diskBehind = {
   text: "writes arrive faster than the partition's disk takes them; retry, or spread them over more brokers"
 }
 
+const tooLarge = (bytes: number, bytesMax: number) => ({
+  ...appendRejection(AppendProblem.none),
+  errorCode: ErrorCode.MESSAGE_TOO_LARGE,
+  text: `a batch of ${bytes} bytes is too large: the limit is ${bytesMax} (max.message.bytes)`
+})
+
 interface StoredRecords {
   readonly baseOffset: number
   readonly lastOffset: number
@@ -412,7 +418,7 @@ export class Appends {
     if (acks === -1 && (placed.isStuck || this.#lacksReplicas(limits))) {
       return ErrorCode.NOT_ENOUGH_REPLICAS
     }
-    if (records.length > limits.batchBytesMax) return ErrorCode.MESSAGE_TOO_LARGE
+    if (records.length > limits.batchBytesMax) return tooLarge(records.length, limits.batchBytesMax)
     return log.unflushedBytes + records.length > pendingBytesMax && log.unflushedBytes > 0 ? diskBehind : ErrorCode.NONE
   }
 
