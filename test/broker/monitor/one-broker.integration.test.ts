@@ -135,7 +135,7 @@ t.test('jobs that wait, and buried jobs, with a silence', async t => {
   t.same(receiver.alerts('JobsBuried'), [], 'a silenced alert is not sent')
   await run(`alerts unsilence ${silence.id}`)
   await receiver.sees('firing', 'JobsBuried', { tube: 'emails' })
-  await eventually(t, () => run('top'), /JobsBuried: Tube emails has 1 failed job[^]*^emails +0 +0s +\S+ +\S+ +1 /m)
+  await eventually(t, () => run('top'), /JobsBuried: Tube emails has 1 failed job[^]*^emails +0 +≥0s +\S+ +\S+ +1 /m)
   await run(`jobs delete ${id}`)
   await receiver.sees('resolved', 'JobsBuried')
   await t.rejects(admin.deleteSilence(silence.id), { code: 'RESOURCE_NOT_FOUND' })
