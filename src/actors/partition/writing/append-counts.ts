@@ -34,10 +34,7 @@ export class AppendCounts {
   endTurn (): void {
     if (this.#batches === 0) return
     this.#metrics.appended(this.#batches, this.#records, this.#bytes, this.#arrived)
-    this.#batches =
-      this.#records =
-      this.#bytes =
-      this.#arrived =
-        0
+    this.#batches = this.#records = 0
+    this.#bytes = this.#arrived = 0
   }
 }

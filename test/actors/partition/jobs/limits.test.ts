@@ -11,13 +11,14 @@ import { finishRequest, jobOf, type Jobs, limitsRequest, open, setUp } from './k
 const limited = async (limits: Partial<JobLimits>): Promise<Jobs> =>
   await setUp({ jobs: { jobLimits: { ...jobLimitsOf(), ...limits } } })
 const full = { errorCode: ErrorCode.POLICY_VIOLATION }
+const fullOf = (errorMessage: RegExp): object => ({ ...full, errorMessage })
 const throttled = { errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED }
 
 t.test('a put is refused that would begin one tube too many', async t => {
   const jobs = await limited({ tubesMax: 2 })
   const responses = ['a', 'b', 'c'].map(tube => jobs.send(jobs.putRequest('x', { tube })))
   await jobs.cluster.run(100)
-  t.match(responses.map(response => response()), [{ ids: [1] }, { ids: [2] }, full])
+  t.match(responses.map(response => response()), [{ ids: [1] }, { ids: [2] }, fullOf(/at most 2 tubes/)])
   t.equal(await jobs.put('x', { tube: 'b' }), 3)
   t.same(await jobs.claim({ tubes: ['c'] }), [], 'workers have a margin')
   t.match(await jobs.call(jobs.claimRequest({ tubes: ['c', 'd'] })), throttled)
@@ -46,7 +47,10 @@ t.test('the tubes that clients use are limited across all threads', async t => {
 t.test('own ids are limited in bytes', async t => {
   const jobs = await limited({ idempotencyKeysBytesMax: 10 })
   const id = await jobs.put('x', { ownId: '0123456789' })
-  t.match(await jobs.call(jobs.putRequest('x', { ownId: 'a' })), full)
+  t.match(
+    await jobs.call(jobs.putRequest('x', { ownId: 'a' })),
+    fullOf(/idempotency keys of all jobs may have 10 bytes/)
+  )
   t.equal(await jobs.put('x', { ownId: '0123456789' }), id)
   await jobs.put('without an own id')
   await jobs.finish(id, 0, 'deleted')
@@ -115,7 +119,7 @@ t.test('the limit on jobs counts those in flight, but neither receipts nor kept 
   await jobs.put('x')
   const puts = [1, 2, 1].map(count => jobs.send({ kind: 'put-jobs', jobs: Array(count).fill(jobOf('x')) }))
   await jobs.cluster.run(10)
-  t.match(puts.map(put => put()), [{ ids: [3] }, full, { ids: [4] }])
+  t.match(puts.map(put => put()), [{ ids: [3] }, fullOf(/at most 3 jobs .*ringmq.pending.max/), { ids: [4] }])
 })
 
 t.test('a put counts each new tube and key once, and needs no room for those that exist', async t => {
@@ -207,4 +211,21 @@ t.test('no text is stored once its budget is reached', async t => {
     const { stack } = await jobs.find(id)
     t.same([trace === undefined, stack === undefined], [limit === 'tracesBytesMax', limit !== 'tracesBytesMax'])
   }
+})
+
+t.test('every limit that is in use names the tubes that use it', async t => {
+  const jobs = await open(t)
+  await jobs.put('x', { tube: 'shop-mail', key: 'anna', ownId: 'once' })
+  await jobs.put('x', { tube: 'shop-mail', debounceId: 'search', delayMs: 60_000 })
+  await jobs.call(limitsRequest({ concurrency: 1 }, 'shop-mail'))
+  await jobs.claim({ tubes: ['shop-mail'] })
+  await jobs.call({ kind: 'pause-tube', tube: 'shop-mail', pauseMs: 1, isEndless: true })
+  const named: Record<string, string> = {}
+  jobs.cluster.partitions.get(jobs.leader.member)!.measureLimits((limit, used, _, holders) => {
+    if (used > 0) {
+      named[limit] = [...new Set(Array.from(holders!()).filter(([, n]) => n > 0).map(([name]) => name))].join()
+    }
+  }, () => [['shop-mail', 1]])
+  const limits = ['jobs', 'tubes', 'job_key_bytes', 'fairness_keys', 'debounce_ids', 'paused_tubes', 'limited_tubes']
+  t.has(named, Object.fromEntries([...limits, 'reserved_jobs'].map(limit => [limit, 'shop-mail'])))
 })

@@ -118,7 +118,10 @@ export class NewJobs {
     const { replica, tables, entries, responses, state, respond, receipts, quotas } = this.#options
     const { slots } = tables
     const bytes = jobs.reduce((sum, job) => sum + job.body.length + debounceBytes(job), 0)
-    if (bytes > putBytesMax) return responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
+    if (bytes > putBytesMax) {
+      const text = `the bodies of one put may have ${putBytesMax} bytes in all, and these have ${bytes}`
+      return responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out, text)
+    }
     const newTubes = this.#newTubesOf(jobs)
     const problem = !hasSpace
       ? ErrorCode.KAFKA_STORAGE_ERROR
@@ -129,8 +132,9 @@ export class NewJobs {
     const excess = this.#excessOf(jobs, newKeys)
     // If all jobs are duplicates of existing ones, nothing needs to be stored, so these errors do not apply.
     if ((problem !== ErrorCode.NONE || excess !== undefined) && this.#hasNew(jobs)) {
-      if (problem !== ErrorCode.NONE) return responses.reject(request, problem, out)
-      return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, excess)
+      if (problem === ErrorCode.NONE) return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, excess)
+      const text = problem === ErrorCode.POLICY_VIOLATION ? this.#reachedLimit(jobs, newTubes) : undefined
+      return responses.reject(request, problem, out, text)
     }
     const allBytes = jobs.reduce(
       (sum, { tube, ownId, trace = '' }) => sum + entryBytes + tube.length + ownId.length + trace.length,
@@ -355,13 +359,24 @@ export class NewJobs {
   }
 
   #limitError (jobs: readonly NewJob[], newTubes: number): number {
-    const { tables, limits, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
+    if (this.#reachedLimit(jobs, newTubes) !== undefined) return ErrorCode.POLICY_VIOLATION
+    return this.#bytes >= this.#options.jobLimits.putsBytesMax ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : ErrorCode.NONE
+  }
+
+  /** Names the limit on jobs, tubes or idempotency keys that the jobs would exceed, or returns undefined. */
+  #reachedLimit (jobs: readonly NewJob[], newTubes: number): string | undefined {
+    const { tables, limits, jobLimits: { tubesMax, idempotencyKeysBytesMax } } = this.#options
     const { tubeCount, idempotencyKeysBytes } = tables.slots.jobs!
-    const isFull = this.#limitedCount + jobs.length > limits().pendingMax ||
-      (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) ||
-      (idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== ''))
-    if (isFull) return ErrorCode.POLICY_VIOLATION
-    return this.#bytes >= putsBytesMax ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : ErrorCode.NONE
+    const { pendingMax } = limits()
+    if (this.#limitedCount + jobs.length > pendingMax) {
+      return `at most ${pendingMax} jobs may be stored (ringmq.pending.max): let workers catch up`
+    }
+    if (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) {
+      return `at most ${tubesMax} tubes may have jobs: let workers catch up, or use fewer tubes`
+    }
+    return idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== '')
+      ? `the idempotency keys of all jobs may have ${idempotencyKeysBytesMax} bytes: let workers catch up`
+      : undefined
   }
 
   #add ({ newJobs, newTubes, newKeys, byTube, charge, bytes }: PutInFlight, times: 1 | -1): void {
