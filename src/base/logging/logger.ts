@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import { isatty } from 'node:tty'
 import { type Logger as PinoLogger, pino } from 'pino'
+import { printableJson } from '../text/printable.ts'
 import { logText } from './log-text.ts'
 import { LogWriter } from './log-writer.ts'
 import { endTornLine, type LogFileOptions, prepareLogFile, watchLogFile } from './log-file.ts'
@@ -98,7 +99,7 @@ export function openLog (options: LoggerOptions, fields: Fields = {}, keeper = t
     },
     {
       write: line => {
-        writer.write(options.text === true ? logText(line) : line)
+        writer.write(options.text === true ? logText(line) : printableJson(line))
       }
     }
   )

@@ -11,6 +11,7 @@
 import type { MonitorConfig } from '../../config/monitor-settings.ts'
 import { type Alert, type Silence, silenceOf } from '../../protocol/domain/alert.ts'
 import { hash128 } from '../../base/encoding/murmur3.ts'
+import { printable } from '../../base/text/printable.ts'
 import { alertRules, type Rule } from './rules.ts'
 import type { Sample } from './sample.ts'
 
@@ -156,7 +157,7 @@ export class Evaluator {
       resource,
       subject,
       broker,
-      summary: summary(subject.slice(0, shownCharsMax).toWellFormed(), value, sample, key),
+      summary: printable(summary(subject.slice(0, shownCharsMax).toWellFormed(), value, sample, key)),
       remedy,
       startsAtMs,
       endsAtMs: -1

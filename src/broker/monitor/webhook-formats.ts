@@ -59,9 +59,9 @@ function common (all: ReadonlyArray<Readonly<Record<string, string>>>): object {
   return Object.fromEntries(Object.entries(all[0]!).filter(([key, value]) => all.every(one => one[key] === value)))
 }
 
-/** Builds the Slack message. The text is escaped, so that clients cannot inject mentions, links or lines via names. */
+/** Builds the Slack message. The text is escaped, so that clients cannot inject mentions or links via names. */
 function forSlack (alerts: readonly Alert[], { clusterName, publicUrl }: Sender): object {
-  const lines = alerts.map(alert => `[${statusOf(alert).toUpperCase()}] ${alert.summary.replace(/\p{Cc}/gu, ' ')}`)
+  const lines = alerts.map(alert => `[${statusOf(alert).toUpperCase()}] ${alert.summary}`)
   const [{ rule, severity, remedy }] = alerts as [Alert]
   const text = [`RingMQ ${clusterName}: ${rule} (${severity})`, ...lines]
     .concat(alerts.some(({ endsAtMs }) => endsAtMs < 0) ? remedy : [], publicUrl ? `${publicUrl}/ui/alerts` : []).join(

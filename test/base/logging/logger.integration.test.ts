@@ -21,6 +21,15 @@ const options = { maxBytes: 1000, maxBackups: 2, maxAgeMs: 0, compress: false }
 const linesOf = (path: string): Array<Record<string, unknown>> =>
   readFileSync(path, 'utf8').trim().split('\n').map(line => JSON.parse(line))
 
+t.test('a line of JSON has no raw control characters, and keeps its values', async t => {
+  const [path, tube] = [join(t.testdir(), 'ringmq.log'), 'a\n\u009b\u202e\u2028\u{e0041}é']
+  const log = openLog({ level: 'info', file: { ...options, path } })
+  log.logger.info({ tube }, 'seen')
+  await log.close()
+  t.match(readFileSync(path, 'utf8'), /^[ -~é]+\n$/)
+  t.equal(linesOf(path)[0]!['tube'], tube)
+})
+
 t.test('lines are JSON with their level, time, fields and message', async t => {
   const path = join(t.testdir(), 'logs', 'ringmq.log')
   const log = openLog({ level: 'info', file: { ...options, path } }, { thread: 2 })

@@ -51,6 +51,15 @@ t.test('a new controller sends a firing alert once, then hourly, and resolves it
   t.same(sent, ['10 BrokerDown firing', '70 BrokerDown firing', '80 BrokerDown resolved'])
 })
 
+t.test('a summary escapes the name that the subject keeps', async t => {
+  const [sample, name] = [new Sample(), 'a\n\x1b\u009b\u202e']
+  sample.set('lost.group', 1, name)
+  const moment = { wallMs: 0, monotonicMs: 0, isController: true, silences: [] }
+  const [sent] = new Evaluator(config, sender).evaluate(sample, moment).toSend
+  t.equal(sent!.subject, name)
+  t.match(sent!.summary, 'Group a\\u{a}\\u{1b}\\u{9b}\\u{202e} has')
+})
+
 t.test('lag', async t => {
   /**
    * The producer writes 1000 messages a minute, and `burst` more at minute 20.
@@ -94,7 +103,7 @@ const alert: Alert = {
   resource: 'group',
   subject: '<!channel>\n',
   broker: '',
-  summary: 'Group <!channel>\n lags',
+  summary: 'Group <!channel> lags',
   remedy: 'Look.',
   startsAtMs: 0,
   endsAtMs: -1
@@ -159,7 +168,7 @@ t.test('Slack gets names as text, and a heartbeat no alerts', async t => {
   await slack.webhook.send([alert])
   t.equal(
     JSON.parse(slack.receiver.requests[0]!.text).text,
-    'RingMQ default: GroupLagRising (warning)\n[FIRING] Group &lt;!channel&gt;  lags\nLook.'
+    'RingMQ default: GroupLagRising (warning)\n[FIRING] Group &lt;!channel&gt; lags\nLook.'
   )
   const { receiver, webhook, time } = await webhookOf(t, { format: 'heartbeat' })
   for (; time.ms <= 2 * minuteMs; time.ms += 10_000) await webhook.send([alert])
