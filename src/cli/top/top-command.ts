@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MonitorAdmin } from '../../client/admin/monitor-admin.ts'
 import { ignoreDenial, isDenial } from '../../client/errors/broker-error.ts'
 import { RingMQError } from '../../client/errors/error.ts'
+import { describeCluster } from '../../protocol/apis/describe-cluster.ts'
+import { Operation } from '../../protocol/domain/acl.ts'
 import { mergeTraffic } from '../../protocol/domain/traffic.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { printJson, printNote } from '../terminal/output.ts'
@@ -33,11 +35,15 @@ export async function top ({ cluster }: Session, { interval = '2s', once, json }
   const admin = new MonitorAdmin(cluster)
   const read = async (): Promise<Snapshot> => {
     // Alerts, threads and clients need the right to describe the cluster. Users without it still see their own topics.
+    // Ask for the right first, because a denied request would appear in the audit log.
+    const { clusterAuthorizedOperations: allowed } = await (await cluster.any())
+      .request(describeCluster, 0, { includeClusterAuthorizedOperations: true })
+    const ofCluster = (allowed & 1 << Operation.Describe) === 0 ? undefined : admin
     const [{ series, incomplete }, alerts, threads, traffic] = await Promise.all([
       admin.history({ names: shownSeries, range: 'now' }),
-      admin.alerts().catch(ignoreDenial),
-      admin.history({ names: ['broker.activeThreads'], range: 'now' }).catch(ignoreDenial),
-      admin.traffic().catch((error: unknown) => {
+      ofCluster?.alerts().catch(ignoreDenial),
+      ofCluster?.history({ names: ['broker.activeThreads'], range: 'now' }).catch(ignoreDenial),
+      ofCluster?.traffic().catch((error: unknown) => {
         if (!(error instanceof RingMQError)) throw error
         return isDenial(error)
           ? undefined
