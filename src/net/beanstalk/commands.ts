@@ -70,7 +70,7 @@ const declarations: Readonly<Record<string, Declaration>> = {
   'stats-tube ': {
     start: asks(line => {
       const tube = line.lastTube()
-      return tube === undefined ? undefined : { kind: 'list-tubes', tube, limit: tubesMax }
+      return tube === undefined ? undefined : { kind: 'list-tubes', tube, limit: tubesMax, sinceCreation: true }
     }),
     respond: (text, { tubes: [tube] }: Leader.TubesListed) =>
       text.bytes(tube === undefined ? responses.notFound : yaml(tubeStats(tube)))

@@ -275,7 +275,24 @@ const isTubeCounts = shapeOf({
   exhausted: optional(isCount),
   /** The length of the current pause, or 0 if the tube is not paused. */
   pauseMs: isAmount,
-  pauseLeftMs: isAmount
+  pauseLeftMs: isAmount,
+  /** Only a survey has the next three. The rates are jobs per second. */
+  putRate: optional(isAmount),
+  deletedRate: optional(isAmount),
+  /** Whether the oldest ready job may also have waited under the previous leader. */
+  mayBeOlder: optional(isBoolean)
+})
+
+/** Asks for the tubes that matter to monitoring, including recently emptied ones; see tube-survey.ts. */
+export type TubeSurveyOptions = Guarded<typeof isTubeSurvey>
+const isTubeSurvey = shapeOf({
+  /** The tubes to list in any case. */
+  watched: listOf(isText, listMax),
+  /** How many tubes with buried jobs to list, and how many with a job that has been ready for more than `waitMs`. */
+  alertingMax: isCount,
+  waitMs: isAmount,
+  /** Set by the regular sample, whose rates cover the time since the previous one. */
+  endsPeriod: optional(isBoolean)
 })
 
 // ---- the messages
@@ -506,6 +523,9 @@ export const jobRequests = {
   'list-tubes': request('tubes-listed', Operation.Describe, 'repeatable', {
     tube: isTubeOrNone,
     limit: isCount,
+    /** Set for beanstalkd's statistics, whose totals begin anew when a tube has ceased to exist. */
+    sinceCreation: optional(isBoolean),
+    survey: optional(isTubeSurvey),
     caller
   })
 }
@@ -604,7 +624,10 @@ export const jobReplies = {
       /** The tubes, sorted by name. */
       tubes: listOf(isTubeCounts, listMax),
       /** The number of tubes that were left out because of the request's `limit`. */
-      omitted: isCount
+      omitted: isCount,
+      /** For a survey, how many of the omitted tubes have buried jobs, and how many a job that has waited too long. */
+      omittedBuried: optional(isCount),
+      omittedWaiting: optional(isCount)
     }
   )
 }

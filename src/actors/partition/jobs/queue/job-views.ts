@@ -21,6 +21,7 @@ import { never } from './pauses.ts'
 import type { Results } from '../flows/results.ts'
 import { searchStep, type Selection } from './search-step.ts'
 import type { Statuses } from '../flows/statuses.ts'
+import { agesFor, TubeSurvey } from './tube-survey.ts'
 import type { Tube } from './tubes.ts'
 
 /** An actor that serves job clients (a gateway) is considered gone if it sends no {@link UseTubes} for this long. */
@@ -35,10 +36,6 @@ const waitingMax = 1000
  * one tube could otherwise take long.
  */
 const reservationsMax = 100_000
-
-/** The maximum number of ready jobs examined to find each tube's oldest one: per response, and (below) per tube. */
-const agesMax = 65_536
-const tubeAgesMax = 4096
 
 type Dependencies = JobDependencies<
   'replica' |
@@ -65,6 +62,7 @@ export class JobViews {
   readonly #options: JobViewsOptions
   /** The last report of the tubes in use from each actor that serves job clients, and when it arrived. */
   readonly #gateways = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
+  #survey!: TubeSurvey
   #readings = 0
   #isReadingLarge = false
   /** The requests that wait for the read of a large body. Their leadership check has succeeded. */
@@ -81,6 +79,7 @@ export class JobViews {
 
   /** Resets the state on becoming the leader. The network actors then report again which tubes their clients use. */
   begin (): void {
+    this.#survey = new TubeSurvey(this.#options.tables.tubes, this.#options.time.now)
     this.#gateways.clear()
     this.#readings = 0
     this.#isReadingLarge = false
@@ -138,13 +137,17 @@ export class JobViews {
   #list (request: ListTubes, out: Outbox): void {
     const { tables: { tubes }, access, time, responses } = this.#options
     this.#expire(time.now)
-    const { tube: name, limit } = request
-    const all = name === '' ? [...tubes.all] : [tubes.find(name)].filter(tube => tube !== undefined)
-    const found = all.filter(tube => access.shows(request, Operation.Describe, tube.name))
-    const shown = firstByName(found, limit)
-    const ages = Math.min(tubeAgesMax, Math.ceil(agesMax / shown.length))
-    const counts = shown.map(tube => this.#countsOf(tube, ages, name !== '', time.dateMs))
-    responses.succeed(request, { tubes: counts, omitted: found.length - shown.length }, out)
+    const { tube: name, limit, survey } = request
+    const shows = (name: string): boolean => access.shows(request, Operation.Describe, name)
+    if (survey?.endsPeriod === true) this.#survey.endPeriod(time.now)
+    const byName = () => {
+      const all = name === '' ? [...tubes.all] : [tubes.find(name)].filter(tube => tube !== undefined)
+      const found = all.filter(tube => shows(tube.name))
+      return { tubes: firstByName(found, limit), omitted: Math.max(0, found.length - limit) }
+    }
+    const chosen = survey === undefined ? byName() : this.#survey.choose(survey, limit, shows, time.dateMs)
+    const ages = agesFor(chosen.tubes)
+    responses.succeed(request, { ...chosen, tubes: chosen.tubes.map(tube => this.#countsOf(tube, ages, request)) }, out)
   }
 
   #resumeWaiting (out: Outbox): void {
@@ -295,21 +298,28 @@ export class JobViews {
     }
   }
 
-  #countsOf (tube: Tube, ages: number, isAlone: boolean, dateMs: number): TubeCounts {
-    const { tables, featureLevel } = this.#options
+  #countsOf (tube: Tube, ages: number, request: ListTubes): TubeCounts {
+    const { tables, featureLevel, time: { now, dateMs } } = this.#options
     const { name, counts, waiting, using, watching, totals, pause } = tube
+    const before = request.sinceCreation === true ? tube.inherited : undefined
+    const oldestReadyMs = tables.tubes.oldestReadyMs(tube, ages, dateMs)
     const pauseEndMs = pause === -1 ? 0 : tables.slots.due(pause)
     const pauseLeftMs = pauseEndMs === never ? endlessPauseMs : Math.max(0, pauseEndMs - dateMs)
     return {
       name,
       ...counts,
       ...featureLevel() >= levelFor.tubeBytes && { bytes: tube.bytes },
-      oldestReadyMs: tables.tubes.oldestReadyMs(tube, ages, dateMs),
-      ...limitsView(tube, isAlone),
+      oldestReadyMs,
+      ...request.survey && this.#survey.figuresOf(tube, oldestReadyMs, now),
+      ...limitsView(tube, request.tube !== ''),
       waiting: waiting.size,
       using,
       watching,
-      ...totals,
+      put: totals.put - (before?.put ?? 0),
+      deleted: totals.deleted - (before?.deleted ?? 0),
+      timeouts: totals.timeouts,
+      pauses: totals.pauses - (before?.pauses ?? 0),
+      exhausted: totals.exhausted,
       // A new leader knows when a pause ends but not when it began, so it reports the time left as its length.
       pauseMs: Math.max(tube.pauseMs, pauseLeftMs),
       pauseLeftMs
@@ -330,7 +340,7 @@ export class JobViews {
 
 const noBody = new Uint8Array(0)
 
-/** Returns the first `limit` tubes by name. It avoids a full sort, because every metrics scrape asks for a few. */
+/** Returns the first `limit` tubes by name. It avoids a full sort, because a client may ask for a few. */
 function firstByName<T extends { readonly name: string }> (tubes: readonly T[], limit: number): T[] {
   const cut = (some: T[]): T[] => some.sort((a, b) => a.name < b.name ? -1 : 1).slice(0, limit)
   let first: T[] = []

@@ -14,6 +14,7 @@
  * of its reservation commits. Counting it that early stops two workers from both taking the last place.
  */
 import { assert } from '../../../../base/assert.ts'
+import { BoundedMap } from '../../../../base/collections/bounded.ts'
 import { resized } from '../../../../base/collections/columns.ts'
 import { Heap, type HeapItem } from '../../../../base/collections/heap.ts'
 import { IndexHeap, type IndexOrder, Places } from '../../../../base/collections/index-heap.ts'
@@ -55,6 +56,10 @@ const urgentBelow = 1024
 /** The maximum number of delayed jobs that become ready, and of keys whose waits end, per event loop turn. */
 const duePerTurn = 8192
 const sizeMin = 64
+/** The totals of this many dropped tubes are kept, at about 300 bytes each. The longest unused are forgotten first. */
+const keptTotalsMax = 10_000
+/** How long monitoring goes on showing a tube that was dropped. */
+const emptiedMsMax = 900_000
 
 /** The status of a job in its tube. 0 means that the job is not in a tube yet. */
 const StatusInTube = {
@@ -101,6 +106,22 @@ const noAccounts: readonly TubeShare[] = []
 const isUnfinished = (status: number): boolean =>
   status !== StatusInTube.pause && status !== StatusInTube.done && status !== StatusInTube.replaced
 
+/** What a tube has done since this replica became the leader. It outlasts the moments in which the tube is empty. */
+export class TubeTotals {
+  put = 0
+  deleted = 0
+  timeouts = 0
+  pauses = 0
+  exhausted = 0
+  /** Earlier values, from which tube-survey.ts computes rates. */
+  putAtPeriod = 0
+  deletedAtPeriod = 0
+  putAtPrevious = 0
+  deletedAtPrevious = 0
+  /** When the tube was last dropped, to the second. */
+  droppedMs = -Infinity
+}
+
 export class Tube implements HeapItem {
   /** A number that is unique among the existing tubes. */
   readonly id: number
@@ -137,16 +158,20 @@ export class Tube implements HeapItem {
   watching = 0
   /** The claims that wait for a job of this tube, in order of arrival. */
   readonly waiting = new Set<Claim>()
-  /** The totals since this replica became the leader. */
-  readonly totals = { put: 0, deleted: 0, timeouts: 0, pauses: 0, exhausted: 0 }
+  readonly totals: TubeTotals
+  /** The part of the totals that dropped tubes of this name have left. */
+  readonly inherited: Readonly<Pick<TubeTotals, 'put' | 'deleted' | 'pauses'>> | undefined
   readonly #keysOptions: (tube: Tube) => KeysOptions
 
   constructor (
     id: number,
     name: string,
     heap: (order: 'priority' | 'due') => IndexHeap,
-    keysOptions: (tube: Tube) => KeysOptions
+    keysOptions: (tube: Tube) => KeysOptions,
+    totals: TubeTotals | undefined
   ) {
+    this.totals = totals ?? new TubeTotals()
+    this.inherited = totals && { put: totals.put, deleted: totals.deleted, pauses: totals.pauses }
     this.#keysOptions = keysOptions
     this.id = id
     this.name = name
@@ -318,6 +343,8 @@ export class Tubes {
   readonly #now: () => number
   readonly #byName = new Map<string, Tube>()
   readonly #byNumber = new Numbered<Tube>()
+  /** The totals of dropped tubes. An entry stays when its tube returns, which a busy one does for each job. */
+  readonly #keptTotals = new BoundedMap<string, TubeTotals>(keptTotalsMax)
   readonly #counts = noCounts()
   /** The tubes that have a delayed job or a pause, ordered by their next due time. */
   readonly #timed = new Heap<Tube>()
@@ -386,12 +413,16 @@ export class Tubes {
   get (name: string): Tube {
     const found = this.#byName.get(name)
     if (found !== undefined) return found
-    const heap = (order: string): IndexHeap =>
-      new IndexHeap(order === 'due' ? this.#byDue : this.#byPriority, this.#places)
-    const tube = this.#byNumber.add(number => new Tube(number, name, heap, this.#keysOptions))
+    const tube = this.#byNumber.add(number => this.#newTube(number, name))
     tube.accounts = this.#accountsOf?.(name) ?? noAccounts
     this.#byName.set(name, tube)
     return tube
+  }
+
+  #newTube (id: number, name: string): Tube {
+    const heap = (order: string): IndexHeap =>
+      new IndexHeap(order === 'due' ? this.#byDue : this.#byPriority, this.#places)
+    return new Tube(id, name, heap, this.#keysOptions, this.#keptTotals.get(name))
   }
 
   /** Removes a tube, unless it is still used. */
@@ -399,6 +430,29 @@ export class Tubes {
     if (tube.isUsed || this.#byNumber.get(tube.id) !== tube) return
     this.#byName.delete(tube.name)
     this.#byNumber.delete(tube.id)
+    const { name, totals } = tube
+    if (this.#now() - totals.droppedMs < 1000 && this.#keptTotals.has(name)) return
+    totals.droppedMs = this.#now()
+    this.#keptTotals.delete(name)
+    this.#keptTotals.set(name, totals)
+  }
+
+  /** Returns the names of the tubes that have had jobs, and were dropped recently. */
+  emptied (): string[] {
+    const sinceMs = this.#now() - emptiedMsMax
+    return this.#keptTotals.entries()
+      .filter(([name, { put, deleted, droppedMs }]) => put + deleted > 0 && droppedMs > sinceMs && !this.find(name))
+      .map(([name]) => name).toArray()
+  }
+
+  /** Like {@link find}, but a dropped tube whose totals are kept appears as an empty one, which must only be read. */
+  view (name: string): Tube | undefined {
+    return this.find(name) ?? (this.#keptTotals.has(name) ? this.#newTube(-1, name) : undefined)
+  }
+
+  forEachTotals (visit: (totals: TubeTotals) => void): void {
+    for (const { totals } of this.all) visit(totals)
+    for (const [name, totals] of this.#keptTotals) if (!this.#byName.has(name)) visit(totals)
   }
 
   /** Returns the first ready job across these tubes that no pause or limit holds back, or -1. */
@@ -699,6 +753,9 @@ export class Tubes {
       assert(isPauseEnding || tube.rank === this.#dueOf(tube), 'a tube is due with its first delayed job or its pause')
       if (tube.rank !== Infinity) timed++
       keyCount += tube.keys?.keyCount ?? 0
+    }
+    for (const [name, totals] of this.#keptTotals) {
+      assert((this.find(name)?.totals ?? totals) === totals, 'a tube that returns continues its totals')
     }
     assert(timed === this.#timed.count, 'exactly the tubes with a due time are timed')
     assert(keyCount === this.keyCount, 'the count of keys covers all tubes')
