@@ -95,6 +95,11 @@ export class MonitorAdmin {
       responses.delete(id)
       incomplete.push({ code: 'INVALID_CONFIG', detail: `broker ${id} has another monitor.interval than the first` })
     }
+    for (const [id, { unread }] of responses) {
+      for (const scope of unread) {
+        incomplete.push({ code: 'REQUEST_TIMED_OUT', detail: `broker ${id}: its ${scope}s could not all be read` })
+      }
+    }
     const omitted = responses.values().reduce((sum, { omitted }) => sum + omitted, 0)
     return { ...mergeHistories(responses, range, byBroker), omitted, incomplete }
   }

@@ -1,4 +1,5 @@
 /** The messages by which any thread queries the metrics history and the alerts, which thread 0 holds. */
+import type { JobCaller } from '../../actors/partition/jobs/messages.ts'
 import type { ActorId } from '../../base/ids.ts'
 import type { HistoryRange, SeriesName } from '../../protocol/domain/series.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
@@ -12,6 +13,7 @@ export type MonitorQuery =
     readonly range: HistoryRange
     readonly names: readonly SeriesName[]
     readonly key: string | null
+    readonly caller?: JobCaller | undefined
   } |
   { readonly what: 'alerts' } |
   { readonly what: 'test', readonly name: string | null } |

@@ -26,7 +26,9 @@ export const describeHistory = defineApi({
     stepMs: int32().or(0),
     /** The values are little-endian 32-bit floats, oldest first. NaN means that there is no sample. */
     series: array({ name: string(), key: string(), values: byteString() }).or([]),
-    /** The number of series that the broker does not record, because they exceed the setting `monitor.series`. */
-    omitted: int32().or(0)
+    /** The number of series that are missing because of `monitor.series`, `metrics.topics` or `metrics.tubes`. */
+    omitted: int32().or(0),
+    /** For the range `now`, the scopes (`group`, `tube`) whose series the broker could not all read in time. */
+    unread: array(string()).or([]).tagged(0)
   }
 })

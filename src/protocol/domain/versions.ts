@@ -204,6 +204,8 @@ export const levelFor = {
   slowKeyRates: 18,
   /** A group's coordinator asks other brokers for the time of the group's first unread message. */
   messageAges: 18,
+  /** A broker follows its alerts about tubes at the job queue's next leader. */
+  tubeSurvey: 18,
   /** A committed offset can have a leader epoch below -1, which earlier versions would pass on to Kafka's clients. */
   fetchedEpochs: 18,
   /** The metadata stores quotas for names, and brokers ask each other for their use. */

@@ -36,7 +36,10 @@ export const getHistory = endpoint({
     stepMs: v.number(),
     times: v.array(v.number()),
     series: v.array(series),
-    omitted: doc(v.number(), 'The number of series that brokers do not record because of `monitor.series`.'),
+    omitted: doc(
+      v.number(),
+      'How many series are missing because of `monitor.series`, `metrics.topics` or `metrics.tubes`.'
+    ),
     incomplete
   })
 })

@@ -12,6 +12,7 @@ import type { Handler, RequestContext } from '../../request-context.ts'
 import type { Exchange } from '../../session.ts'
 import { askController } from '../ask-controller.ts'
 import { askOne } from '../ask-one.ts'
+import { callerOf } from '../jobs/job-leader.ts'
 import { reject } from '../reject.ts'
 
 const deadlineMs = 15_000
@@ -23,7 +24,8 @@ export const handleDescribeHistory: Handler<'describeHistory'> = (exchange, requ
   }
   const names = [...new Set(request.names.filter(isSeriesName))]
   type Body = Pick<Required<ResponseOf<typeof describeHistory>>, 'series'>
-  return ask<Body>(exchange, context, { what: 'history', range, names, key: request.key }, body => ({
+  const query = { what: 'history', range, names, key: request.key, caller: callerOf(exchange, context) } as const
+  return ask<Body>(exchange, context, query, body => ({
     ...body,
     // Copy the values: the reply's buffer is reused, and this response may have to wait behind earlier ones.
     series: body.series!.map(one => ({ ...one, values: new Uint8Array(one.values) }))
