@@ -6,16 +6,23 @@
  * ```
  * Every broker tracks the cluster-wide rules, but only the active controller reports them. A new controller therefore
  * knows the firing alerts at once: it sends each one more time, and later its resolution. If a sample lacks a value,
- * the alert keeps its state, so an election neither resolves an alert nor restarts its timer.
+ * the alert keeps its state, so an election neither resolves an alert nor restarts its timer. A limit does not
+ * resolve an alert either: the sampler is told which tubes have one.
  */
 import type { MonitorConfig } from '../../config/monitor-settings.ts'
 import { type Alert, type Silence, silenceOf } from '../../protocol/domain/alert.ts'
+import { fairPick } from '../../base/collections/fair-pick.ts'
 import { hash128 } from '../../base/encoding/murmur3.ts'
 import { printable } from '../../base/text/printable.ts'
-import { alertRules, type Rule } from './rules.ts'
-import type { Sample } from './sample.ts'
+import { alertRules, counted, type Rule } from './rules.ts'
+import type { Sample, Values } from './sample.ts'
 
-const alertsPerRuleMax = 100
+/** If more subjects meet a rule's condition, a fair choice of them gets alerts, and one more alert counts the rest. */
+export const alertsPerRuleMax = 100
+/** An alert outlasts its place in that choice, so that its end is reported, unless the rule has this many. */
+const trackedPerRuleMax = 1000
+/** The key of the alert that counts the rest. No name from a client has a lone surrogate. */
+const rest = '\ud800'
 const pastMax = 200
 /** Names are cut to this length in an alert's summary, because a consumer group's name may be 32 KB long. */
 const shownCharsMax = 500
@@ -84,10 +91,17 @@ export class Evaluator {
   restore ({ firing, past }: SavedAlerts, nowMs: number): void {
     this.#past = past
     for (const { alert, wasSent } of firing) {
-      const key = alert.resource === 'broker' && alert.broker !== '' ? '' : alert.subject
+      const isRest = alert.resource === 'cluster' && this.rules[alert.rule]?.resource !== 'cluster'
+      const key = isRest ? rest : alert.resource === 'broker' && alert.broker !== '' ? '' : alert.subject
       const times = { sinceMs: nowMs, seenMs: nowMs, sentMs: -Infinity }
       this.#tracked.get(alert.rule)?.set(key, { alert, isReported: true, wasSent, ...times })
     }
+  }
+
+  /** The tubes with pending or firing alerts. A sample must have all of them that exist. */
+  get watchedTubes (): string[] {
+    const rules = Object.keys(this.rules).filter(name => this.rules[name]!.resource === 'tube')
+    return rules.flatMap(name => [...this.#tracked.get(name)!.keys()]).filter(key => key !== rest)
   }
 
   evaluate (sample: Sample, moment: Moment): Outcome {
@@ -99,13 +113,12 @@ export class Evaluator {
       if (values === undefined) continue
       const byKey = this.#tracked.get(name)!
       const reports = rule.reporter !== 'controller' || moment.isController
-      for (const [key, value] of values) {
-        if (Number.isNaN(value) || byKey.has(key) || byKey.size >= alertsPerRuleMax) continue
-        const unsent = { isReported: false, wasSent: false, sentMs: -Infinity }
-        byKey.set(key, { alert: undefined, sinceMs: now, seenMs: now, ...unsent })
-      }
+      const omitted = isDisabled || rule.omitted === undefined ? 0 : sample.get(rule.omitted) || 0
+      const restCount = admit(byKey, values, now) + omitted
+      if (restCount > 0 && !byKey.has(rest)) byKey.set(rest, pending(now))
+      const absent = !isDisabled && sample.unread.has(rule.resource) ? NaN : undefined
       for (const [key, tracked] of byKey) {
-        const value = values.get(key)
+        const value = (key === rest && restCount > 0 ? restCount : values.get(key)) ?? absent
         if (Number.isNaN(value)) continue
         if (value !== undefined) {
           tracked.seenMs = now
@@ -150,19 +163,36 @@ export class Evaluator {
     const { severity, resource, reporter, remedy, summary } = this.rules[name]!
     const broker = reporter === 'each' ? this.#identity.broker : ''
     const subject = resource === 'broker' && key === '' ? broker : key
+    const text = key === rest
+      ? `${name} also applies to ${counted(value, `more ${resource}`)}, beyond the limit on the alerts of one rule`
+      : summary(subject.slice(0, shownCharsMax).toWellFormed(), value, sample, key)
     return {
       fingerprint: fingerprintOf(this.#identity.clusterId, name, subject, broker),
       rule: name,
       severity,
-      resource,
-      subject,
+      ...key === rest ? { resource: 'cluster', subject: '' } : { resource, subject },
       broker,
-      summary: printable(summary(subject.slice(0, shownCharsMax).toWellFormed(), value, sample, key)),
+      summary: printable(text),
       remedy,
       startsAtMs,
       endsAtMs: -1
     }
   }
+}
+
+function pending (now: number): Tracked {
+  return { alert: undefined, sinceMs: now, seenMs: now, isReported: false, wasSent: false, sentMs: -Infinity }
+}
+
+/** Begins to track the subjects that meet a rule's condition. Returns how many of them remain untracked. */
+function admit (byKey: Map<string, Tracked>, values: Values, now: number): number {
+  const holding = [...values.keys()].filter(key => !Number.isNaN(values.get(key)))
+  const chosen = new Set(fairPick(holding, alertsPerRuleMax, key => key))
+  for (const key of chosen) if (!byKey.has(key)) byKey.set(key, pending(now))
+  for (const key of byKey.keys()) {
+    if (byKey.size > trackedPerRuleMax && key !== rest && !chosen.has(key)) byKey.delete(key)
+  }
+  return holding.filter(key => !byKey.has(key)).length
 }
 
 /** Hashes the parts into an alert's id of 16 hex digits, like the fingerprints of Alertmanager. */

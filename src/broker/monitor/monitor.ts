@@ -10,7 +10,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { MonitorConfig } from '../../config/monitor-settings.ts'
 import { type Alert, silenceOf } from '../../protocol/domain/alert.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import type { HistoryRange, SeriesName } from '../../protocol/domain/series.ts'
+import { type HistoryRange, scopeOf, type SeriesName } from '../../protocol/domain/series.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
 import { Evaluator, type Moment } from './evaluator.ts'
 import { History, selectKey } from './history.ts'
@@ -22,6 +22,9 @@ import type { Sender } from './webhook-formats.ts'
 /** The history is saved after this many samples, so a crash loses no more than that. */
 const samplesPerSave = 30
 
+/** The client whose rights decide which tubes it sees. */
+type Caller = Readonly<Record<'principal' | 'host' | 'listener', string>>
+
 export interface MonitorOptions {
   readonly config: MonitorConfig
   readonly sender: Sender
@@ -31,9 +34,11 @@ export interface MonitorOptions {
   readonly files: MonitorFiles | undefined
   readonly sampler: {
     /** Returns a sample whose rates cover the time since the previous call. */
-    next(): Promise<Sample>
+    next(watchedTubes: readonly string[]): Promise<Sample>
     /** Returns an extra, up-to-date sample on demand, without changing the period that `next` covers. */
     fresh(): Promise<Sample>
+    /** Does the same for one tube or all that a client may see, so that those of others take none of its places. */
+    freshTubes(key: string | null, caller: Caller | undefined): Promise<Sample>
     /** Returns what follows from the settings alone, and so is known at the start. */
     ofSettings?(): Sample
   }
@@ -88,7 +93,7 @@ export class Monitor {
       try {
         await realDelay((slotNow() + 1) * intervalMs - clock.wallMs(), { signal, ref: false })
         const slot = slotNow()
-        const sample = await sampler.next()
+        const sample = await sampler.next(this.#evaluator.watchedTubes)
         if (!signal.aborted) this.#record(slot, sample)
       } catch (error) {
         if (!signal.aborted) logger.error({ error }, 'cannot take a sample for history and alerts')
@@ -106,15 +111,25 @@ export class Monitor {
     await this.#save(1)
   }
 
-  async history (range: HistoryRange, names: readonly SeriesName[], key: string | null) {
+  async history (range: HistoryRange, names: readonly SeriesName[], key: string | null, caller?: Caller) {
     const { clock, sampler, config } = this.#options
-    if (range !== 'now') return { ...this.#history.read(range, names, key), omitted: this.#history.omitted }
-    const { signals } = await sampler.fresh()
+    const omittedIn = (sampleOf: (name: SeriesName) => Sample | undefined): number =>
+      names.reduce((sum, name) => sum + (sampleOf(name)?.omitted.get(scopeOf(name)) ?? 0), 0)
+    if (range !== 'now') {
+      return { ...this.#history.read(range, names, key), omitted: this.#history.omitted + omittedIn(() => this.sample) }
+    }
+    const isOfTube = (name: SeriesName): boolean => scopeOf(name) === 'tube'
+    const [tubes, others] = await Promise.all([
+      names.some(isOfTube) ? sampler.freshTubes(key, caller) : undefined,
+      names.every(isOfTube) ? undefined : sampler.fresh()
+    ])
+    const sampleOf = (name: SeriesName): Sample => isOfTube(name) ? tubes! : others!
     const series = names.flatMap(name =>
-      selectKey(signals.get(name) ?? new Map<string, number>(), name, key)
+      selectKey(sampleOf(name).signals.get(name) ?? new Map<string, number>(), name, key)
         .map(([key, value]) => ({ name, key, values: Float32Array.of(value) }))
     )
-    return { lastMs: clock.wallMs(), stepMs: config.monitorIntervalMs, series, omitted: 0 }
+    const unread = [...new Set(names.filter(name => sampleOf(name).unread.has(scopeOf(name))).map(scopeOf))]
+    return { lastMs: clock.wallMs(), stepMs: config.monitorIntervalMs, series, omitted: omittedIn(sampleOf), unread }
   }
 
   get firing (): Alert[] {

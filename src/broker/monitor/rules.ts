@@ -48,6 +48,8 @@ export interface Rule {
   readonly template?: string
   /** Returns the value of each subject that meets the condition, or undefined if the sample cannot tell. */
   check(sample: Sample): Values | undefined
+  /** The signal that counts the subjects that meet the condition, but are not in the sample. */
+  readonly omitted?: Signal
   /** @param subject  the name to show, which is cut short if `key`, its name in the sample, is long */
   summary(subject: string, value: number, sample: Sample, key: string): string
 }
@@ -525,7 +527,13 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       forMs: 0,
       promql: `max by (job, tube) (ringmq_tube_oldest_ready_seconds > ${jobWait} and ringmq_tube_paused == 0 ` +
         'unless ringmq_tube_limited == 1)',
-      check: above('tube.oldestReady', jobWait, (sample, tube) => sample.get('isHeld.tube', tube) === 0),
+      check: sample =>
+        select(sample, 'tube.oldestReady', tube => {
+          if (sample.get('isHeld.tube', tube) === 1) return 0
+          const excess = sample.get('tube.oldestReady', tube) - jobWait
+          return excess <= 0 && sample.get('mayBeOlder.tube', tube) === 1 ? NaN : excess
+        }),
+      omitted: 'omittedWaiting',
       summary: (tube, seconds) => `A job in tube ${tube} has waited ${span(seconds)} for a worker`
     },
     DeadLetters: {
@@ -550,6 +558,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       forMs,
       promql: 'max by (job, tube) (ringmq_tube_buried) > 0',
       check: above('tube.buried', 0),
+      omitted: 'omittedBuried',
       summary: (tube, count) => `Tube ${tube} has ${counted(count, 'failed job')}`
     },
     HalfMessagesInDoubt: {
@@ -667,7 +676,7 @@ function select (
   return selected
 }
 
-function counted (exact: number, noun: string): string {
+export function counted (exact: number, noun: string): string {
   const count = Math.round(exact)
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }

@@ -1,6 +1,6 @@
 /** One sample of a broker: the values that its history stores and its alert rules check. */
 import type { archiveProblems, OutageCause } from '../../runtime/metrics/metrics.ts'
-import type { SeriesName } from '../../protocol/domain/series.ts'
+import type { SeriesName, SeriesScope } from '../../protocol/domain/series.ts'
 import type { BlockedKeyStats } from './blocked-keys.ts'
 
 /** Values that alert rules use but the history does not store. A suffix such as `.topic` means one per topic. */
@@ -25,6 +25,10 @@ type RuleInput =
   'lost.group' |
   'retries.group' |
   'isHeld.tube' |
+  'mayBeOlder.tube' |
+  // The numbers of tubes that meet a rule's condition, but are not in the sample.
+  'omittedBuried' |
+  'omittedWaiting' |
   'hasNoController' |
   'isUnreachable.broker' |
   'offline' |
@@ -62,6 +66,10 @@ export class Sample {
   readonly signals = new Map<Signal, Map<string, number>>()
   /** The share groups that a key blocks, or undefined if that is unknown. */
   blockages: ReadonlyMap<string, BlockedKeyStats> | undefined
+  /** How many topics or tubes have no values because of a limit. */
+  readonly omitted = new Map<SeriesScope, number>()
+  /** Holds `group` or `tube` if some were not read in time, so that one without values may still exist. */
+  readonly unread = new Set<string>()
 
   /** Marks metrics as measured even if they get no value, so that their alerts can resolve. */
   measured (...signals: readonly Signal[]): void {

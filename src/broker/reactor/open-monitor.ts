@@ -33,7 +33,7 @@ export function openMonitor (dependencies: SamplerDependencies, logger: Logger):
       const monitor = await opened
       switch (query.what) {
         case 'history': {
-          const { series, ...times } = await monitor.history(query.range, query.names, query.key)
+          const { series, ...times } = await monitor.history(query.range, query.names, query.key, query.caller)
           return { ...times, series: series.map(one => ({ ...one, values: new Uint8Array(one.values.buffer) })) }
         }
         case 'alerts':

@@ -3,12 +3,13 @@ import { withOddRetention } from '../../config/agreed-retention.ts'
 import { isTiered } from '../../config/tiering.ts'
 import { unfitCauses } from '../../protocol/domain/unfitness.ts'
 import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
-import type { TubeCounts } from '../../actors/partition/jobs/messages.ts'
+import type { JobCaller, TubesListed } from '../../actors/partition/jobs/messages.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { MemberId, TopicId } from '../../base/ids.ts'
 import { suspendsExpiry } from '../../config/suspended-expiry.ts'
 import { holdsDeadLetters } from '../../protocol/domain/dead-letters.ts'
 import { isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import { type ThreadCounters, countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import { residentBytes } from '../../runtime/metrics/resident-memory.ts'
 import { addTopicMetrics } from '../../runtime/metrics/topic-metrics.ts'
@@ -16,6 +17,7 @@ import { nextTurn, realTimers } from '../../base/host/real-timers.ts'
 import type { Disk, DiskUsage } from '../../storage/disk/disk.ts'
 import { KeyWatchdog } from '../monitor/blocked-keys.ts'
 import { type Counters, sampleBroker, sampleTopics, totalsOf } from '../monitor/counter-samples.ts'
+import { alertsPerRuleMax } from '../monitor/evaluator.ts'
 import { LagTracker, type Offsets, sampleOffsets } from '../monitor/offset-samples.ts'
 import { sampleQuotas } from '../monitor/quota-samples.ts'
 import { lagStepMs } from '../monitor/rules.ts'
@@ -26,11 +28,12 @@ import type { Gateway } from '../../net/gateway/gateway.ts'
 import { GroupLagReader } from '../../net/http/group-lag.ts'
 import { partitionRanges } from '../../net/gateway/partition-ranges.ts'
 import { readQuotaUse } from '../../net/gateway/quota-use.ts'
-import { readTubes } from '../../net/http/tube-counts.ts'
+import { askTubes, jobsLeaderOf, type TubeQuery, tubeQueryOf } from '../../net/http/tube-counts.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 import { askingLeaders } from './age-readings.ts'
 import { readKeys } from './key-readings.ts'
 import { readRetries } from './retry-readings.ts'
+import { type DeadLetterEnds, readDeadLetterEnds, sampleUncounted } from './uncounted-topics.ts'
 
 /** Offsets take two requests for each partition, so they are read only for every third sample. */
 const intervalsPerOffsets = 3
@@ -46,11 +49,14 @@ const askingMsMax = 1000
 /** How long the sampler may run before it yields to the event loop, so that the thread can serve its clients. */
 const sliceMs = 2
 
+type SeenTubes = Pick<TubesListed, 'tubes' | 'omitted' | 'omittedBuried' | 'omittedWaiting'>
+/** `isPartial` is set if a coordinator has not listed its groups. */
+type ReadOffsets = Offsets & { readonly isPartial: boolean, readonly deadLetterEnds: DeadLetterEnds }
+
 interface Readings {
   readonly counters: Counters
-  readonly tubes: ReadonlyMap<string, TubeCounts> | undefined
-  readonly offsets: Offsets | undefined
-  readonly offsetsBefore: Offsets | undefined
+  readonly offsets: ReadOffsets | undefined
+  readonly offsetsBefore: ReadOffsets | undefined
   readonly sample: Sample
 }
 
@@ -82,14 +88,21 @@ export class Sampler {
     this.#allCounters = countersByThread(dependencies.init.metrics)
     this.#groups = new LagTracker(lagStepMs(dependencies.init.config))
     this.#keys = new KeyWatchdog(dependencies.init.config)
-    const unread = { tubes: undefined, offsets: undefined, offsetsBefore: undefined, sample: new Sample() }
+    const unread = { offsets: undefined, offsetsBefore: undefined, sample: new Sample() }
     this.#regular = this.#counters().then(counters => ({ counters, ...unread }))
   }
 
-  async next (): Promise<Sample> {
+  async next (watched: readonly string[]): Promise<Sample> {
+    const { config } = this.#dependencies.init
     const before = await this.#regular
-    const everyMs = (intervalsPerOffsets - 0.5) * this.#dependencies.init.config.monitorIntervalMs
-    const after = await this.#read(before, everyMs, before.offsets)
+    const everyMs = (intervalsPerOffsets - 0.5) * config.monitorIntervalMs
+    const { limit, survey } = tubeQueryOf(config)
+    const alertingMax = Math.max(survey.alertingMax, alertsPerRuleMax)
+    const [after, tubes] = await Promise.all([
+      this.#read(before, everyMs, before.offsets),
+      inTime(this.#tubes({ limit, survey: { ...survey, watched, alertingMax, endsPeriod: true } }, watched))
+    ])
+    sampleTubes(after.sample, tubes)
     this.#regular = Promise.resolve(after)
     if (this.#ageMs(this.#fresh?.counters) > everyMs) this.#fresh = undefined
     return after.sample
@@ -112,6 +125,13 @@ export class Sampler {
     return this.#fresh.sample
   }
 
+  async freshTubes (key: string | null, caller: JobCaller | undefined): Promise<Sample> {
+    const query = key === null ? tubeQueryOf(this.#dependencies.init.config) : onlyTubes([key])
+    const sample = new Sample()
+    sampleTubes(sample, await inTime(this.#tubes({ ...query, caller })))
+    return sample
+  }
+
   ofSettings (): Sample {
     const sample = new Sample()
     sample.set('isExpirySuspended', Number(suspendsExpiry(this.#dependencies.init.config)))
@@ -119,15 +139,14 @@ export class Sampler {
   }
 
   /** @param base the earlier offsets with which the new ones are compared to compute rates */
-  async #read (before: Readings, offsetsEveryMs: number, base: Offsets | undefined): Promise<Readings> {
+  async #read (before: Readings, offsetsEveryMs: number, base: ReadOffsets | undefined): Promise<Readings> {
     const gateway = this.#dependencies.gateway()
     const isReady = gateway?.metadata.ready === true
     const counters = await this.#counters()
     const isDue = isReady && this.#ageMs(before.offsets) >= offsetsEveryMs
-    const [usage, tubes, read, quotas] = await Promise.all([
+    const [usage, read, quotas] = await Promise.all([
       inTime(this.#diskUsage()),
-      isReady ? inTime(this.#tubes(gateway)) : undefined,
-      isDue ? inTime(this.#offsets(gateway)) : undefined,
+      isDue ? inTime(this.#offsets(gateway, counters)) : undefined,
       isReady ? inTime(readQuotaUse(gateway, 'own')) : undefined
     ])
     const [offsetsBefore, offsets] = isDue ? [base, read] : [before.offsetsBefore, before.offsets]
@@ -155,14 +174,16 @@ export class Sampler {
           ? undefined
           : { name: topic.name, holdsDeadLetters: holdsDeadLetters(settingsInForce(topic, gateway)) }
       })
+      if (counters.topics.size >= this.#dependencies.init.config.metricsTopics) {
+        sampleUncounted(sample, gateway, counters, [offsetsBefore?.deadLetterEnds, offsets?.deadLetterEnds])
+      }
     }
     await this.#pause()
-    const seconds = (counters.monotonicMs - before.counters.monotonicMs) / 1000
-    if (tubes !== undefined) sampleTubes(sample, before.tubes, tubes, seconds)
     if (quotas !== undefined) sampleQuotas(sample, quotas)
+    if (offsets?.groups === undefined || offsets.isPartial) sample.unread.add('group')
     if (offsets !== undefined) sampleOffsets(sample, offsetsBefore, offsets, this.#dependencies.clock.monotonicMs())
     await this.#pause()
-    return { counters, tubes, offsets, offsetsBefore, sample }
+    return { counters, offsets, offsetsBefore, sample }
   }
 
   async #counters (): Promise<Counters> {
@@ -187,25 +208,33 @@ export class Sampler {
     return await this.#usage
   }
 
-  /** Returns each tube's job counts: an empty map if another broker leads the job queue, undefined if unknown. */
-  async #tubes (gateway: Gateway): Promise<Map<string, TubeCounts> | undefined> {
-    const { metadata } = gateway
-    const { metricsTubes } = this.#dependencies.init.config
-    const leader = metadata.byName(jobsTopic.name)?.partitions[0]?.leader
-    if (metricsTubes === 0 || (leader !== metadata.cluster.self && leader !== noNode)) return new Map()
-    const listed = await readTubes(gateway, metricsTubes)
-    return listed && new Map(listed.tubes.map(tube => [tube.name, tube]))
+  /**
+   * Surveys the tubes if this broker leads the job queue. Returns undefined if they are unknown.
+   * @param alerted  the tubes that a former leader goes on reading, so that its alerts end with their causes
+   */
+  async #tubes (query: TubeQuery, alerted: readonly string[] = []): Promise<SeenTubes | undefined> {
+    const gateway = this.#dependencies.gateway()
+    if (gateway?.metadata.ready !== true) return undefined
+    const none = { tubes: [], omitted: 0 }
+    const leader = jobsLeaderOf(gateway)
+    if (leader === undefined) return gateway.metadata.byName(jobsTopic.name) === undefined ? none : undefined
+    if (typeof leader === 'number') return await askTubes(gateway, leader, query, waitMsMax)
+    if (alerted.length === 0 || gateway.metadata.cluster.featureLevel < levelFor.tubeSurvey) return none
+    const listed = await askTubes(gateway, leader, onlyTubes(alerted), waitMsMax)
+    // The histories of the brokers are added up, so only the leader's may have the rates.
+    return listed && { ...listed, tubes: listed.tubes.map(({ putRate, deletedRate, ...tube }) => tube) }
   }
 
-  async #offsets (gateway: Gateway): Promise<Offsets> {
+  async #offsets (gateway: Gateway, counters: Counters): Promise<ReadOffsets> {
     const { init: { config }, clock } = this.#dependencies
     const reader = this.#lagReaders.get(gateway) ?? new GroupLagReader(gateway, config.metricsGroupPartitions)
     this.#lagReaders.set(gateway, reader)
     const ordered = orderedTopics(gateway.metadata.topics())
     const wanted = ordered.flatMap(topic => topic.partitions.map((_, index) => ({ topic, index })))
-    const [lags, ranges] = await Promise.all([
-      config.metricsGroupPartitions === 0 ? { groups: [] } : reader.read(),
-      partitionRanges(gateway, wanted)
+    const [lags, ranges, deadLetterEnds] = await Promise.all([
+      config.metricsGroupPartitions === 0 ? { groups: [], isPartial: false } : reader.read(),
+      partitionRanges(gateway, wanted),
+      readDeadLetterEnds(gateway, counters)
     ])
     const monotonicMs = clock.monotonicMs()
     const orderedEnds = new Map(
@@ -221,7 +250,7 @@ export class Sampler {
       active && readRetries(gateway, active, hasTime)
     ])
     const blockages = keys && this.#keys.observe(keys, clock.monotonicMs())
-    return { monotonicMs, groups, orderedEnds, blockages, retries }
+    return { monotonicMs, groups, orderedEnds, blockages, retries, deadLetterEnds, isPartial: lags?.isPartial === true }
   }
 
   #pause (): Promise<void> | undefined {
@@ -286,24 +315,28 @@ function sampleRacks (sample: Sample, metadata: Gateway['metadata']): void {
   }
 }
 
-function sampleTubes (
-  sample: Sample,
-  before: Readings['tubes'],
-  tubes: ReadonlyMap<string, TubeCounts>,
-  seconds: number
-): void {
+function onlyTubes (watched: readonly string[]): TubeQuery {
+  return { limit: 0, survey: { watched, alertingMax: 0, waitMs: 0 } }
+}
+
+function sampleTubes (sample: Sample, seen: SeenTubes | undefined): void {
+  if (seen === undefined) {
+    sample.unread.add('tube')
+    return
+  }
   sample.measured('tube.oldestReady', 'tube.buried')
-  for (const [name, tube] of tubes) {
+  sample.omitted.set('tube', seen.omitted)
+  sample.set('omittedBuried', seen.omittedBuried ?? 0)
+  sample.set('omittedWaiting', seen.omittedWaiting ?? 0)
+  for (const tube of seen.tubes) {
+    const { name } = tube
     for (const state of ['ready', 'delayed', 'reserved', 'buried'] as const) {
       sample.set(`tube.${state}`, tube[state], name)
     }
     sample.set('tube.oldestReady', tube.oldestReadyMs / 1000, name)
     sample.set('isHeld.tube', Number(tube.pauseLeftMs > 0 || tube.heldBy !== undefined), name)
-    if (before === undefined) continue
-    for (const counter of ['put', 'deleted'] as const) {
-      // A tube's counters restart at 0 when it has been empty or the leader changes, so a lower value means a reset.
-      const earlier = before.get(name)?.[counter] ?? 0
-      sample.set(`tube.${counter}`, (tube[counter] - (earlier > tube[counter] ? 0 : earlier)) / seconds, name)
-    }
+    sample.set('mayBeOlder.tube', Number(tube.ready > 0 && tube.mayBeOlder === true), name)
+    sample.set('tube.put', tube.putRate ?? NaN, name)
+    sample.set('tube.deleted', tube.deletedRate ?? NaN, name)
   }
 }

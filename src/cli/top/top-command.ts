@@ -39,7 +39,7 @@ export async function top ({ cluster }: Session, { interval = '2s', once, json }
     const { clusterAuthorizedOperations: allowed } = await (await cluster.any())
       .request(describeCluster, 0, { includeClusterAuthorizedOperations: true })
     const ofCluster = (allowed & 1 << Operation.Describe) === 0 ? undefined : admin
-    const [{ series, incomplete }, alerts, threads, traffic] = await Promise.all([
+    const [{ series, incomplete, omitted }, alerts, threads, traffic] = await Promise.all([
       admin.history({ names: shownSeries, range: 'now' }),
       ofCluster?.alerts().catch(ignoreDenial),
       ofCluster?.history({ names: ['broker.activeThreads'], range: 'now' }).catch(ignoreDenial),
@@ -50,7 +50,7 @@ export async function top ({ cluster }: Session, { interval = '2s', once, json }
           : { ...mergeTraffic([]), incomplete: [{ code: error.code, detail: error.message }] }
       })
     ])
-    return snapshotOf([...series, ...threads?.series ?? []], alerts?.firing ?? [], incomplete, traffic)
+    return snapshotOf([...series, ...threads?.series ?? []], alerts?.firing ?? [], incomplete, traffic, omitted)
   }
   const first = await read()
   if (json === true) return printJson(first)

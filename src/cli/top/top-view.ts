@@ -59,6 +59,8 @@ export interface Snapshot extends Readonly<Record<SeriesSection, readonly Row[]>
   readonly activeThreads: number | null
   readonly alerts: readonly ListedAlert[]
   readonly incomplete: readonly MissingPart[]
+  /** The number of figures that the brokers' limits on topics and tubes leave out. */
+  readonly omitted: number
   /** Null without Describe on the cluster. */
   readonly traffic: TrafficReport & { readonly incomplete: readonly MissingPart[] } | null
 }
@@ -76,7 +78,8 @@ export function snapshotOf (
   series: readonly MergedSeries[],
   alerts: readonly ListedAlert[],
   incomplete: readonly MissingPart[],
-  traffic: Snapshot['traffic'] = null
+  traffic: Snapshot['traffic'] = null,
+  omitted = 0
 ): Snapshot {
   const rowsOf = (columns: readonly Column[]): Row[] => {
     const byKey = Map.groupBy(series.filter(({ name }) => columns.some(([own]) => own === name)), ({ key }) => key)
@@ -101,6 +104,7 @@ export function snapshotOf (
     activeThreads,
     alerts,
     incomplete,
+    omitted,
     traffic
   }
 }
@@ -170,6 +174,9 @@ export function screenOf (snapshot: Snapshot, screen?: Screen): string[] {
   if (screen === undefined && incomplete.length > 0) {
     notes.unshift('Some brokers have not responded, so groups and topics may be missing, and totals may be too low.')
   }
+  if (snapshot.omitted > 0) {
+    notes.unshift('Some tubes or topics are left out or lack figures, because of metrics.tubes or metrics.topics.')
+  }
   const all = [...ofSeries, ...ofTraffic]
   const heights = share(rows - head.length - notes.length - 2 * all.length - 1, all.map(({ rows }) => rows.length || 1))
   const body = all.flatMap((section, index) => {
@@ -199,10 +206,11 @@ function nameWidthOf (aligned: readonly Section[], columns: number): number {
   return Math.max(nameWidthMin, Math.min(longest, columns - cellsMax * cellWidth))
 }
 
-function totalsOf ({ topics, groups, activeThreads, alerts, incomplete }: Snapshot): string {
+function totalsOf ({ topics, groups, activeThreads, alerts, incomplete, omitted }: Snapshot): string {
   const sum = (rows: readonly Row[], field: string): number => rows.reduce((sum, row) => sum + Number(row[field]), 0)
   const [bytesIn, bytesOut] = [sum(topics, 'bytesIn'), sum(topics, 'bytesOut')].map(bytes)
-  return `RingMQ   ${incomplete.length > 0 ? 'at least: ' : ''}in ${
+  const isPartial = incomplete.length > 0 || (omitted > 0 && topics.some(row => row['messagesIn'] === null))
+  return `RingMQ   ${isPartial ? 'at least: ' : ''}in ${
     count(sum(topics, 'messagesIn'))
   } messages/s, ${bytesIn}/s   out ${bytesOut}/s   ` +
     `lag ${count(sum(groups, 'lag'))}${alerts.length === 0 ? '' : `   ${plural(alerts.length, 'alert')}`}` +

@@ -119,7 +119,7 @@ export class BrokerPages implements HttpPages {
     }
     const [groups, tubes, sampled] = await Promise.all([
       this.#groupLag.read(),
-      readTubes(this.#gateway, config.metricsTubes),
+      readTubes(this.#gateway, config),
       this.#gateway.callAsync(monitorHost, { kind: 'query-monitor', query: { what: 'gauges' } }, monitorMsMax)
     ])
     const isController = metadata.cluster.controller === broker.nodeId

@@ -55,7 +55,8 @@ export class GroupLagReader {
   async #read (): Promise<GroupLags> {
     const groups: GroupLag[] = []
     let [linesLeft, detailsLeft] = [this.#partitionsMax, detailedMax]
-    for await (const batch of this.#committed()) {
+    const missing = { isPartial: false }
+    for await (const batch of this.#committed(missing)) {
       const wanted = new Map<PartitionImage, WantedPartition>()
       for (const { topic, offsets } of batch.flatMap(({ topics }) => topics)) {
         for (const [index] of offsets) wanted.set(topic.partitions[index]!, { topic, index })
@@ -73,15 +74,16 @@ export class GroupLagReader {
         groups.push({ groupId, members, idleMs, isOrdered, lostCount, retriesInPlace, hasOnlySum, topics })
       }
     }
-    return { groups, omitted: groups.filter(({ hasOnlySum }) => hasOnlySum).length }
+    return { groups, omitted: groups.filter(({ hasOnlySum }) => hasOnlySum).length, ...missing }
   }
 
   /** Yields the committed offsets in batches. Coordinators are asked one by one, and clients are served in between. */
-  async *#committed (): AsyncGenerator<ReadGroup[]> {
+  async *#committed (missing: { isPartial: boolean }): AsyncGenerator<ReadGroup[]> {
     const batch: ReadGroup[] = []
     for (const coordinator of this.#gateway.coordinators.here()) {
       const reply = await this.#gateway.callAsync(coordinator, { kind: 'list-committed' }, coordinatorMsMax)
-      if (reply.kind !== 'committed-listed') continue // the actor is no longer a coordinator
+      missing.isPartial ||= reply.kind !== 'committed-listed'
+      if (reply.kind !== 'committed-listed') continue
       const { groups } = reply as CommittedListed
       for (const group of groups) {
         const topics = this.#topicsOf(group)

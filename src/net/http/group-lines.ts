@@ -5,6 +5,8 @@ export interface GroupLags {
   readonly groups: readonly GroupLag[]
   /** The number of this broker's groups whose partitions are omitted, because there would be too many lines. */
   readonly omitted: number
+  /** Whether groups may be missing, because a coordinator has not responded. */
+  readonly isPartial?: boolean
 }
 
 export interface GroupLag {

@@ -1,18 +1,33 @@
-/** Reads the tube counts for the metrics page, on the broker that leads the job queue. */
-import type { TubesListed } from '../../actors/partition/jobs/messages.ts'
+/** Reads the tube counts for the metrics page, the history and the alerts. */
+import type { ListTubes, TubesListed } from '../../actors/partition/jobs/messages.ts'
+import type { BrokerConfig } from '../../config/config.ts'
 import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
-import type { ShownTubes } from './tube-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
-import { leaderOf } from '../gateway/partition-leaders.ts'
+import { addressTo, type Leader, leaderOf } from '../gateway/partition-leaders.ts'
 
 /** The longest wait for the job queue's leader. The metrics page must still load when part of the broker hangs. */
 const responseMsMax = 1000
 
-/** Returns undefined if `limit` is 0, if this broker does not lead the job queue, or if the request fails. */
-export async function readTubes (gateway: Gateway, limit: number): Promise<ShownTubes | undefined> {
-  const { metadata } = gateway
-  const leader = leaderOf(metadata, metadata.byName(jobsTopic.name), 0)
-  if (limit === 0 || typeof leader !== 'number') return undefined
-  const reply = await gateway.callAsync(leader, { kind: 'list-tubes', tube: '', limit }, responseMsMax) as TubesListed
+export type TubeQuery = Pick<ListTubes, 'limit' | 'survey' | 'caller'>
+
+export const jobsLeaderOf = ({ metadata }: Gateway): Leader | undefined =>
+  leaderOf(metadata, metadata.byName(jobsTopic.name), 0)
+
+/** Asks for `metrics.tubes` tubes. Each of the two rules about tubes may claim a third of these places. */
+export function tubeQueryOf ({ metricsTubes: limit, alertsJobWaitMs: waitMs }: BrokerConfig) {
+  return { limit, survey: { watched: [], alertingMax: Math.floor(limit / 3), waitMs } } satisfies TubeQuery
+}
+
+/** Returns undefined if the request fails. */
+export async function askTubes (gateway: Gateway, leader: Leader, query: TubeQuery, waitMs: number) {
+  const { target, request } = addressTo(leader, gateway.links, { kind: 'list-tubes', tube: '', ...query }, waitMs)
+  const reply = await gateway.callAsync(target, request, waitMs) as TubesListed
   return reply.kind === 'tubes-listed' && reply.errorCode === 0 ? reply : undefined
+}
+
+/** Returns undefined if `metrics.tubes` is 0, if this broker does not lead the job queue, or if the request fails. */
+export async function readTubes (gateway: Gateway, config: BrokerConfig): Promise<TubesListed | undefined> {
+  const leader = jobsLeaderOf(gateway)
+  if (config.metricsTubes === 0 || typeof leader !== 'number') return undefined
+  return await askTubes(gateway, leader, tubeQueryOf(config), responseMsMax)
 }

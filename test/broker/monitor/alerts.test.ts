@@ -51,6 +51,62 @@ t.test('a new controller sends a firing alert once, then hourly, and resolves it
   t.same(sent, ['10 BrokerDown firing', '70 BrokerDown firing', '80 BrokerDown resolved'])
 })
 
+function buried (...tubes: string[]): Sample {
+  const sample = new Sample()
+  sample.measured('tube.buried')
+  for (const tube of tubes) sample.set('tube.buried', 1, tube)
+  return sample
+}
+
+/** Each round branches off earlier than those before it, and so is due half of the places. */
+const ofBank = (count: number, round = 0): string[] =>
+  Array.from({ length: count }, (_, at) => `bank-${'x'.repeat(40 - round)}-${at}`)
+
+t.test('the alerts of one prefix neither hide nor resolve those of another, and are bounded', async t => {
+  const open = (): Evaluator => new Evaluator({ ...config, alertsForMs: 0 }, sender)
+  let evaluator = open()
+  const moment = { wallMs: 0, monotonicMs: 0, isController: true, silences: [] }
+  const evaluate = (sample: Sample): Alert[] => evaluator.evaluate(sample, moment).changed
+  const flood = ofBank(150)
+  t.match(evaluate(buried(...flood)).slice(100), [{ resource: 'cluster', subject: '', summary: /to 50 more tubes/ }])
+  t.match(evaluate(buried(...flood, 'shop-mail')), [{ subject: 'shop-mail', endsAtMs: -1 }])
+
+  for (let round = 1; round < 40; round++) {
+    flood.unshift(...ofBank(150, round))
+    t.notOk(evaluate(buried(...flood, 'shop-mail')).some(({ endsAtMs }) => endsAtMs >= 0))
+  }
+  t.equal(evaluator.saved.firing.length, 1000)
+  const { saved } = evaluator
+  evaluator = open()
+  evaluator.restore(saved, 0)
+  t.notOk(evaluate(buried(...flood, 'shop-mail')).some(({ endsAtMs }) => endsAtMs >= 0), 'nor does a restart')
+  evaluate(buried('shop-mail'))
+  t.same(evaluator.saved.firing.map(({ alert }) => alert.subject), ['shop-mail'])
+})
+
+t.test('a job keeps its alert when a new leader counts its age anew', async t => {
+  const evaluate = evaluating()
+  const sent = ([[600, 0], [1, 1], [1, 0]] as const).flatMap(([seconds, mayBeOlder], minute) => {
+    const sample = new Sample()
+    sample.set('tube.oldestReady', seconds, 'mail')
+    sample.set('mayBeOlder.tube', mayBeOlder, 'mail')
+    return evaluate(minute, sample)
+  })
+  t.same(sent, ['0 JobsWaiting firing', '2 JobsWaiting resolved'])
+})
+
+t.test('a group whose coordinator has not responded keeps its alert', async t => {
+  const evaluate = evaluating()
+  const [lost, unread, gone] = [new Sample(), new Sample(), new Sample()]
+  for (const sample of [lost, unread, gone]) sample.measured('lost.group')
+  lost.set('lost.group', 1, 'g')
+  unread.unread.add('group')
+  t.same([lost, unread, gone].flatMap((sample, minute) => evaluate(minute, sample)), [
+    '0 UnfinishedMessagesDeleted firing',
+    '2 UnfinishedMessagesDeleted resolved'
+  ])
+})
+
 t.test('a summary escapes the name that the subject keeps', async t => {
   const [sample, name] = [new Sample(), 'a\n\x1b\u009b\u202e']
   sample.set('lost.group', 1, name)

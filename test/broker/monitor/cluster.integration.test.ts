@@ -5,10 +5,50 @@ import { orderedSlots } from '../../../src/protocol/apis/ordered-slots.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../kit.ts'
 import { send } from '../../console/http-kit.ts'
-import { until } from '../../support/until.ts'
+import { poll, until } from '../../support/until.ts'
 import { Receiver } from './receiver.ts'
 
 t.setTimeout(600_000)
+
+t.test('the alerts about tubes outlast a change of leader, and end with their causes', async t => {
+  const receiver = await Receiver.open(t)
+  const brokers = await Brokers.three(t, {
+    runsHere: true,
+    ...receiver.options,
+    alertsJobWaitMs: 2000,
+    httpConsole: 'auto'
+  })
+  const sdk = new RingMQ({ brokers: [...brokers.running.values()].map(({ address }) => address), timeoutMs: '1m' })
+  t.teardown(async () => await sdk.close())
+  const queue = sdk.jobs()
+  const ids = [await queue.put('waits', 'x'), await queue.put('fails', 'x')]
+  await queue.bury((await queue.reserve('fails'))!)
+  const rules = ['JobsWaiting', 'JobsBuried']
+  for (const rule of rules) await receiver.sees('firing', rule)
+
+  const pageOf = async (index: number): Promise<string> =>
+    (await send(brokers.running.get(index)!.address, '/metrics')).text
+  const leader = await poll(
+    async () => (await Promise.all([0, 1, 2].map(pageOf))).findIndex(page => page.includes('ringmq_tube_buried{')),
+    index => index >= 0
+  )
+  await brokers.stop(leader)
+  await until(() => receiver.alerts('JobsWaiting').length > 1, 'the next leader sends the alert')
+  await brokers.start(leader)
+  const startedMs = Date.now()
+  await until(async () => {
+    const { json } = await send(
+      brokers.running.get(leader)!.address,
+      '/api/v1/history?series=tube.buried&byBroker=true'
+    )
+    const at = json.times?.findLastIndex((ms: number) => ms > startedMs)
+    return json.series?.filter(({ values }: any) => values[at] === 1).length > 1
+  }, 'both leaders see the tube')
+  t.same(rules.flatMap(rule => receiver.alerts(rule)).filter(({ status }) => status === 'resolved'), [])
+  for (const id of ids) await queue.delete(id)
+  for (const rule of rules) await receiver.sees('resolved', rule)
+  await until(async () => !(await sdk.admin().listAlerts()).firing.some(({ resource }) => resource === 'tube'))
+})
 
 t.test('three brokers', async t => {
   const receiver = await Receiver.open(t)
