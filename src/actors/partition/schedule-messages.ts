@@ -71,6 +71,7 @@ export interface ListSchedules extends Request, FromClient {
   readonly afterTube?: string | null
   /** The tube that the schedules must belong to, or '' for any. */
   readonly tube: string
+  readonly page?: { readonly limit: number, readonly search: string, readonly includesAfter: boolean } | null
 }
 
 export type ScheduleRequest = SetSchedule | DeleteSchedule | ControlSchedule | ListSchedules
@@ -101,6 +102,7 @@ export interface SchedulesFound extends Reply {
   readonly errorMessage: string | null
   readonly schedules: readonly SeenSchedule[]
   readonly hasMore: boolean
+  readonly total?: number
   readonly isRepeated?: boolean
   readonly otherTube?: string
   readonly run?: number

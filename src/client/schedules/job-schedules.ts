@@ -17,6 +17,9 @@ import { retryTokens } from '../jobs/retry-tokens.ts'
 import {
   allPages,
   featureOf,
+  type Part,
+  type PartQuery,
+  readPart,
   type ScheduleApi,
   type ScheduleEntry,
   type SchedulePage,
@@ -81,6 +84,10 @@ export class JobSchedules {
   async list (tube = ''): Promise<JobSchedule[]> {
     const entries = await allPages(async last => await this.#request(scheduleList, 'Read', { ...last, tube }))
     return entries.map(describe)
+  }
+
+  async listPart (tube: string, query: PartQuery): Promise<Part<JobSchedule>> {
+    return await readPart(query, async part => await this.#request(scheduleList, 'Read', { ...part, tube }), describe)
   }
 
   async find (name: string, tube = ''): Promise<JobSchedule & { readonly job: ScheduledJob } | undefined> {

@@ -21,6 +21,9 @@ import { warnOnce } from '../warnings.ts'
 import {
   allPages,
   featureOf,
+  type Part,
+  type PartQuery,
+  readPart,
   type ScheduleApi,
   type ScheduleEntry,
   type SchedulePage,
@@ -128,7 +131,15 @@ export class MessageSchedules {
     })
   }
 
-  async listPartition (topic: string, partition: number): Promise<Schedule[]> {
+  async listPart (topic: string, partition: number, query: PartQuery): Promise<Part<Schedule>> {
+    return await readPart(
+      query,
+      async part => await this.#request(scheduleList, 'Read', { topic, partition, ...part }),
+      entry => describe(topic, partition, entry)
+    )
+  }
+
+  async #listPartition (topic: string, partition: number): Promise<Schedule[]> {
     const entries = await allPages(async last =>
       await this.#request(scheduleList, 'Read', { topic, partition, ...last })
     )
@@ -164,7 +175,7 @@ export class MessageSchedules {
 
   async #listTopic (topic: string): Promise<Schedule[]> {
     const partitions = await this.#partitions('Read', topic, undefined)
-    return await askEach(partitions, partitionsAtOnce, async partition => await this.listPartition(topic, partition))
+    return await askEach(partitions, partitionsAtOnce, async partition => await this.#listPartition(topic, partition))
   }
 
   /** Returns the given partition, or all if none is given. Fetches fresh metadata in case partitions were added. */

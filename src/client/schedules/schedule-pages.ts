@@ -11,7 +11,7 @@ import type { OwnFeature } from '../cluster/extension-apis.ts'
 import type { ScheduleTick } from './schedule.ts'
 
 export type ScheduleApi = typeof scheduleSet | typeof scheduleDelete | typeof scheduleList | typeof scheduleControl
-export type SchedulePage = ResponseToRead<typeof scheduleList>
+export type SchedulePage = Omit<ResponseToRead<typeof scheduleList>, 'total'>
 export type ScheduleEntry = SchedulePage['schedules'][number]
 
 export const featureOf = ({ name }: ScheduleApi): OwnFeature =>
@@ -21,6 +21,32 @@ export const featureOf = ({ name }: ScheduleApi): OwnFeature =>
 
 /** Whether the schedule named in a request existed, either now or at an earlier attempt of the same request. */
 export const wasFound = ({ schedules, isRepeated }: SchedulePage): boolean => schedules.length > 0 || isRepeated
+
+/** Selects a part of one leader's schedules; see schedule-list.ts for the fields. */
+export interface PartQuery {
+  readonly after: string
+  readonly afterTube: string | null
+  readonly page: { readonly limit: number, readonly search: string, readonly includesAfter: boolean }
+}
+
+export interface Part<T> {
+  readonly schedules: T[]
+  readonly hasMore: boolean
+  /** The number of schedules that match the search, in all parts. */
+  readonly total: number
+}
+
+/** Reads a part of a list. An older leader can neither search nor count, so its part has all matching schedules. */
+export async function readPart<T> (
+  query: PartQuery,
+  ask: (fields: Partial<PartQuery>) => Promise<ResponseToRead<typeof scheduleList>>,
+  describe: (entry: ScheduleEntry) => T
+): Promise<Part<T>> {
+  const { schedules, hasMore, total } = await ask(query)
+  if (total >= 0) return { schedules: schedules.map(describe), hasMore, total }
+  const all = (await allPages(ask)).filter(({ name }) => name.toLowerCase().includes(query.page.search.toLowerCase()))
+  return { schedules: all.map(describe), hasMore: false, total: all.length }
+}
 
 export async function allPages (
   pageAfter: (last: { after: string, afterTube: string }) => Promise<SchedulePage>

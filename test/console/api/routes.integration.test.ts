@@ -5,6 +5,7 @@ import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { RingMQ } from '../../../src/client/index.ts'
 import { JobClient } from '../../../src/client/jobs/job-client.ts'
 import { segmentOf } from '../../../src/console/api/schemas/endpoint.ts'
+import { schedulePage, type Source } from '../../../src/console/api/survey/schedules.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { open, send } from '../http-kit.ts'
@@ -106,6 +107,46 @@ t.test('schedules are set, listed and deleted', async t => {
     }
   }
   await client.admin().deleteTopic('scheduled')
+})
+
+t.test('pages of schedules merge tubes and partitions, and read little more than their own items', async t => {
+  const names = ['a', 'a\0', 'a\0b', 'B', ...Array.from({ length: 56 }, (_, index) => `report-${index}`)].sort()
+  const places = ['x', 'y', 0, 1, 2]
+  const pathOf = (name: string, place: string | number): string =>
+    `/${typeof place === 'string' ? `tubes/${place}` : 'topics/paged'}/schedules/${segmentOf(name)}`
+  const all = names.flatMap((name, at) => places.slice(at % 3).map(place => [name, place] as const))
+  await client.admin().createTopic({ name: 'paged', partitions: 3 })
+  for (const [name, place] of all) {
+    await ok(`PUT ${pathOf(name, place)}`, { every: '3650d', ...typeof place === 'number' && { partition: place } })
+  }
+  for (const [limit, search] of [[1, 'a'], [1, 'b'], [7, ''], [1000, '']] as const) {
+    const matching = all.filter(([name]) => name.toLowerCase().includes(search))
+    const [listed, totals] = [[] as unknown[], new Set<number>()]
+    for (let rest: string | null = ''; rest !== null && listed.length <= all.length;) {
+      const { items, cursor, total } = await ok(`GET /schedules?limit=${limit}&search=${search}${rest}`)
+      listed.push(...items.map(({ name, tube, partition }: any) => [name, tube ?? partition]))
+      totals.add(total)
+      rest = cursor && `&cursor=${cursor}`
+    }
+    t.same(listed, matching, `pages of ${limit} with "${search}"`)
+    t.same([...totals], [matching.length])
+  }
+
+  const jobs = new JobClient(cluster)
+  let readCount = 0
+  const sources = ['x', 'y'].map((tube): Source => ({
+    async read (query) {
+      const part = await jobs.schedules.listPart(tube, query)
+      readCount += part.schedules.length
+      return part
+    }
+  }))
+  const limit = 5
+  t.equal((await schedulePage(sources, { limit })).items.length, limit)
+  t.ok(readCount <= 2 * (limit + 1), `${readCount} schedules were read`)
+  jobs.close()
+  for (const [name, place] of all) if (typeof place === 'string') await ok(`DELETE ${pathOf(name, place)}`)
+  await client.admin().deleteTopic('paged')
 })
 
 t.test('a proxy that the settings do not name gets only the pages for monitoring', async t => {

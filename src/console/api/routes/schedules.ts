@@ -5,7 +5,6 @@ import { fieldsFrom, typedOptions } from '../../../protocol/domain/job-fields.ts
 import { exactDuration } from '../../../base/text/units.ts'
 import { Timetable } from '../../../protocol/domain/schedules/timetable.ts'
 import { timingProblem } from '../../../protocol/domain/schedules/timing.ts'
-import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { timingOf } from '../../../client/schedule-timing.ts'
 import type { JobSchedule, ScheduledChild } from '../../../client/schedules/job-schedules.ts'
@@ -16,28 +15,26 @@ import { messageMemory, unpackedBytesMax } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { bytesFrom, headersFrom, showBytes } from '../bytes.ts'
 import { Contents } from '../contents.ts'
-import { chunksOf, padded, pageOf, type PageQuery } from '../paging.ts'
+import type { PageQuery } from '../paging.ts'
 import { payloadsFor } from '../payloads.ts'
 import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/schedules.ts'
 import { hasQueue } from '../survey/jobs.ts'
-import { allTotals, userTopic } from '../survey/pending.ts'
+import { userTopic } from '../survey/pending.ts'
 import { explainDenial } from '../survey/rights.ts'
+import { schedulePage, type Source, topicSources } from '../survey/schedules.ts'
 import { Survey } from '../survey/survey.ts'
 import { flowOf } from './job-results.ts'
-
-const partitionsAtOnce = 64
 
 export const scheduleRoutes = [
   route(schemas.listSchedules, async (context, { query }) => {
     const survey = new Survey(context)
     const canList = await survey.mayHave('schedules', jobsTopic) && survey.gaps.length === 0
-    const [ofTubes = [], ofTopics] = await Promise.all([
-      canList ? survey.attempt('the schedules of jobs', async () => await context.jobs.schedules.list()) : [],
-      topicSchedules(survey, await context.cluster.userTopics())
-    ])
-    return await pageOfSchedules(survey, [...ofTopics, ...ofTubes], query)
+    const sources = await topicSources(survey, await context.cluster.userTopics())
+    const read: Source['read'] = async part =>
+      await survey.attempt('the schedules of jobs', async () => await context.jobs.schedules.listPart('', part))
+    return await pageOfSchedules(survey, canList ? [{ read }, ...sources] : sources, query)
   }),
 
   route(schemas.previewTimetable, async (_context, { query }) => {
@@ -53,8 +50,7 @@ export const scheduleRoutes = [
   route(schemas.listTopicSchedules, async (context, { params, query }) => {
     await explainDenial(context, 'Read', 'topic', params.topic)
     const survey = new Survey(context)
-    const schedules = await topicSchedules(survey, [await userTopic(context, params.topic)])
-    return await pageOfSchedules(survey, schedules, query)
+    return await pageOfSchedules(survey, await topicSources(survey, [await userTopic(context, params.topic)]), query)
   }),
 
   route(schemas.setTopicSchedule, async (context, { params: { topic, name }, body }) => {
@@ -91,8 +87,8 @@ export const scheduleRoutes = [
 
   route(schemas.listTubeSchedules, async (context, { params, query }) => {
     await explainDenial(context, 'Read', 'tube', params.tube)
-    const schedules = await hasQueue(context) ? await context.jobs.schedules.list(params.tube) : []
-    return await pageOfSchedules(new Survey(context), schedules, query)
+    const read: Source['read'] = async part => await context.jobs.schedules.listPart(params.tube, part)
+    return await pageOfSchedules(new Survey(context), await hasQueue(context) ? [{ read }] : [], query)
   }),
 
   route(schemas.setTubeSchedule, async ({ jobs }, { params: { tube, name }, body }) => {
@@ -148,28 +144,8 @@ function showChild ({ tube, body, priority, delayMs, ttrMs, ...job }: ScheduledC
   return { tube, body: text ?? { base64 }, priority, delay, ttr, ...typedOptions(job, exactDuration) }
 }
 
-/** Lists the topics' schedules. They count towards `pendingBytes`, so partitions where that is 0 are skipped. */
-async function topicSchedules (survey: Survey, topics: readonly TopicInfo[]): Promise<Schedule[]> {
-  const { schedules } = survey.context.dependencies.delayed
-  const used = (await allTotals(survey, topics)).filter(({ pendingBytes }) => pendingBytes > 0)
-  const lists: Array<Schedule[] | undefined> = []
-  for (const chunk of chunksOf(used, partitionsAtOnce)) {
-    const found = chunk.map(async ({ topic, partition }) =>
-      await survey.attempt(`the schedules of ${topic}`, async () => await schedules.listPartition(topic, partition))
-    )
-    lists.push(...await Promise.all(found))
-  }
-  return lists.flatMap(list => list ?? [])
-}
-
-async function pageOfSchedules (survey: Survey, schedules: ReadonlyArray<Schedule | JobSchedule>, query: PageQuery) {
-  const keyOf = (schedule: Schedule | JobSchedule): string =>
-    `${schedule.name}\0${'tube' in schedule ? `\0${schedule.tube}` : `${schedule.topic} ${padded(schedule.partition)}`}`
-  const search = query.search?.toLowerCase() ?? ''
-  const page = pageOf(schedules.filter(({ name }) => name.toLowerCase().includes(search)), keyOf, {
-    ...query,
-    search: ''
-  })
+async function pageOfSchedules (survey: Survey, sources: readonly Source[], query: PageQuery) {
+  const page = await schedulePage(sources, query)
   return { ...page, items: await withVerdicts(survey, page.items.map(show)), incomplete: survey.gaps }
 }
 

@@ -155,6 +155,13 @@ t.test('a page has 200 schedules, and keeps those of one name together for a cli
     pages.push([schedules.length, hasMore])
   }
   t.same(pages, [[200, true], [201, true], [200, false]])
+  const part = async (fields: object, page: object): Promise<unknown[]> => {
+    const reply = await jobs.call({ ...list, ...fields, page: { limit: 2, search: '', includesAfter: false, ...page } })
+    return [reply.schedules.map(({ name }: any) => name), reply.hasMore, reply.total]
+  }
+  t.same(await part({}, {}), [['100', '101'], true, 202], 'a smaller page is counted')
+  t.same(await part({ after: '298' }, { includesAfter: true }), [['298', '299'], true, 202])
+  t.same(await part({ after: '100' }, { search: '00' }), [['200', '300'], false, 3], 'the count follows the search')
   await jobs.done()
 })
 

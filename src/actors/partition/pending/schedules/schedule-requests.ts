@@ -277,22 +277,27 @@ export class ScheduleRequests {
   }
 
   #list (request: ListSchedules, dateMs: WallMs, out: Outbox): void {
-    const { after, afterTube = null } = request
+    const { after, afterTube = null, page = null } = request
+    const limit = Math.max(1, Math.min(page?.limit ?? pageMax, pageMax))
+    const search = page?.search.toLowerCase() ?? ''
+    const splitsNames = afterTube !== null || page !== null
+    // A new schedule is listed once it is committed.
+    const isListed = (one: Schedule): boolean =>
+      one.timetable !== undefined && one.tube === (request.tube || one.tube) &&
+      one.name.toLowerCase().includes(search) && this.#shows(request, one)
+    const counted = page && { total: this.#table.sorted.filter(isListed).length }
     const schedules: SeenSchedule[] = []
     for (const schedule of this.#table.sorted) {
       const { name, tube } = schedule
-      if (name < after || (name === after && tube <= (afterTube ?? tube))) continue
-      // A new schedule is listed once it is committed.
-      if (schedule.timetable === undefined || tube !== (request.tube || tube) || !this.#shows(request, schedule)) {
-        continue
-      }
-      if (schedules.length >= pageMax && (afterTube !== null || name !== schedules.at(-1)!.name)) {
-        return this.#respond(request, { schedules, hasMore: true }, out)
+      if (name < after || (name === after && page?.includesAfter !== true && tube <= (afterTube ?? tube))) continue
+      if (!isListed(schedule)) continue
+      if (schedules.length >= limit && (splitsNames || name !== schedules.at(-1)!.name)) {
+        return this.#respond(request, { schedules, hasMore: true, ...counted }, out)
       }
       this.#dependencies.share.spend(2 * cronTickWork, true)
       schedules.push(this.#table.describe(schedule, dateMs))
     }
-    this.#respond(request, { schedules }, out)
+    this.#respond(request, { schedules, ...counted }, out)
   }
 
   #shows (request: ScheduleRequest, { tube }: Schedule, operation: Operation = Operation.Read): boolean {

@@ -46,10 +46,10 @@ export const handleScheduleDelete: Handler<'scheduleDelete'> = (
 
 export const handleScheduleList: Handler<'scheduleList'> = (
   exchange,
-  { topic, partition, after, afterTube, tube },
+  { topic, partition, after, afterTube, tube, page },
   context
 ) => {
-  return ask(exchange, context, topic, partition, { kind: 'list-schedules', after, afterTube, tube })
+  return ask(exchange, context, topic, partition, { kind: 'list-schedules', after, afterTube, tube, page })
 }
 
 export const handleScheduleControl: Handler<'scheduleControl'> = (
