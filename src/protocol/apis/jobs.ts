@@ -324,7 +324,9 @@ export const jobTubes = defineApi({
       /** The tube's busiest fairness keys, at most 10. They are sent only if the request names the tube. */
       busiestKeys: array({ key: string(), ready: int64(), reserved: int64() }).tagged(7),
       /** The size of the jobs' bodies and results before compression, or -1 below feature level 17. */
-      bytes: int64().or(-1).tagged(8)
+      bytes: int64().or(-1).tagged(8),
+      /** The part of `deleted` that workers have completed, or -1 below feature level 18. */
+      completed: int64().or(-1).tagged(9)
     }).or([]),
     /** The number of tubes that `limit` left out. */
     omitted: int32().or(0)

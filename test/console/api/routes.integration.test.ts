@@ -598,6 +598,16 @@ t.test('a schedule can let its runs wait', async t => {
   await ok('DELETE /tubes/turns/schedules/report')
 })
 
+t.test('a tube counts as completed only the jobs that workers have finished', async t => {
+  const put = async (): Promise<number> => (await ok('POST /tubes/counted/jobs', 'x')).id
+  const [finished, deleted, cancelled] = [await put(), await put(), await put(), await put()]
+  const { items: [{ token }] } = await ok('POST /tubes/counted/reserve')
+  await ok(`POST /jobs/${finished}/finish?token=${token}`)
+  await ok(`POST /jobs/${deleted}/delete`)
+  await ok(`POST /jobs/${cancelled}/cancel`)
+  t.has(await ok('GET /tubes/counted'), { put: 4, deleted: 3, completed: 1 })
+})
+
 t.test('simultaneous kicks leave delayed jobs alone', async t => {
   await ok('POST /tubes/twice/jobs?delay=1h', 'later')
   const { id } = await ok('POST /tubes/twice/jobs', 'now')

@@ -273,6 +273,8 @@ const isTubeCounts = shapeOf({
   pauses: isCount,
   /** How many jobs this leader has buried for reaching the tube's `attemptsMax`. Older leaders omit it. */
   exhausted: optional(isCount),
+  /** The part of `deleted` that workers have completed. It is absent below feature level 18. */
+  completed: optional(isCount),
   /** The length of the current pause, or 0 if the tube is not paused. */
   pauseMs: isAmount,
   pauseLeftMs: isAmount,

@@ -182,6 +182,7 @@ function showTube (tube: TubeCounts, sample: Samples): schemas.Tube {
   return {
     ...counts,
     bytes,
+    completed: tube.completed < 0 ? null : tube.completed,
     isPauseEndless,
     heldBy: tube.heldBy ?? null,
     inRate,

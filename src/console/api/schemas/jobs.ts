@@ -119,6 +119,7 @@ export const tube = v.object({
   waiting: doc(v.number(), 'The number of workers that wait for a job.'),
   put: doc(v.number(), "Like `deleted` and `timeouts`, counted since the election of the queue's leader."),
   deleted: v.number(),
+  completed: doc(v.nullable(v.number()), 'The part of `deleted` that workers have completed; null during an upgrade.'),
   timeouts: v.number(),
   inRate: rate,
   outRate: rate,

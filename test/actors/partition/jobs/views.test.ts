@@ -93,7 +93,7 @@ t.test('a tube shows its counts, its users and its pause', async t => {
   jobs.send(jobs.claimRequest({ waitMs: 100 }))
   const oldestReadyMs = 2000 + jobs.cluster.scheduler.clock.wallMs() % 1000
   const states = { urgent: 1, ready: 4, delayed: 1, reserved: 1, buried: 1, blocked: 0, failed: 0, done: 0 }
-  const totals = { put: 8, deleted: 1, timeouts: 0, pauses: 1, exhausted: 0 }
+  const totals = { put: 8, deleted: 1, timeouts: 0, pauses: 1, exhausted: 0, completed: 0 }
   const pause = { heldBy: 'pause', pauseMs: 700, pauseLeftMs: 690 }
   const users = { waiting: 1, using: 3, watching: 4 }
   t.strictSame(await jobs.tubes('default'), [{

@@ -215,6 +215,7 @@ export class JobChanges {
       bodies.forget(id)
       histories.delete(id)
       if (outcome !== 'failed') totals.deleted++
+      if (outcome === 'completed') totals.completed++
       if (!isKept) waiters.removed(id, name, outcome)
       committed()
     }

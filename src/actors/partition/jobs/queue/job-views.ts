@@ -320,6 +320,7 @@ export class JobViews {
       timeouts: totals.timeouts,
       pauses: totals.pauses - (before?.pauses ?? 0),
       exhausted: totals.exhausted,
+      ...featureLevel() >= levelFor.completedJobs && { completed: totals.completed },
       // A new leader knows when a pause ends but not when it began, so it reports the time left as its length.
       pauseMs: Math.max(tube.pauseMs, pauseLeftMs),
       pauseLeftMs

@@ -110,6 +110,7 @@ const isUnfinished = (status: number): boolean =>
 export class TubeTotals {
   put = 0
   deleted = 0
+  completed = 0
   timeouts = 0
   pauses = 0
   exhausted = 0
