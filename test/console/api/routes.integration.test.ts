@@ -608,6 +608,22 @@ t.test('a tube counts as completed only the jobs that workers have finished', as
   t.has(await ok('GET /tubes/counted'), { put: 4, deleted: 3, completed: 1 })
 })
 
+t.test('several jobs are kicked or deleted at once, and the unchanged ones are named', async t => {
+  const put = async (query = ''): Promise<number> => (await ok(`POST /tubes/several/jobs${query}`, 'x')).id
+  const [reserved, buried, delayed, absent] = [await put(), await put(), await put('?delay=1d'), 2 ** 40]
+  await ok('POST /tubes/several/reserve')
+  await ok(`POST /jobs/${buried}/bury`)
+  const ids = [reserved, buried, buried, delayed, absent]
+  t.same(await ok('PATCH /jobs', { action: 'kick', ids, state: 'buried' }), {
+    count: 1,
+    unchanged: [reserved, delayed, absent]
+  })
+  t.has(await ok('GET /tubes/several'), { reserved: 1, ready: 1, delayed: 1 })
+  t.same(await ok('PATCH /jobs', { action: 'delete', ids }), { count: 2, unchanged: [reserved, absent] })
+  t.has((await api('PATCH /jobs', { action: 'delete', ids })).json, { status: 409, code: 'NOT_RESERVED' })
+  t.equal((await api('PATCH /jobs', { action: 'delete', ids: [] })).status, 400)
+})
+
 t.test('simultaneous kicks leave delayed jobs alone', async t => {
   await ok('POST /tubes/twice/jobs?delay=1h', 'later')
   const { id } = await ok('POST /tubes/twice/jobs', 'now')

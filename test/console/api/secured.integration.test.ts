@@ -60,6 +60,7 @@ t.test('cancelling a job needs Delete on its tube', async t => {
   await ok('POST /acls', { acls: [{ ...right, operation: 'Read' }] })
   await until(async () => (await user(`GET /jobs/${id}`)).status === 200)
   t.has((await user(`POST /jobs/${id}/cancel`)).json, { status: 403, missingRight: { operation: 'Delete' } })
+  t.has((await user('PATCH /jobs', { action: 'delete', ids: [id] })).json, { missingRight: { operation: 'Delete' } })
   t.has(await ok(`GET /jobs/${id}`), { state: 'ready' })
   await ok('DELETE /acls?principal=User:editor')
   await ok('POST /acls', { acls: [{ ...right, operation: 'Delete' }] })

@@ -25,6 +25,7 @@ const resources: Readonly<Record<string, readonly Pattern[]>> = {
   'the transactional id': [patternOf('TransactionalId', own)],
   'the tube': [tube],
   'every tube': [tube],
+  'the tube, or Alter to kick': [tube],
   "the job's tube, and on those of its children": [tube],
   "the tube, or Write for the schedule's owner": [tube],
   'the cluster': [clusterPattern],

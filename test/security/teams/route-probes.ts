@@ -113,7 +113,10 @@ function pathsOf ({ path, params = {} }: Endpoint): string[] {
 export async function prepareRequest (teams: Teams, { method, path, base }: Route) {
   trials++
   const given = details[`${method} ${path}`] ?? {}
-  const { body = '', query } = given
+  const { query } = given
+  const body = path === '/jobs'
+    ? { action: 'delete', ids: [await putSecret(teams.scene.admin, blue)] }
+    : given.body ?? ''
   const url = await filled(teams, path, given) + (query === undefined ? '' : `?${query}`)
   const send = async (user: string, more?: object): Promise<{ status: number, response: string }> => {
     const sent = more === undefined ? body : { ...body as object, ...more }
@@ -142,7 +145,7 @@ function probeOf (teams: Teams, route: Route): Probe {
       const { request, send } = await prepareRequest(teams, route)
       return async (): Promise<Outcome> => {
         const { status, response } = await send(user)
-        const isListing = owner === 'blue' && !path.includes(':') && !request.includes(blue)
+        const isListing = owner === 'blue' && path !== '/jobs' && !path.includes(':') && !request.includes(blue)
         const verdict = verdictOf(status, owner, isListing && !response.includes(blue))
         const principal = `User:${user}`
         const audit = verdict === 'refused' && status >= 400

@@ -16,7 +16,7 @@ import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/jobs.ts'
 import { jobFindings, tubeFindings } from '../survey/job-findings.ts'
-import { cancelJob, changeJob, hasQueue, requireJob } from '../survey/jobs.ts'
+import { cancelJob, changeJob, explainUnchanged, hasQueue, requireJob, unknownJob } from '../survey/jobs.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { currentSamples, type Samples } from '../survey/samples.ts'
 import { Survey } from '../survey/survey.ts'
@@ -139,6 +139,16 @@ export const jobRoutes = [
     messageMemory.keep(context, body.buffer.byteLength)
     if (state === 'done') throw notFound(`job ${id} is done, and only its result is kept`)
     return attachment(body, 'application/octet-stream', `job-${id}.bin`)
+  }),
+
+  route(schemas.changeJobs, async (context, { body: { action, ids: given, state: from } }) => {
+    const ids = [...new Set(given)]
+    if (!await hasQueue(context)) throw unknownJob(ids[0]!)
+    const changes = ids.map(id => ({ id, token: 0, to: actions[action].to, from }))
+    const results = await context.jobs.finish(changes)
+    const unchanged = ids.filter((_, index) => !results[index]!.isDone)
+    if (unchanged.length === ids.length) await explainUnchanged(context, changes[0]!)
+    return { count: ids.length - unchanged.length, unchanged }
   }),
 
   route(schemas.changeJob, async (context, { params: { id, action }, query, body, warnings }) => {

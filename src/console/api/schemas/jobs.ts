@@ -8,6 +8,7 @@ import {
   type JobField,
   longestOf
 } from '../../../protocol/domain/job-fields.ts'
+import { requestJobsMax } from '../../../protocol/jobs.ts'
 import {
   boundedBytes,
   bytes,
@@ -438,6 +439,23 @@ export const putProgress = endpoint({
   params: ofJob,
   query: { token },
   body: 'bytes'
+})
+
+export const changeJobs = endpoint({
+  method: 'PATCH',
+  path: '/jobs',
+  summary: 'Kick or delete several jobs',
+  description: 'Reserved jobs are left alone. If no job is changed, the request fails as it would for the first one.',
+  right: 'Delete on the tube, or Alter to kick',
+  body: v.strictObject({
+    action: v.picklist(['kick', 'delete']),
+    ids: v.pipe(v.array(ofJob.id), v.minLength(1), v.maxLength(requestJobsMax)),
+    state: v.optional(doc(v.picklist(['ready', 'delayed', 'buried']), 'Changes only the jobs that are in this state.'))
+  }),
+  response: v.object({
+    count: v.number(),
+    unchanged: doc(v.array(v.number()), 'The jobs that are gone, are in another state, or need a right that you lack.')
+  })
 })
 
 export const changeJob = endpoint({

@@ -25,9 +25,12 @@ export async function requireJob (context: RouteContext, id: number): Promise<Se
 }
 
 export async function changeJob (context: RouteContext, change: JobToFinish): Promise<void> {
-  const { id, token, to } = change
   const [result] = await context.jobs.finish([change])
-  if (result!.isDone) return
+  if (!result!.isDone) await explainUnchanged(context, change)
+}
+
+/** Throws the reason why a change has had no effect. */
+export async function explainUnchanged (context: RouteContext, { id, token, to }: JobToFinish): Promise<never> {
   const job = await requireJob(context, id)
   if (token !== 0 && job.outcome === 'cancelled') throw conflict('CANCELLED', `job ${id} was cancelled`)
   if (token === 0) await explainDenial(context, to === 'deleted' ? 'Delete' : 'Alter', 'tube', job.tube)
