@@ -197,7 +197,7 @@ const tasks: Record<string, Task> = {
     await queue.deleteSchedule(name)
   },
 
-  async 'finds the buried child that fails a flow, kicks it, and limits its tube' (t, { tab, queue }) {
+  async 'finds the buried child that fails a flow, retries it, and limits its tube' (t, { tab, queue }) {
     const children = ['cat', 'dog', 'owl'].map(body => ({ topic: 'resize', body, key: hostile('key') }))
     const root = await queue.putFlow({ topic: 'albums', body: 'pets', children })
     const reserve = async () => (await queue.reserve('resize', { timeout: '90s' }))!
@@ -208,8 +208,8 @@ const tasks: Record<string, Task> = {
     const table = tab.page.getByRole('table', { name: 'Children' })
     await checkText(t, table, shown('result'), shown('error'))
     await table.getByRole('link').first().click()
-    await tab.control(`Kick job ${dog.id}`).click()
-    await tab.submit('Kick')
+    await tab.control(`Retry job ${dog.id}`).click()
+    await tab.submit('Retry')
     t.same([(await queue.peek(dog.id))?.state, (await queue.status(root)).state], ['ready', 'pending'])
 
     await reserve()
@@ -265,12 +265,54 @@ const tasks: Record<string, Task> = {
     await tab.control('Put job').click()
   },
 
-  async 'kicks a job' (t, { tab, queue, buryJob }) {
+  async 'finds ten failed jobs, and retries three selected ones and then all' (t, { tab, queue, buryJob }) {
+    const { page } = tab
+    await queue.put('mails', 'sent')
+    const sent = (await queue.reserve('mails', { timeout: '90s' }))!
+    const ids: number[] = []
+    while (ids.length < 10) ids.push(await buryJob('mails', `mail ${ids.length}`))
+    await queue.complete(sent)
+    await tab.go('Jobs', 'mails', 'Failed 10')
+    await tab.control('Completed 1').waitFor()
+    await page.getByLabel('Select all listed jobs').check()
+    await tab.control('Retry 10 jobs').waitFor()
+    for (const id of ids.slice(3)) await page.getByLabel(`Select job ${id}`, { exact: true }).uncheck()
+    await tab.audit()
+    await tab.control('Retry 3 jobs').click()
+    await tab.submit('Retry')
+    t.same((await queue.peekBatch('mails', 'ready', 10)).map(({ id }) => id), ids.slice(0, 3))
+    await tab.control('Failed 7').waitFor()
+    await page.getByText('No jobs selected').waitFor()
+    await tab.control('Retry all failed').click()
+    await tab.submit('Retry')
+    await tab.control('Waiting 10').click()
+    t.has(await queue.stats('mails'), { ready: 10, buried: 0 })
+    t.notMatch(await page.locator('body').innerText(), /kick/i)
+  },
+
+  async 'promotes and deletes selected jobs, and learns of one that has changed meanwhile' (t, { tab, queue }) {
+    const { page } = tab
+    const [delayed, taken] = [await queue.put('posts', 'a', { delay: '3d' }), await queue.put('posts', 'b')]
+    await tab.go('Jobs', 'posts')
+    await page.getByLabel('Select all listed jobs').check()
+    await tab.control('Promote 1 job').click()
+    await tab.submit('Promote')
+    await tab.control('Delete 1 job').waitFor()
+    await page.getByLabel('Select all listed jobs').check()
+    await tab.control('Delete 2 jobs').click()
+    const running = (await queue.reserve('posts', { timeout: '90s' }))!
+    await tab.submit('Delete')
+    await page.getByText('1 job had already ended or changed state.').waitFor()
+    t.equal((await queue.peek(running.id))?.state, 'reserved')
+    t.equal(await queue.peek(running.id === taken ? delayed : taken), undefined)
+  },
+
+  async 'retries a job' (t, { tab, queue, buryJob }) {
     const [kept, kicked] = [await buryJob('thumbnails', 'rug.heic'), await buryJob('thumbnails', 'lamp.heic')]
-    await tab.go('Jobs', 'thumbnails', `Kick job ${kicked}`)
-    await tab.submit('Kick')
+    await tab.go('Jobs', 'thumbnails', `Retry job ${kicked}`)
+    await tab.submit('Retry')
     t.same([(await queue.peek(kept))?.state, (await queue.peek(kicked))?.state], ['buried', 'ready'])
-    await tab.control(`Kick job ${kicked}`).waitFor({ state: 'detached' })
+    await tab.control(`Retry job ${kicked}`).waitFor({ state: 'detached' })
     await tab.audit()
   },
 
@@ -564,8 +606,8 @@ const tasks: Record<string, Task> = {
     await tab.go('Jobs', 'invoices', 'for anna')
     await tab.page.getByText('Why this job failed').waitFor()
     t.equal(await width(), phone.viewport.width)
-    await tab.control(`Kick job ${id}`, tab.page.getByRole('dialog')).tap()
-    await tab.submit('Kick')
+    await tab.control(`Retry job ${id}`, tab.page.getByRole('dialog')).tap()
+    await tab.submit('Retry')
     t.equal((await queue.peek(id))?.state, 'ready')
   }
 }

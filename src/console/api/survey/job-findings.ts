@@ -28,7 +28,7 @@ export function jobFindings (job: SeenJob): Finding[] {
   if (state === 'failed') {
     add(
       'child-buried',
-      'A descendant of the job has failed. Kick it to resume the flow, or cancel the flow.'
+      'A descendant of the job has failed. Retry it to resume the flow, or cancel the flow.'
     )
   }
   // Compute the number of failures from `attempts` and `crashes`. The job also counts how often it was released or
@@ -36,10 +36,10 @@ export function jobFindings (job: SeenJob): Finding[] {
   const failures = attempts - crashes - (state === 'reserved' ? 1 : 0)
   if (state === 'buried') {
     const cause = attempts === 0 ? 'before any worker reserved it' : `after it was tried ${times(attempts)}`
-    add('buried', `The job has failed ${cause}, and will not run until it is kicked.`)
+    add('buried', `The job has failed ${cause}, and will not run until it is retried.`)
   }
   if (job.wasDebounced) {
-    add('was-debounced', 'The job was debounced. A kick runs it even if a newer job with its debounce id has run.')
+    add('was-debounced', 'The job was debounced. A retry runs it even if a newer job with its debounce id has run.')
   }
   if (crashes > 0) {
     const expired = `its time to run of ${spanAsText(ttrMs)} expired`
@@ -80,10 +80,13 @@ export function tubeFindings (tube: TubeCounts): Finding[] {
     else add('workers-busy', `${waited}, and all workers are busy. Add workers, or make them faster.`)
   }
   if (buried > 0) {
-    add('buried', `${buried === 1 ? 'A job has' : `${buried} jobs have`} failed, and will not run until kicked.`)
+    add('buried', `${buried === 1 ? 'A job has' : `${buried} jobs have`} failed, and will not run until retried.`)
   }
   if (failed > 0) {
-    add('child-buried', `${failed === 1 ? 'A job waits' : `${failed} jobs wait`} for a failed descendant to be kicked.`)
+    add(
+      'child-buried',
+      `${failed === 1 ? 'A job waits' : `${failed} jobs wait`} for a failed descendant to be retried.`
+    )
   }
   return findings
 }

@@ -2,7 +2,7 @@
 import type { ComponentChildren, VNode } from 'preact'
 import type { Gap } from '../../api/schemas/common.ts'
 import { nowMs } from '../state/clock.ts'
-import { dateTime, type Known, percent, relative, sentence, unknown } from '../text/format.ts'
+import { count, dateTime, type Known, percent, relative, sentence, unknown } from '../text/format.ts'
 import { Icon, type IconName } from './icon.tsx'
 
 export type Tone = 'good' | 'info' | 'warning' | 'bad'
@@ -128,16 +128,21 @@ export function Meter ({ share, tone, children }: Parent & { share: number, tone
 }
 
 /** A row of toggle buttons with which the user chooses one of a few views of the same data. */
-export function Segments<Value extends string> ({ label, options, value, onChange }: {
+export function Segments<Value extends string> ({ label, options, value, onChange, countOf }: {
   label: string
   options: Readonly<Partial<Record<Value, string>>>
   value: Value
   onChange: (value: Value) => void
+  countOf?: (value: Value) => Known
 }): VNode {
   return <div class='segments' role='group' aria-label={label}>
     {(Object.keys(options) as Value[]).map(option =>
       <button key={option} type='button' aria-pressed={option === value} onClick={() => onChange(option)}>
         {options[option]}
+        {countOf && <>
+          {' '}
+          <span class='count'>{count(countOf(option))}</span>
+        </>}
       </button>
     )}
   </div>

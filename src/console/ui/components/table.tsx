@@ -12,6 +12,8 @@ import { Loaded } from './page.tsx'
 
 export interface Column<Row> {
   readonly title: string
+  /** Is shown in place of the title. */
+  readonly heading?: VNode
   /** The value that sorts the column. Without `cell`, it is also what the column shows. */
   readonly value?: (row: Row) => string | Known
   readonly cell?: (row: Row) => ComponentChildren
@@ -150,7 +152,7 @@ function Heading<Row> (
     aria-sort={order}
     style={{ '--width': column.width && `${column.width}px` }}>
     {column.value === undefined
-      ? <span class={title === 'Actions' ? 'unseen' : ''}>{title}</span>
+      ? column.heading ?? <span class={title === 'Actions' ? 'unseen' : ''}>{title}</span>
       : <button type='button' onClick={() => onSort(descendsNext ? `-${title}` : title)}>
         {title}
         {order && <Icon name={order === 'ascending' ? 'up' : 'down'} />}

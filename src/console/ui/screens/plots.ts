@@ -57,7 +57,7 @@ export const tubePlots: readonly PlotSpec[] = [
   {
     title: 'Jobs',
     format: compact,
-    lines: { 'tube.ready': 'Ready', 'tube.reserved': 'Reserved', 'tube.buried': 'Failed' }
+    lines: { 'tube.ready': 'Waiting', 'tube.reserved': 'Active', 'tube.buried': 'Failed' }
   },
   { title: 'Rates', format: rate, lines: { 'tube.put': 'Put', 'tube.deleted': 'Finished' } },
   { title: 'Wait for a worker', format: seconds, lines: { 'tube.oldestReady': 'Longest' } }

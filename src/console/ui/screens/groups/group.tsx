@@ -61,7 +61,9 @@ export function Group ({ name, tab = 'progress' }: { name: string, tab: string |
               {seconds(group.lagSeconds)}
             </Stat>
             {group.failures.retries > 0 &&
-              <Stat label='Retries' note='wait for another attempt' tone='bad'>{count(group.failures.retries)}</Stat>}
+              <Stat label='Retries' note='waiting for another attempt' tone='bad'>
+                {count(group.failures.retries)}
+              </Stat>}
             <Stat label='Arriving' note='messages in its topics'>{rate(group.inRate)}</Stat>
             <Stat label='Reading' note='offsets committed'>{rate(group.outRate)}</Stat>
             <Stat label='Members' note={`coordinated by broker ${group.coordinator}`}>{group.members.length}</Stat>

@@ -1,4 +1,4 @@
-/** The dialogs that put, kick, delete and cancel jobs, and pause a tube. */
+/** The dialogs that put, retry, promote, delete and cancel jobs, and pause a tube. */
 import type { VNode } from 'preact'
 import { byOption, jobFields } from '../../../../protocol/domain/job-fields.ts'
 import type { Job } from '../../../api/schemas/jobs.ts'
@@ -58,26 +58,27 @@ export function jobOptionsIn (values: Values): QueryFor<'POST /tubes/:tube/jobs'
 /** The buttons for an unfinished job. With `isShort`, for table rows, only one of Cancel and Delete is shown. */
 export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): VNode {
   const { id, tube, state } = job
+  const verb = state === 'buried' ? 'Retry' : 'Promote'
   const kick = <Action
-    title={`Kick job ${id}`}
-    submit='Kick'
+    title={`${verb} job ${id}`}
+    submit={verb}
     needs={onTube('Alter', tube)}
     call={() => api('POST /jobs/:id/:action', { id, action: 'kick' })}
-    done={() => `Job ${id} is ready.`}>
-    <p>The job becomes ready at once, and the next free worker gets it.</p>
+    done={() => `Job ${id} is waiting for a worker.`}>
+    <p>The job runs as soon as a worker is free.</p>
     {job.wasDebounced && <p>It was debounced, and runs even if a newer job with its debounce id has already run.</p>}
   </Action>
   // A table row shows either Cancel or Delete. They differ only if the job or another job of its flow is running, so
   // the row shows Cancel when that is possible.
   const showsCancel = !isShort || state === 'reserved' || isInFlow(job)
   return <>
-    {(state === 'buried' || state === 'delayed') && <Opener label={`Kick job ${id}`} dialog={kick}>Kick</Opener>}
+    {(state === 'buried' || state === 'delayed') && <Opener label={`${verb} job ${id}`} dialog={kick}>{verb}</Opener>}
     {showsCancel && <EndJob job={job} action='cancel' isShort={isShort} />}
     {state !== 'reserved' && !(isShort && showsCancel) && <EndJob job={job} action='delete' isShort={isShort} />}
   </>
 }
 
-const isInFlow = ({ parent, children }: Job): boolean => parent !== null || children > 0
+export const isInFlow = ({ parent, children }: Job): boolean => parent !== null || children > 0
 
 const endings = {
   cancel: {
@@ -128,20 +129,20 @@ export function FindJob ({ tube, hrefOf }: { tube: string, hrefOf: (id: number) 
   </Action>
 }
 
-export function KickAll ({ tube }: { tube: string }): VNode {
+export function RetryAll ({ tube }: { tube: string }): VNode {
   const call = ({ limit }: Values, dryRun?: true) =>
     api('POST /tubes/:tube/kick', { tube, body: { limit: numberOf(limit), dryRun } })
   return <Action
-    title={`Kick the failed jobs of ${tube}`}
-    submit='Kick'
+    title={`Retry all failed jobs of ${tube}`}
+    submit='Retry'
     needs={onTube('Alter', tube)}
     call={call}
     preview={values => call(values, true)}
     showPreview={({ count }) =>
       <p>
-        <strong>{plural(count, 'job')}</strong> will become ready. Fix the cause first, or they fail again.
+        <strong>{plural(count, 'job')}</strong> will run again. Fix the cause of the failure first.
       </p>}
-    done={({ count, warning }) => `Kicked ${plural(count, 'job')}.${warning ? ` Note that ${warning}.` : ''}`}>
+    done={({ count, warning }) => `Retried ${plural(count, 'job')}.${warning ? ` Note that ${warning}.` : ''}`}>
     <Input name='limit' label='At most' type='number' min={1} placeholder='All' />
   </Action>
 }

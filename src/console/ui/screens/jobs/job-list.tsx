@@ -11,35 +11,45 @@ import { actionsColumn, linkColumn, numberColumn, Table, timeColumn } from '../.
 import { useAddress } from '../../state/address.ts'
 import { api } from '../../state/api.ts'
 import { refreshAll, usePolled } from '../../state/polling.ts'
-import { count } from '../../text/format.ts'
-import { FindJob, JobActions, KickAll } from './job-actions.tsx'
+import { count, type Known, sum } from '../../text/format.ts'
+import { FindJob, JobActions, RetryAll } from './job-actions.tsx'
 import { byAttention, JobResult, JobState, stateOf } from './job.tsx'
+import { useSelection } from './selection.tsx'
+
+export type CountOf = (name: Job['state'] | 'completed') => Known
 
 const states: Record<Job['state'] | 'all', string> = {
   all: 'Unfinished',
-  ready: 'Ready',
-  reserved: 'Reserved',
+  ready: 'Waiting',
+  reserved: 'Active',
   delayed: 'Delayed',
   buried: 'Failed',
   blocked: 'Blocked',
   failed: 'Child failed',
-  done: 'Done'
+  done: 'Completed'
+}
+const unfinished = ['ready', 'reserved', 'delayed', 'buried', 'blocked', 'failed'] as const
+const emptyTitles: Partial<Record<keyof typeof states, string>> = {
+  failed: 'No jobs with a failed child',
+  done: 'No kept results'
 }
 const emptyHints: Partial<Record<keyof typeof states, string>> = {
   buried: 'A job is listed here when it has no attempts left. While it waits for a retry, it is delayed.',
   blocked: 'A job of a flow is blocked until its children have ended. Put a flow with “ringmq jobs put-flow”.',
   failed: 'A job of a flow is listed here while one of its descendants has failed.',
-  done: 'A finished job is deleted, unless it keeps its result. Choose “Put job”, and fill in “Keep the result for”.'
+  done: 'A completed job is listed only if it keeps its result. Choose “Put job”, and fill in “Keep the result for”.'
 }
 
 const adjectiveOf = (state: Job['state'] | undefined): string => states[state ?? 'all'].toLowerCase()
 
-export function Jobs ({ tube, hasBuried }: { tube: string, hasBuried: boolean }): VNode {
+export function Jobs ({ tube, countOf }: { tube: string, countOf: CountOf }): VNode {
   const { query, change, hrefWith } = useAddress()
   const state = Object.keys(states).find((state): state is Job['state'] => state !== 'all' && state === query.state)
   // Choosing the state `done` clears the search text, because finished jobs no longer have a body to search.
   const choose = (state: string): void =>
     change({ state, cursor: undefined, ...state === 'done' && { text: undefined } })
+  const countOn = (tab: keyof typeof states): Known =>
+    tab === 'all' ? sum(unfinished, countOf) : countOf(tab === 'done' ? 'completed' : tab)
   return <Card>
     <AddressForm onSubmit={() => setTimeout(refreshAll)}>
       {state !== 'done' && <input type='hidden' name='state' value={state ?? ''} />}
@@ -59,8 +69,8 @@ export function Jobs ({ tube, hasBuried }: { tube: string, hasBuried: boolean })
       </Row>
     </AddressForm>
     <div class='toolbar'>
-      <Segments label='State' options={states} value={state ?? 'all'} onChange={choose} />
-      {hasBuried && <Opener icon='redo' dialog={<KickAll tube={tube} />}>Kick failed jobs</Opener>}
+      <Segments label='State' options={states} value={state ?? 'all'} onChange={choose} countOf={countOn} />
+      {Boolean(countOf('buried')) && <Opener icon='redo' dialog={<RetryAll tube={tube} />}>Retry all failed</Opener>}
     </div>
     {query.text && state !== 'done'
       ? <Matches tube={tube} state={state} text={query.text} />
@@ -71,16 +81,17 @@ export function Jobs ({ tube, hasBuried }: { tube: string, hasBuried: boolean })
 function FirstJobs ({ tube, state }: { tube: string, state: Job['state'] | undefined }): VNode {
   const query = { state, limit: state === undefined ? 25 : 500, truncate: excerptBytes }
   const jobs = usePolled(api('GET /tubes/:tube/jobs', { tube, query }))
-  const empty = <Empty
-    icon='jobs'
-    title={state === 'failed' ? 'No jobs with a failed child' : `No ${adjectiveOf(state)} jobs`}>
+  const empty = <Empty icon='jobs' title={emptyTitles[state ?? 'all'] ?? `No ${adjectiveOf(state)} jobs`}>
     {emptyHints[state ?? 'all'] ?? 'Choose “Put job” to add one.'}
   </Empty>
   return <Loaded from={jobs}>
     {({ items, total }) =>
       <>
         <JobTable items={items} empty={empty} />
-        {total > items.length && <footer>These are the first {count(items.length)} of {count(total)} jobs.</footer>}
+        {total > items.length &&
+          <footer>The list shows the first {count(items.length)} of {count(total)} jobs.</footer>}
+        {state === 'done' && items.length > 0 &&
+          <footer>Only jobs that were put with “Keep the result for” are listed, including cancelled ones.</footer>}
       </>}
   </Loaded>
 }
@@ -97,7 +108,7 @@ function Matches ({ tube, ...search }: { tube: string, text: string, state?: Exc
           items={items}
           empty={
             <Empty icon='search' title={cursor === undefined ? 'No matches' : 'No further matches'}>
-              None of the {search.state === 'failed' ? 'waiting' : adjectiveOf(search.state)}{' '}
+              None of the {search.state === 'failed' ? 'blocked' : adjectiveOf(search.state)}{' '}
               jobs that were examined contains this text.
             </Empty>
           } />
@@ -112,37 +123,45 @@ function Matches ({ tube, ...search }: { tube: string, text: string, state?: Exc
 function JobTable ({ items, empty }: { items: readonly Job[], empty: VNode }): VNode {
   const { hrefWith } = useAddress()
   const isDone = items[0]?.state === 'done'
-  return <Table<Job>
-    label='Jobs'
-    rows={items.toSorted(byAttention)}
-    keyOf={job => job.id}
-    empty={empty}
-    columns={[
-      linkColumn('Job', job => job.id, job => hrefWith({ job: job.id }), { width: 96 }),
-      {
-        title: 'State',
-        width: 116,
-        value: stateOf,
-        cell: job => <JobState job={job} />
-      },
-      items.some(job => job.key !== null) &&
-      { title: 'Key', width: 110, isMinor: true, value: job => job.key ?? '' },
-      items.some(job => job.holdsKey) &&
-      { title: 'Holds key', width: 100, isMinor: true, value: job => job.holdsKey ? 'yes' : '' },
-      {
-        title: isDone ? 'Result' : 'Body',
-        cell: job =>
-          <a class='plain' href={hrefWith({ job: job.id })} tabIndex={-1}>
-            {isDone ? <JobResult job={job} /> : <Excerpt bytes={job.body} />}
-          </a>
-      },
-      items.some(job => job.lastError !== null) &&
-      { title: 'Last error', wraps: true, isMinor: true, cell: job => job.lastError },
-      numberColumn('Attempts', job => job.attempts, { width: 88, isMinor: true }),
-      !isDone && numberColumn('Priority', job => job.priority, { width: 84, isMinor: true }),
-      timeColumn(isDone ? 'Ended' : 'Put', job => job.createdMs, { width: 144, isNumber: true, isMinor: true }),
-      items.some(job => job.dueMs !== null) &&
-      numberColumn('Due', job => job.dueMs, { width: 124, cell: job => job.dueMs !== null && <Time ms={job.dueMs} /> }),
-      !isDone && { ...actionsColumn<Job>(154, job => <JobActions job={job} isShort />), isMinor: true }
-    ]} />
+  const selection = useSelection(items)
+  return <>
+    {selection?.toolbar}
+    <Table<Job>
+      label='Jobs'
+      rows={items.toSorted(byAttention)}
+      keyOf={job => job.id}
+      empty={empty}
+      columns={[
+        selection?.column ?? false,
+        linkColumn('Job', job => job.id, job => hrefWith({ job: job.id }), { width: 96 }),
+        {
+          title: 'State',
+          width: 116,
+          value: stateOf,
+          cell: job => <JobState job={job} />
+        },
+        items.some(job => job.key !== null) &&
+        { title: 'Key', width: 110, isMinor: true, value: job => job.key ?? '' },
+        items.some(job => job.holdsKey) &&
+        { title: 'Holds key', width: 100, isMinor: true, value: job => job.holdsKey ? 'yes' : '' },
+        {
+          title: isDone ? 'Result' : 'Body',
+          cell: job =>
+            <a class='plain' href={hrefWith({ job: job.id })} tabIndex={-1}>
+              {isDone ? <JobResult job={job} /> : <Excerpt bytes={job.body} />}
+            </a>
+        },
+        items.some(job => job.lastError !== null) &&
+        { title: 'Last error', wraps: true, isMinor: true, cell: job => job.lastError },
+        numberColumn('Attempts', job => job.attempts, { width: 88, isMinor: true }),
+        !isDone && numberColumn('Priority', job => job.priority, { width: 84, isMinor: true }),
+        timeColumn(isDone ? 'Ended' : 'Put', job => job.createdMs, { width: 144, isNumber: true, isMinor: true }),
+        items.some(job => job.dueMs !== null) &&
+        numberColumn('Due', job => job.dueMs, {
+          width: 124,
+          cell: job => job.dueMs !== null && <Time ms={job.dueMs} />
+        }),
+        !isDone && { ...actionsColumn<Job>(172, job => <JobActions job={job} isShort />), isMinor: true }
+      ]} />
+  </>
 }

@@ -18,23 +18,32 @@ import { JobActions } from './job-actions.tsx'
 const tones = {
   failed: 'bad',
   'child failed': 'bad',
-  reserved: 'info',
-  ready: 'good',
+  active: 'info',
+  waiting: 'good',
   delayed: undefined,
   blocked: undefined,
   cancelled: 'warning',
-  done: undefined,
+  completed: undefined,
   unknown: undefined
 } as const satisfies Record<string, Tone | undefined>
 const order = Object.keys(tones)
 
+/** The console calls the states what the dashboards of other job queues call them. */
+const stateNames = {
+  ready: 'waiting',
+  reserved: 'active',
+  delayed: 'delayed',
+  buried: 'failed',
+  blocked: 'blocked',
+  failed: 'child failed',
+  unknown: 'unknown'
+} as const
+
 /** Returns a job's state or, if it is done, how it ended: `outcome` in a `Job`, or `verdict` in a `JobStatus`. */
 export function stateOf (job: Job | JobStatus): keyof typeof tones {
-  if (job.state === 'failed') return 'child failed'
-  if (job.state === 'buried') return 'failed'
-  if (job.state !== 'done') return job.state
+  if (job.state !== 'done') return stateNames[job.state]
   const end = 'outcome' in job ? job.outcome : job.verdict
-  return end === 'cancelled' ? end : end === 'completed' || end === 'done' ? 'done' : 'failed'
+  return end === 'cancelled' ? end : end === 'completed' || end === 'done' ? 'completed' : 'failed'
 }
 
 export const byAttention = (a: Job | JobStatus, b: Job | JobStatus): number =>
@@ -48,7 +57,7 @@ export function JobState ({ job }: { job: Job | JobStatus }): VNode {
 export function JobResult ({ job }: { job: Job | JobStatus }): VNode {
   if (job.resultDropped) return <Badge tone='warning'>result dropped</Badge>
   if (job.result !== null) return <Excerpt bytes={job.result} />
-  return <span class='muted'>{stateOf(job) === 'done' ? 'empty' : 'no result'}</span>
+  return <span class='muted'>{stateOf(job) === 'completed' ? 'empty' : 'no result'}</span>
 }
 
 export function JobDrawer ({ id }: { id: number }): VNode {
@@ -83,10 +92,10 @@ function Details ({ job }: { job: Job }): VNode {
         ...runFacts(job),
         'Idempotency key': job.ownId !== job.runKey && job.ownId,
         'Fairness key': job.key,
-        'Holds its key': job.holdsKey === true && 'Until it is due, kicked or cancelled',
+        'Holds its key': job.holdsKey === true && 'Until it is due, promoted or cancelled',
         'Debounce id': job.debounceId,
         Parent: parent !== null && <a href={hrefWith({ job: parent })}>Job {parent}</a>,
-        'If a child fails': job.children > 0 && (job.onChildFailure === 'run' ? 'Runs anyway' : 'Waits for a kick'),
+        'If a child fails': job.children > 0 && (job.onChildFailure === 'run' ? 'Runs anyway' : 'Waits for its retry'),
         [isDone ? 'Ended at' : 'Put at']: dateTime(job.createdMs),
         'Due at': job.dueMs !== null && dateTime(job.dueMs),
         'Due in': state === 'delayed' && duration(job.remainingMs),
@@ -100,7 +109,7 @@ function Details ({ job }: { job: Job }): VNode {
           Timeouts: job.timeouts,
           Releases: job.releases,
           'Times failed': job.buries,
-          Kicks: job.kicks
+          'Times retried or promoted': job.kicks
         }
       }} />
     {job.progress && <BytesView label='Progress' bytes={job.progress} />}

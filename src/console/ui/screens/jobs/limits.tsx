@@ -81,7 +81,7 @@ function Keys ({ tube: { keys, keysAtLimit, busiestKeys, limits } }: { tube: Tub
       rows={busiestKeys}
       keyOf={row => row.key}
       empty={
-        <Empty icon='groups' title='No key has ready jobs'>
+        <Empty icon='groups' title='No key has waiting jobs'>
           Put jobs with a key, such as a tenant's name, and the keys take turns at the workers.
         </Empty>
       }
@@ -95,8 +95,8 @@ function Keys ({ tube: { keys, keysAtLimit, busiestKeys, limits } }: { tube: Tub
               {reserved >= reservedMax && <Badge tone='info'>at the limit</Badge>}
             </>
         },
-        numberColumn('Ready', row => row.ready, { width: 80 }),
-        numberColumn('Reserved', row => row.reserved, { width: 96 })
+        numberColumn('Waiting', row => row.ready, { width: 88 }),
+        numberColumn('Active', row => row.reserved, { width: 96 })
       ]} />
   </Card>
 }
@@ -129,7 +129,7 @@ function EditLimits ({ tube, limits }: { tube: string, limits: TubeLimits | unde
     {({ rate, keyRate }) =>
       <>
         <Row>
-          {field('concurrency', 'The most jobs that are reserved at once.')}
+          {field('concurrency', 'The most jobs that are active at once.')}
           {field('keyConcurrency', 'The same for each key.')}
         </Row>
         <Row>

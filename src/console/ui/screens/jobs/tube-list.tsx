@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { Job, Tube } from '../../../api/schemas/jobs.ts'
 import { Opener } from '../../components/action.tsx'
-import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
+import { Badge, Card, Empty, type Parent, Stat, Stats } from '../../components/basics.tsx'
 import { Page } from '../../components/page.tsx'
 import { type Column, Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
@@ -45,8 +45,8 @@ export function TubeList (): VNode {
                 {tube.findings.some(({ code }) => code === 'no-workers') && <Badge tone='warning'>No worker</Badge>}
               </>
           },
-          numberColumn('Ready', tube => tube.ready, { width: 84 }),
-          numberColumn('Reserved', tube => tube.reserved, { width: 92, isMinor: true }),
+          numberColumn('Waiting', tube => tube.ready, { width: 84 }),
+          numberColumn('Active', tube => tube.reserved, { width: 92, isMinor: true }),
           numberColumn('Delayed', tube => tube.delayed, { width: 92, isMinor: true }),
           hasFailed && { ...troubleColumn('Child failed', 'failed'), width: 108, isMinor: true },
           troubleColumn('Failed', 'buried'),
@@ -70,19 +70,19 @@ function troubleColumn (title: string, state: Job['state']): Column<Tube> {
   })
 }
 
-/** Shows the number of jobs in each state. The last three are shown only if their count is above 0. */
-export function JobCounts ({ countOf }: { countOf: (state: Job['state']) => Known }): VNode {
+/** Shows the number of jobs in each state. The notes have no verb, so that they fit a count of 1 too. */
+export function JobCounts ({ countOf, children }: Parent & { countOf: (state: Job['state']) => Known }): VNode {
   const ifAny = (state: Job['state'], label: string, note: string, tone?: 'bad'): VNode | false =>
     Boolean(countOf(state)) && <Stat label={label} note={note} tone={tone}>{count(countOf(state))}</Stat>
   return <Stats>
-    <Stat label='Ready' note='wait for a worker'>{count(countOf('ready'))}</Stat>
-    <Stat label='Reserved' note='are being worked on'>{count(countOf('reserved'))}</Stat>
-    <Stat label='Delayed' note='wait for their time or a retry'>{count(countOf('delayed'))}</Stat>
-    <Stat label='Failed' note='wait to be kicked' tone={Boolean(countOf('buried')) && 'bad'}>
+    <Stat label='Waiting' note='ready for a worker'>{count(countOf('ready'))}</Stat>
+    <Stat label='Active' note='reserved by a worker'>{count(countOf('reserved'))}</Stat>
+    <Stat label='Delayed' note='due later'>{count(countOf('delayed'))}</Stat>
+    <Stat label='Failed' note='set aside until retried' tone={Boolean(countOf('buried')) && 'bad'}>
       {count(countOf('buried'))}
     </Stat>
-    {ifAny('blocked', 'Blocked', 'wait for other jobs')}
-    {ifAny('failed', 'Child failed', 'wait for a failed child', 'bad')}
-    {ifAny('done', 'Done', 'keep their results')}
+    {ifAny('blocked', 'Blocked', 'waiting for other jobs')}
+    {ifAny('failed', 'Child failed', 'waiting for a failed child', 'bad')}
+    {children}
   </Stats>
 }

@@ -1,15 +1,17 @@
 /** One tube: its figures, and tabs for its jobs, limits and schedules. */
 import type { VNode } from 'preact'
 import { Opener } from '../../components/action.tsx'
+import { Stat } from '../../components/basics.tsx'
 import { History } from '../../components/history.tsx'
 import { Findings, Loaded, Page, Tabs } from '../../components/page.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
+import { count } from '../../text/format.ts'
 import { tubePlots } from '../plots.ts'
 import { Schedules } from '../schedules/schedule-list.tsx'
 import { PauseTube, PutJob } from './job-actions.tsx'
-import { Jobs } from './job-list.tsx'
+import { type CountOf, Jobs } from './job-list.tsx'
 import { JobDrawer } from './job.tsx'
 import { Hold, Limits } from './limits.tsx'
 import { JobCounts } from './tube-list.tsx'
@@ -23,13 +25,16 @@ export function Tube ({ name, tab = 'jobs' }: { name: string, tab: string | unde
   // have schedules, and the user can still set its limits.
   const isEmpty = details.problem?.status === 404
   const tube = details.data
+  const countOf: CountOf = name => name === 'completed' ? tube?.completed : tube?.[name] ?? 0
   const content = (): VNode =>
     <>
       <Findings title='This tube needs attention' findings={tube?.findings ?? []} />
-      <JobCounts countOf={state => tube?.[state] ?? 0} />
+      <JobCounts countOf={countOf}>
+        <Stat label='Completed' note='since restart or failover'>{count(tube?.completed)}</Stat>
+      </JobCounts>
       <Tabs tabs={tabs} current={tab} hrefOf={tab => link('jobs', name, tab)} />
       {tab === 'jobs' && <>
-        <Jobs tube={name} hasBuried={Boolean(tube?.buried)} />
+        <Jobs tube={name} countOf={countOf} />
         <History plots={tubePlots} subject={name} />
       </>}
       {tab === 'limits' && <Limits name={name} tube={tube} />}

@@ -1,0 +1,86 @@
+/** The checkboxes of a table of jobs, and the actions for the selected ones. */
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import type { Job } from '../../../api/schemas/jobs.ts'
+import { Action, onTube, Opener } from '../../components/action.tsx'
+import { Notice } from '../../components/basics.tsx'
+import type { Column } from '../../components/table.tsx'
+import { api } from '../../state/api.ts'
+import { plural } from '../../text/format.ts'
+import { isInFlow } from './job-actions.tsx'
+
+/** An action with a `state` applies only to the selected jobs in that state. */
+const changes = [
+  { verb: 'Retry', past: 'Retried', action: 'kick', state: 'buried' },
+  { verb: 'Promote', past: 'Promoted', action: 'kick', state: 'delayed' },
+  { verb: 'Delete', past: 'Deleted', action: 'delete', state: undefined }
+] as const
+
+const isSelectable = ({ state }: Job): boolean => state !== 'reserved' && state !== 'done'
+/** The state is a part of the key, so that a job is no longer selected once an action or a worker has changed it. */
+const keyOf = ({ id, state, attempts, kicks }: Job): string => `${id} ${state} ${attempts} ${kicks}`
+
+/** Returns a table's column of checkboxes and the toolbar above it, or nothing if no job can be selected. */
+export function useSelection (jobs: readonly Job[]): { column: Column<Job>, toolbar: VNode } | undefined {
+  const [keys, setKeys] = useState<ReadonlySet<string>>(new Set())
+  const selectable = jobs.filter(isSelectable)
+  if (selectable.length === 0) return undefined
+  const selected = selectable.filter(job => keys.has(keyOf(job)))
+  const select = (jobs: readonly Job[]): void => setKeys(new Set(jobs.map(keyOf)))
+  const isAll = selected.length === selectable.length
+  const column: Column<Job> = {
+    title: 'Selected',
+    width: 44,
+    heading: <input
+      type='checkbox'
+      aria-label='Select all listed jobs'
+      checked={isAll}
+      indeterminate={selected.length > 0 && !isAll}
+      onChange={() => select(isAll ? [] : selectable)} />,
+    cell: job =>
+      isSelectable(job) && <input
+        type='checkbox'
+        aria-label={`Select job ${job.id}`}
+        checked={keys.has(keyOf(job))}
+        onChange={() => select(selected.includes(job) ? selected.filter(one => one !== job) : [...selected, job])} />
+  }
+  const toolbar = <div class='toolbar selection'>
+    <span class='muted'>{selected.length === 0 ? 'No jobs' : plural(selected.length, 'job')} selected</span>
+    {changes.map(change => {
+      const { verb, action, state } = change
+      const chosen = selected.filter(job => job.state === (state ?? job.state))
+      return chosen.length > 0 && <Opener
+        key={verb}
+        kind={action === 'delete' ? 'danger' : undefined}
+        dialog={<ChangeJobs change={change} jobs={chosen} />}>
+        {verb} {plural(chosen.length, 'job')}
+      </Opener>
+    })}
+  </div>
+  return { column, toolbar }
+}
+
+function ChangeJobs ({ change, jobs }: { change: typeof changes[number], jobs: readonly Job[] }): VNode {
+  const { verb, past, action, state } = change
+  const isDelete = action === 'delete'
+  return <Action
+    title={`${verb} ${plural(jobs.length, 'job')}`}
+    submit={verb}
+    isDestructive={isDelete}
+    needs={onTube(isDelete ? 'Delete' : 'Alter', jobs[0]!.tube)}
+    call={() => api('PATCH /jobs', { body: { action, ids: jobs.map(({ id }) => id), state } })}
+    done={({ count }) => `${past} ${plural(count, 'job')}.`}
+    warning={({ unchanged: { length } }) =>
+      length === 0 ? undefined : `${plural(length, 'job')} had already ended or changed state.`}>
+    <p>
+      {isDelete
+        ? 'No worker will get a deleted job. This cannot be undone.'
+        : 'Each job runs as soon as a worker is free.'}
+    </p>
+    {isDelete && jobs.some(isInFlow) && <Notice tone='warning' title='A selected job is part of a flow.'>
+      Its unfinished descendants are cancelled too, and so is the rest of a flow that needs it.
+    </Notice>}
+    {!isDelete && jobs.some(job => job.wasDebounced) &&
+      <p>A debounced job runs even if a newer job with its debounce id has already run.</p>}
+  </Action>
+}
