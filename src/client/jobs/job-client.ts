@@ -35,7 +35,8 @@ type WireLimits = Omit<RequestOf<typeof jobLimits>, 'tube' | 'retry' | 'only'>
 /** The fields of the key rate are absent if the tube has none. */
 export type TubeLimits = Omit<WireLimits, keyof KeyRateLimits> & Partial<Pick<WireLimits, keyof KeyRateLimits>>
 
-export interface TubeCounts extends Omit<ResponseToRead<typeof jobTubes>['tubes'][number], 'limits'> {
+type WireTube = ResponseToRead<typeof jobTubes>['tubes'][number]
+export interface TubeCounts extends Omit<WireTube, 'limits'> {
   readonly limits: TubeLimits | null
 }
 
@@ -311,7 +312,16 @@ export class JobClient {
   /** Returns the job counts of up to 100,000 tubes, or only those of the given tube if it exists. */
   async tubes (tube = ''): Promise<TubeCounts[]> {
     const { tubes } = await this.#requests.send(jobTubes, { tube, limit: tubesMax }, { right: 'Describe' })
-    return tubes.map(tube => ({ ...tube, limits: tube.limits && limitsOf(tube.limits) }))
+    return tubes.map(countsOf)
+  }
+
+  /** Returns some tubes by name. An older leader cannot select any, so all are returned, without a `total`. */
+  async tubePage (
+    page: { readonly after: string, readonly search: string },
+    limit: number
+  ): Promise<{ tubes: TubeCounts[], total?: number }> {
+    const { tubes, total } = await this.#requests.send(jobTubes, { page, limit }, { right: 'Describe' })
+    return total < 0 ? { tubes: await this.tubes() } : { tubes: tubes.map(countsOf), total }
   }
 
   /** Resolves when the queue has a leader that responds. It needs no permission on any tube. */
@@ -371,6 +381,8 @@ export class JobClient {
     return isRetry => ({ retry: tokens(isRetry) })
   }
 }
+
+const countsOf = (tube: WireTube): TubeCounts => ({ ...tube, limits: tube.limits && limitsOf(tube.limits) })
 
 const limitsOf = ({ keyRate, keyPerMs, keyBurst, ...limits }: WireLimits): TubeLimits =>
   keyRate > 0 ? { ...limits, keyRate, keyPerMs, keyBurst } : limits

@@ -278,7 +278,9 @@ export const jobTubes = defineApi({
     /** Lets the broker recognize a retry of this request. It is used only when pausing. */
     retry: retryToken.tagged(1),
     /** If true, `kick` leaves delayed jobs alone even when no job is buried. Older brokers ignore this field. */
-    buriedOnly: bool().tagged(2)
+    buriedOnly: bool().tagged(2),
+    /** Lists only the names after `after` that contain `search`, in upper or lower case. Older brokers ignore it. */
+    page: struct({ after: string(), search: string() }).nullable().tagged(3)
   },
   response: {
     ...jobsError,
@@ -329,7 +331,9 @@ export const jobTubes = defineApi({
       completed: int64().or(-1).tagged(9)
     }).or([]),
     /** The number of tubes that `limit` left out. */
-    omitted: int32().or(0)
+    omitted: int32().or(0),
+    /** With `page`, the number of tubes on all pages, and otherwise -1. */
+    total: int32().or(-1).tagged(1)
   }
 })
 

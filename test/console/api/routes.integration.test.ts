@@ -624,6 +624,19 @@ t.test('several jobs are kicked or deleted at once, and the unchanged ones are n
   t.equal((await api('PATCH /jobs', { action: 'delete', ids: [] })).status, 400)
 })
 
+t.test('the leader selects and counts a page of tubes', async t => {
+  const names = ['Page-a', 'page-b', 'page-c', 'page-d', 'page-e']
+  for (const name of names) await ok(`POST /tubes/${name}/jobs`, 'x')
+  const namesOf = (tubes: Array<{ name: string }>): string[] => tubes.map(({ name }) => name)
+  const first = await ok('GET /tubes?search=PAGE-&limit=3')
+  const last = await ok(`GET /tubes?search=PAGE-&limit=3&cursor=${first.cursor}`)
+  t.same(namesOf([...first.items, ...last.items]), names)
+  t.same([first.total, last.total, last.cursor], [names.length, names.length, null])
+  const jobs = new JobClient(cluster)
+  t.teardown(() => jobs.close())
+  t.same(namesOf((await jobs.tubePage({ after: 'page-b', search: 'page-' }, 2)).tubes), ['page-c', 'page-d'])
+})
+
 t.test('simultaneous kicks leave delayed jobs alone', async t => {
   await ok('POST /tubes/twice/jobs?delay=1h', 'later')
   const { id } = await ok('POST /tubes/twice/jobs', 'now')

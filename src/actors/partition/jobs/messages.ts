@@ -523,6 +523,8 @@ export const jobRequests = {
   }),
   /** Lists one tube, or up to `limit` tubes if `tube` is ''. */
   'list-tubes': request('tubes-listed', Operation.Describe, 'repeatable', {
+    /** Selects tubes by their names, and asks for `total`. Other brokers never send it. */
+    page: optional(shapeOf({ after: isText, search: isText })),
     tube: isTubeOrNone,
     limit: isCount,
     /** Set for beanstalkd's statistics, whose totals begin anew when a tube has ceased to exist. */
@@ -623,6 +625,8 @@ export const jobReplies = {
   'tubes-listed': reply(
     { tubes: [], omitted: 0 },
     {
+      /** The number of tubes on all pages. */
+      total: optional(isCount),
       /** The tubes, sorted by name. */
       tubes: listOf(isTubeCounts, listMax),
       /** The number of tubes that were left out because of the request's `limit`. */

@@ -11,7 +11,7 @@ import { searchSteps } from '../../../client/jobs/search-steps.ts'
 import { messageMemory, unpackedBytesMax, workMemory } from '../../memory-pool.ts'
 import type { RouteContext } from '../../route-context.ts'
 import { attachment, showBytes, type Showing } from '../bytes.ts'
-import { pageOf } from '../paging.ts'
+import { keyIn, pageOf } from '../paging.ts'
 import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/jobs.ts'
@@ -48,12 +48,15 @@ export const jobRoutes = [
   route(schemas.listTubes, async (context, { query }) => {
     const survey = new Survey(context)
     const canList = await survey.mayHave('tubes', jobsTopic) && survey.gaps.length === 0
-    const [tubes = [], sample] = await Promise.all([
-      canList ? survey.attempt('the tubes', async () => await context.jobs.tubes()) : [],
+    const part = { after: query.cursor === undefined ? '' : keyIn(query.cursor)[0]!, search: query.search ?? '' }
+    const [found, sample] = await Promise.all([
+      // One tube beyond the page shows whether another page follows.
+      canList ? survey.attempt('the tubes', async () => await context.jobs.tubePage(part, query.limit + 1)) : undefined,
       currentSamples(survey, sampled)
     ])
-    const page = pageOf(tubes, ({ name }) => name, query)
-    return { ...page, items: page.items.map(tube => showTube(tube, sample)), incomplete: survey.gaps }
+    const page = pageOf(found?.tubes ?? [], ({ name }) => name, query)
+    const items = page.items.map(tube => showTube(tube, sample))
+    return { ...page, items, total: found?.total ?? page.total, incomplete: survey.gaps }
   }),
 
   route(schemas.getTube, async (context, { params }) => {

@@ -137,13 +137,16 @@ export class JobViews {
   #list (request: ListTubes, out: Outbox): void {
     const { tables: { tubes }, access, time, responses } = this.#options
     this.#expire(time.now)
-    const { tube: name, limit, survey } = request
+    const { tube: name, limit, survey, page } = request
     const shows = (name: string): boolean => access.shows(request, Operation.Describe, name)
     if (survey?.endsPeriod === true) this.#survey.endPeriod(time.now)
     const byName = () => {
       const all = name === '' ? [...tubes.all] : [tubes.find(name)].filter(tube => tube !== undefined)
-      const found = all.filter(tube => shows(tube.name))
-      return { tubes: firstByName(found, limit), omitted: Math.max(0, found.length - limit) }
+      const search = page?.search.toLowerCase() ?? ''
+      const matching = all.filter(({ name }) => (search === '' || name.toLowerCase().includes(search)) && shows(name))
+      const found = page === undefined ? matching : matching.filter(({ name }) => name > page.after)
+      const omitted = Math.max(0, found.length - limit)
+      return { tubes: firstByName(found, limit), omitted, ...page && { total: matching.length } }
     }
     const chosen = survey === undefined ? byName() : this.#survey.choose(survey, limit, shows, time.dateMs)
     const ages = agesFor(chosen.tubes)
