@@ -309,9 +309,12 @@ export class JobClient {
     return found
   }
 
-  /** Returns the job counts of up to 100,000 tubes, or only those of the given tube if it exists. */
-  async tubes (tube = ''): Promise<TubeCounts[]> {
-    const { tubes } = await this.#requests.send(jobTubes, { tube, limit: tubesMax }, { right: 'Describe' })
+  /**
+   * Returns the job counts of up to 100,000 tubes, or only those of the given tube if it exists.
+   * @param withEmptied  whether the given tube is returned even if only its totals are left
+   */
+  async tubes (tube = '', withEmptied = false): Promise<TubeCounts[]> {
+    const { tubes } = await this.#requests.send(jobTubes, { tube, limit: tubesMax, withEmptied }, { right: 'Describe' })
     return tubes.map(countsOf)
   }
 

@@ -280,7 +280,9 @@ export const jobTubes = defineApi({
     /** If true, `kick` leaves delayed jobs alone even when no job is buried. Older brokers ignore this field. */
     buriedOnly: bool().tagged(2),
     /** Lists only the names after `after` that contain `search`, in upper or lower case. Older brokers ignore it. */
-    page: struct({ after: string(), search: string() }).nullable().tagged(3)
+    page: struct({ after: string(), search: string() }).nullable().tagged(3),
+    /** Lists the named tube even if only its totals are left. Older brokers ignore it. */
+    withEmptied: bool().tagged(4)
   },
   response: {
     ...jobsError,

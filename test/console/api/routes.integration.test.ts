@@ -600,12 +600,13 @@ t.test('a schedule can let its runs wait', async t => {
 
 t.test('a tube counts as completed only the jobs that workers have finished', async t => {
   const put = async (): Promise<number> => (await ok('POST /tubes/counted/jobs', 'x')).id
-  const [finished, deleted, cancelled] = [await put(), await put(), await put(), await put()]
+  const [finished, deleted, cancelled] = [await put(), await put(), await put()]
   const { items: [{ token }] } = await ok('POST /tubes/counted/reserve')
   await ok(`POST /jobs/${finished}/finish?token=${token}`)
   await ok(`POST /jobs/${deleted}/delete`)
   await ok(`POST /jobs/${cancelled}/cancel`)
-  t.has(await ok('GET /tubes/counted'), { put: 4, deleted: 3, completed: 1 })
+  t.equal((await api('GET /tubes/counted')).status, 404)
+  t.has(await ok('GET /tubes/counted?emptied=true'), { put: 3, deleted: 3, completed: 1 })
 })
 
 t.test('several jobs are kicked or deleted at once, and the unchanged ones are named', async t => {

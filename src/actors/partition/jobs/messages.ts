@@ -530,6 +530,8 @@ export const jobRequests = {
     /** Set for beanstalkd's statistics, whose totals begin anew when a tube has ceased to exist. */
     sinceCreation: optional(isBoolean),
     survey: optional(isTubeSurvey),
+    /** Whether the named tube is listed even if only its totals are left. Other brokers never send it. */
+    withEmptied: optional(isBoolean),
     caller
   })
 }

@@ -59,8 +59,9 @@ export const jobRoutes = [
     return { ...page, items, total: found?.total ?? page.total, incomplete: survey.gaps }
   }),
 
-  route(schemas.getTube, async (context, { params }) => {
-    return showTube(await requireTube(context, params.tube), await currentSamples(new Survey(context), sampled))
+  route(schemas.getTube, async (context, { params, query }) => {
+    const tube = await requireTube(context, params.tube, query.emptied)
+    return showTube(tube, await currentSamples(new Survey(context), sampled))
   }),
 
   route(schemas.listJobs, async (context, { params, query }) => {
@@ -176,13 +177,13 @@ export const jobRoutes = [
   ...jobResultRoutes
 ]
 
-const findTube = async (context: RouteContext, name: string): Promise<TubeCounts | undefined> =>
-  await hasQueue(context) ? (await context.jobs.tubes(name))[0] : undefined
+const findTube = async (context: RouteContext, name: string, withEmptied = false): Promise<TubeCounts | undefined> =>
+  await hasQueue(context) ? (await context.jobs.tubes(name, withEmptied))[0] : undefined
 
 const unknownTube = (name: string): Error => notFound(`tube ${shown(name)} has no jobs and no workers`)
 
-async function requireTube (context: RouteContext, name: string): Promise<TubeCounts> {
-  const tube = await findTube(context, name)
+async function requireTube (context: RouteContext, name: string, withEmptied = false): Promise<TubeCounts> {
+  const tube = await findTube(context, name, withEmptied)
   if (tube === undefined) throw unknownTube(name)
   return tube
 }

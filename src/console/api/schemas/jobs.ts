@@ -217,6 +217,7 @@ export const getTube = endpoint({
   description: '`heldBy` names a pause or limit at once. `findings` explain a limit once a job has waited for 5 s.',
   right: 'Describe on the tube',
   params: ofTube,
+  query: { emptied: flag('Also describes a tube without jobs and workers, as long as its totals are kept.') },
   response: tube
 })
 

@@ -141,7 +141,8 @@ export class JobViews {
     const shows = (name: string): boolean => access.shows(request, Operation.Describe, name)
     if (survey?.endsPeriod === true) this.#survey.endPeriod(time.now)
     const byName = () => {
-      const all = name === '' ? [...tubes.all] : [tubes.find(name)].filter(tube => tube !== undefined)
+      const named = request.withEmptied === true ? tubes.view(name) : tubes.find(name)
+      const all = name === '' ? [...tubes.all] : [named].filter(tube => tube !== undefined)
       const search = page?.search.toLowerCase() ?? ''
       const matching = all.filter(({ name }) => (search === '' || name.toLowerCase().includes(search)) && shows(name))
       const found = page === undefined ? matching : matching.filter(({ name }) => name > page.after)

@@ -20,7 +20,7 @@ const tabs = { jobs: 'Jobs', limits: 'Limits and keys', schedules: 'Schedules' }
 
 export function Tube ({ name, tab = 'jobs' }: { name: string, tab: string | undefined }): VNode {
   const { query } = useAddress()
-  const details = usePolled(api('GET /tubes/:tube', { tube: name }))
+  const details = usePolled(api('GET /tubes/:tube', { tube: name, query: { emptied: true } }))
   // The API may answer 404 for a tube without jobs. Show an empty tube instead of an error, because the tube can still
   // have schedules, and the user can still set its limits.
   const isEmpty = details.problem?.status === 404

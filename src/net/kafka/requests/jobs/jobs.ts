@@ -244,7 +244,7 @@ export const handleJobFind: Handler<'jobFind'> = (exchange, request, context) =>
 }
 
 export const handleJobTubes: Handler<'jobTubes'> = (exchange, request, context) => {
-  const { tube, kick, buriedOnly, pauseMs, limit, isEndless, retry, page } = request
+  const { tube, kick, buriedOnly, pauseMs, limit, isEndless, retry, page, withEmptied } = request
   const lists = kick <= 0 && pauseMs < 0
   if ((tube !== '' || !lists) && !isTubeName(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if (lists) {
@@ -254,6 +254,7 @@ export const handleJobTubes: Handler<'jobTubes'> = (exchange, request, context) 
       tube,
       limit: Math.min(tubesMax, Math.max(0, limit)),
       page: page ?? undefined,
+      ...withEmptied && { withEmptied },
       // If the request names a tube, its ACLs were already checked. To list all tubes, the leader needs to know the
       // caller, so that it can leave out forbidden tubes before applying `limit`.
       caller: tube === '' ? callerOf(exchange, context) : undefined
