@@ -7,13 +7,14 @@
  * Every broker tracks the cluster-wide rules, but only the active controller reports them. A new controller therefore
  * knows the firing alerts at once: it sends each one more time, and later its resolution. If a sample lacks a value,
  * the alert keeps its state, so an election neither resolves an alert nor restarts its timer. A limit does not
- * resolve an alert either: the sampler is told which tubes have one.
+ * resolve an alert either: the sampler is told which tubes and quotas have one.
  */
 import type { MonitorConfig } from '../../config/monitor-settings.ts'
 import { type Alert, type Silence, silenceOf } from '../../protocol/domain/alert.ts'
 import { fairPick } from '../../base/collections/fair-pick.ts'
 import { hash128 } from '../../base/encoding/murmur3.ts'
 import { printable } from '../../base/text/printable.ts'
+import { isQuotaSubject } from './quota-samples.ts'
 import { alertRules, counted, type Rule } from './rules.ts'
 import type { Sample, Values } from './sample.ts'
 
@@ -60,6 +61,12 @@ interface Tracked {
   sentMs: number
 }
 
+/** The subjects with pending or firing alerts. A sample must have all that exist, whichever broker leads them now. */
+export interface Watched {
+  readonly tubes: readonly string[]
+  readonly quotas: readonly string[]
+}
+
 export interface Identity {
   readonly clusterId: string
   readonly broker: string
@@ -98,10 +105,11 @@ export class Evaluator {
     }
   }
 
-  /** The tubes with pending or firing alerts. A sample must have all of them that exist. */
-  get watchedTubes (): string[] {
-    const rules = Object.keys(this.rules).filter(name => this.rules[name]!.resource === 'tube')
-    return rules.flatMap(name => [...this.#tracked.get(name)!.keys()]).filter(key => key !== rest)
+  get watched (): Watched {
+    const subjectsOf = (resource: Rule['resource']): string[] =>
+      [...this.#tracked].flatMap(([name, byKey]) => this.rules[name]!.resource === resource ? [...byKey.keys()] : [])
+        .filter(key => key !== rest)
+    return { tubes: subjectsOf('tube'), quotas: subjectsOf('limit').filter(isQuotaSubject) }
   }
 
   evaluate (sample: Sample, moment: Moment): Outcome {
@@ -161,7 +169,7 @@ export class Evaluator {
 
   #alertOf (name: string, key: string, value: number, sample: Sample, startsAtMs: number): Alert {
     const { severity, resource, reporter, remedy, summary } = this.rules[name]!
-    const broker = reporter === 'each' ? this.#identity.broker : ''
+    const broker = reporter === 'each' && !(resource === 'limit' && isQuotaSubject(key)) ? this.#identity.broker : ''
     const subject = resource === 'broker' && key === '' ? broker : key
     const text = key === rest
       ? `${name} also applies to ${counted(value, `more ${resource}`)}, beyond the limit on the alerts of one rule`

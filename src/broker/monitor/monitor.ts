@@ -12,7 +12,7 @@ import { type Alert, silenceOf } from '../../protocol/domain/alert.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type HistoryRange, scopeOf, type SeriesName } from '../../protocol/domain/series.ts'
 import { realDelay } from '../../base/host/real-timers.ts'
-import { Evaluator, type Moment } from './evaluator.ts'
+import { Evaluator, type Moment, type Watched } from './evaluator.ts'
 import { History, selectKey } from './history.ts'
 import type { MonitorFiles } from './monitor-files.ts'
 import type { Sample } from './sample.ts'
@@ -34,7 +34,7 @@ export interface MonitorOptions {
   readonly files: MonitorFiles | undefined
   readonly sampler: {
     /** Returns a sample whose rates cover the time since the previous call. */
-    next(watchedTubes: readonly string[]): Promise<Sample>
+    next(watched: Watched): Promise<Sample>
     /** Returns an extra, up-to-date sample on demand, without changing the period that `next` covers. */
     fresh(): Promise<Sample>
     /** Does the same for one tube or all that a client may see, so that those of others take none of its places. */
@@ -93,7 +93,7 @@ export class Monitor {
       try {
         await realDelay((slotNow() + 1) * intervalMs - clock.wallMs(), { signal, ref: false })
         const slot = slotNow()
-        const sample = await sampler.next(this.#evaluator.watchedTubes)
+        const sample = await sampler.next(this.#evaluator.watched)
         if (!signal.aborted) this.#record(slot, sample)
       } catch (error) {
         if (!signal.aborted) logger.error({ error }, 'cannot take a sample for history and alerts')

@@ -3,12 +3,19 @@ import type { QuotaKind, UsedQuota } from '../../protocol/domain/prefix-quota.ts
 import type { Sample } from './sample.ts'
 
 /** Gives each limit a subject such as `shop-* jobs`. An unused limit of 0 is not near. */
-export function sampleQuotas (sample: Sample, quotas: readonly UsedQuota[]): void {
-  sample.measured('used.quota')
+export function sampleQuotas (
+  sample: Sample,
+  signal: 'used.quota' | 'watched.quota',
+  quotas: readonly UsedQuota[]
+): void {
+  sample.measured(signal)
   for (const { name, limits, used } of quotas) {
-    for (const [kind, amount] of used) sample.set('used.quota', amount / Math.max(1, limits[kind]!), `${name} ${kind}`)
+    for (const [kind, amount] of used) sample.set(signal, amount / Math.max(1, limits[kind]!), `${name} ${kind}`)
   }
 }
+
+/** The names of the limits that all clients share have no space. */
+export const isQuotaSubject = (subject: string): boolean => subject.includes(' ')
 
 export function parseQuotaSubject (subject: string): { readonly name: string, readonly kind: QuotaKind } {
   const space = subject.lastIndexOf(' ')

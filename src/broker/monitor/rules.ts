@@ -590,10 +590,10 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
         'client that adds it; see docs/operations/troubleshooting.md. For a quota, see "ringmq quota use".',
       promql: `ringmq_limit_used_ratio > ${nearLimitRatio} or ringmq_quota_used_ratio > ${nearLimitRatio}`,
       check: sample => {
-        const [shared, quotas] = (['used.limit', 'used.quota'] as const).map(signal =>
+        const [shared, watched, quotas] = (['used.limit', 'watched.quota', 'used.quota'] as const).map(signal =>
           above(signal, nearLimitRatio)(sample)
         )
-        return shared && new Map([...shared, ...quotas ?? []])
+        return shared && new Map([...shared, ...watched ?? [], ...quotas ?? []])
       },
       summary: (subject, ratio) => {
         const { name, kind } = parseQuotaSubject(subject)

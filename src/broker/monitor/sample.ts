@@ -50,6 +50,8 @@ type RuleInput =
   'retentionPaused' |
   'used.limit' |
   'used.quota' |
+  // The use in the whole cluster, which is read only for quotas with an alert.
+  'watched.quota' |
   'certificateLeft' |
   'incompleteChains' |
   'loginsUnavailable' |

@@ -17,9 +17,9 @@ import { nextTurn, realTimers } from '../../base/host/real-timers.ts'
 import type { Disk, DiskUsage } from '../../storage/disk/disk.ts'
 import { KeyWatchdog } from '../monitor/blocked-keys.ts'
 import { type Counters, sampleBroker, sampleTopics, totalsOf } from '../monitor/counter-samples.ts'
-import { alertsPerRuleMax } from '../monitor/evaluator.ts'
+import { alertsPerRuleMax, type Watched } from '../monitor/evaluator.ts'
 import { LagTracker, type Offsets, sampleOffsets } from '../monitor/offset-samples.ts'
-import { sampleQuotas } from '../monitor/quota-samples.ts'
+import { parseQuotaSubject, sampleQuotas } from '../monitor/quota-samples.ts'
 import { lagStepMs } from '../monitor/rules.ts'
 import { Sample } from '../monitor/sample.ts'
 import { offlinePartitions, replicasBehindByBroker, risksOf } from '../../net/gateway/cluster-status.ts'
@@ -92,7 +92,7 @@ export class Sampler {
     this.#regular = this.#counters().then(counters => ({ counters, ...unread }))
   }
 
-  async next (watched: readonly string[]): Promise<Sample> {
+  async next ({ tubes: watched, quotas }: Watched): Promise<Sample> {
     const { config } = this.#dependencies.init
     const before = await this.#regular
     const everyMs = (intervalsPerOffsets - 0.5) * config.monitorIntervalMs
@@ -103,6 +103,7 @@ export class Sampler {
       inTime(this.#tubes({ limit, survey: { ...survey, watched, alertingMax, endsPeriod: true } }, watched))
     ])
     sampleTubes(after.sample, tubes)
+    if (quotas.length > 0) await this.#followQuotas(after.sample, quotas)
     this.#regular = Promise.resolve(after)
     if (this.#ageMs(this.#fresh?.counters) > everyMs) this.#fresh = undefined
     return after.sample
@@ -179,7 +180,7 @@ export class Sampler {
       }
     }
     await this.#pause()
-    if (quotas !== undefined) sampleQuotas(sample, quotas)
+    if (quotas !== undefined) sampleQuotas(sample, 'used.quota', quotas)
     if (offsets?.groups === undefined || offsets.isPartial) sample.unread.add('group')
     if (offsets !== undefined) sampleOffsets(sample, offsetsBefore, offsets, this.#dependencies.clock.monotonicMs())
     await this.#pause()
@@ -206,6 +207,17 @@ export class Sampler {
       this.#usage = undefined
     })
     return await this.#usage
+  }
+
+  /** Reads quotas at all leaders, so that an alert ends with its cause, and not when another broker takes the lead. */
+  async #followQuotas (sample: Sample, subjects: readonly string[]): Promise<void> {
+    const gateway = this.#dependencies.gateway()
+    const names = new Set(subjects.map(subject => parseQuotaSubject(subject).name))
+    const quotas = gateway?.metadata.ready === true
+      ? await inTime(readQuotaUse(gateway, 'cluster', ({ name }) => names.has(name)))
+      : undefined
+    if (quotas !== undefined) sampleQuotas(sample, 'watched.quota', quotas)
+    else for (const subject of subjects) sample.set('watched.quota', NaN, subject)
   }
 
   /**

@@ -153,7 +153,8 @@ t.test('behind', async t => {
     await sdk.delayedProducer().send({ topic: 'reminders', value: 'x', delay: '1d' })
   }
   await queue.putBatch(times(8, at => ({ topic: 'shop-mail', body: 'x', delay: at < 5 ? 0 : '1d' })))
-  await queue.reserve('shop-mail')
+  const held = await queue.reserve('shop-mail')
+  t.teardown(async () => await queue.delete(held!))
   await fail('shop-invoices')
   did.put += 8
 

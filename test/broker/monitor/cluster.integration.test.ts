@@ -10,7 +10,7 @@ import { Receiver } from './receiver.ts'
 
 t.setTimeout(600_000)
 
-t.test('the alerts about tubes outlast a change of leader, and end with their causes', async t => {
+t.test('the alerts about tubes and quotas outlast a change of leader, and end with their causes', async t => {
   const receiver = await Receiver.open(t)
   const brokers = await Brokers.three(t, {
     runsHere: true,
@@ -23,7 +23,8 @@ t.test('the alerts about tubes outlast a change of leader, and end with their ca
   const queue = sdk.jobs()
   const ids = [await queue.put('waits', 'x'), await queue.put('fails', 'x')]
   await queue.bury((await queue.reserve('fails'))!)
-  const rules = ['JobsWaiting', 'JobsBuried']
+  await sdk.admin().setPrefixQuota('fails', { jobs: 1 })
+  const rules = ['JobsWaiting', 'JobsBuried', 'LimitNear']
   for (const rule of rules) await receiver.sees('firing', rule)
 
   const pageOf = async (index: number): Promise<string> =>
@@ -45,6 +46,7 @@ t.test('the alerts about tubes outlast a change of leader, and end with their ca
     return json.series?.filter(({ values }: any) => values[at] === 1).length > 1
   }, 'both leaders see the tube')
   t.same(rules.flatMap(rule => receiver.alerts(rule)).filter(({ status }) => status === 'resolved'), [])
+  t.equal(new Set(receiver.alerts('LimitNear').map(({ fingerprint }) => fingerprint)).size, 1, 'it is one alert')
   for (const id of ids) await queue.delete(id)
   for (const rule of rules) await receiver.sees('resolved', rule)
   await until(async () => !(await sdk.admin().listAlerts()).firing.some(({ resource }) => resource === 'tube'))
