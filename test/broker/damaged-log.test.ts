@@ -93,6 +93,7 @@ async function made (
     schedules: async () => (await import('../../src/actors/partition/pending/schedules/schedules.ts')).Schedules,
     coordinators: async () => await import('../../src/broker/partitions/coordinator-shards.ts'),
     metrics: { add: () => {}, set: () => {} },
+    topics: { of: () => ({ add: () => {} }) },
     logger: { ...quiet, error: (_fields: unknown, text: string) => told.push(text) },
     replicas: {
       state: (voters: MemberId[], owner: DerivedState) => new ReplicaState(votersOnly(voters), owner),

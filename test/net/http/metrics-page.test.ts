@@ -7,7 +7,7 @@ const facts = {
   version: '1.2.3',
   isController: true,
   partitions: { leaderless: 4, underReplicated: 5, offline: 6 },
-  topics: new Map([['orders', [1, 2, 3, 9, 0, 70, 8]]]),
+  topics: new Map([['orders', [1, 2, 3, 9, 0, 70, 8, 1]]]),
   slots: new Map(),
   groups: undefined,
   knowsController: true,
