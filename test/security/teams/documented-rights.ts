@@ -28,6 +28,7 @@ const resources: Readonly<Record<string, readonly Pattern[]>> = {
   'the tube, or Alter to kick': [tube],
   "the job's tube, and on those of its children": [tube],
   "the tube, or Write for the schedule's owner": [tube],
+  "a quota's topics or tubes, or on the cluster": [clusterPattern],
   'the cluster': [clusterPattern],
   'the cluster about others': [clusterPattern],
   'the settings': [clusterPattern],

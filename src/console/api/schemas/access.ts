@@ -172,7 +172,7 @@ export const listPrefixQuotas = endpoint({
   method: 'GET',
   path: '/prefix-quotas',
   summary: 'List the quotas for names, with their use',
-  right: 'Describe on the cluster for all; otherwise Describe on the topics or tubes of a quota',
+  right: "Describe on a quota's topics or tubes, or on the cluster",
   query: { search, ...paging() },
   response: page(prefixQuota, { total: v.number() })
 })
