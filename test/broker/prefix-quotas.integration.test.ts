@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { type Broker, RingMQ } from '../../src/index.ts'
 import { Task } from '../../src/jobs/index.ts'
+import { retrySourceKey } from '../../src/protocol/domain/dead-letters.ts'
 import { runHere } from '../cli/in-process.ts'
 import { apiOf } from '../console/api/kit.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
@@ -67,6 +68,19 @@ t.test('a team at its quota, whose jobs retry and put follow-ups, drains and is 
   await eventually(t, async () => await sdk.admin().listPrefixQuotas(), [{ used: { jobs: 0, tubes: 0, jobKeys: 0 } }])
   t.equal(mails, 150)
   await t.resolves(jobs.put('shop-orders', 'x'))
+})
+
+t.test('a consumer gets its topics for retries and dead letters, even if the quota is far below the use', async t => {
+  const broker = await openBroker(t, { threads: 1 })
+  await using sdk = new RingMQ({ brokers: broker.address })
+  const admin = sdk.admin()
+  await admin.createTopic({ name: 'shop-orders', partitions: 60 })
+  await admin.setPrefixQuota('shop-*', { partitions: 5 })
+  const create = async (name: string): Promise<unknown> =>
+    await admin.createTopic({ name, partitions: 60, config: { [retrySourceKey]: 'shop-orders' } })
+  for (const name of ['shop-retries', 'shop-dead-letters']) await t.resolves(create(name))
+  await t.rejects(create('shop-more'), refusal('partitions to 5'))
+  await t.rejects(sdk.producer().send({ topic: 'shop-new', value: 'x' }), { message: /ringmq quota use/ })
 })
 
 t.test('partitions, schedules and waiting messages are capped through a failover, and an alert says whose', async t => {

@@ -25,6 +25,7 @@ export function addQuotaCommands (program: Command): void {
     .option('--connection-rate <n>', 'new connections per second, for --ip')
     .option('--connections <n>', 'open connections')
     .option('--max-jobs <n>', 'for --name: unfinished jobs')
+    .option('--max-results <n>', 'for --name: finished jobs that keep their results')
     .option('--max-job-keys <n>', 'for --name: fairness keys of jobs')
     .option('--max-tubes <n>', 'for --name: tubes with jobs, results, limits or a pause')
     .option('--max-schedules <n>', 'for --name: schedules of the tubes, and of each partition')

@@ -14,7 +14,9 @@ import { invalidArgument, RingMQError } from '../errors/error.ts'
 export interface PrefixLimits<Amount = number> {
   /** The unfinished jobs of all matching tubes, including delayed and failed ones. */
   readonly jobs?: Amount | undefined
-  /** The fairness keys of those jobs. */
+  /** The finished jobs that keep their results. At this limit, new jobs with `keep` are refused. */
+  readonly results?: Amount | undefined
+  /** The fairness keys of unfinished jobs, and those that a key rate still holds back. */
   readonly jobKeys?: Amount | undefined
   /** The tubes that have jobs, results, limits or a pause. */
   readonly tubes?: Amount | undefined

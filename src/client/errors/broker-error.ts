@@ -132,6 +132,9 @@ export function topicError (
     (errorCode === ErrorCode.INVALID_CONFIG || detail.split(/[^\w.-]+/).includes(topic))
   const hint = errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION && /[*^$]/.test(topic)
     ? "; only a consumer's topics take patterns, and each must be a RegExp such as /^orders-/, not a string"
+    // A response about metadata has no text, so it cannot say why the topic was not created.
+    : errorCode === ErrorCode.INVALID_PARTITIONS && detail === null
+    ? '; a quota or a limit may allow no more partitions, see "ringmq quota use" and the broker\'s log'
     : ''
   return new BrokerError(errorCode, (isNamed ? detail : `${message} (topic ${shown(topic)})`) + hint)
 }

@@ -10,7 +10,7 @@ import { addressTo, leaderOf } from './partition-leaders.ts'
 const responseMsMax = 1000
 const askingMsMax = 2000
 const requestsAtOnce = 64
-const ofJobs: readonly QuotaKind[] = ['jobs', 'jobKeys', 'tubes', 'schedules']
+const ofJobs: readonly QuotaKind[] = ['jobs', 'results', 'jobKeys', 'tubes', 'schedules']
 const ofTopics: readonly QuotaKind[] = ['waitingMessages', 'schedules']
 
 /**

@@ -6,6 +6,7 @@
 /** What a quota can cap, each with the words for it. */
 export const quotaKinds = {
   jobs: 'unfinished jobs',
+  results: 'kept results',
   jobKeys: 'job keys',
   tubes: 'tubes',
   schedules: 'schedules',
@@ -54,8 +55,18 @@ export const allowanceOf = (kind: QuotaKind, limit: number): number =>
 
 const remedy = 'or raise it with "ringmq quota set"'
 
-export const quotaRefusalText = ({ name, limits }: StoredQuota, kind: QuotaKind): string =>
-  `the quota ${JSON.stringify(name)} limits ${quotaKinds[kind]} to ${limits[kind]}; finish or delete some, ${remedy}`
+const ownRemedies: Partial<Record<QuotaKind, string>> = {
+  results: 'wait until some expire',
+  jobKeys: 'finish their jobs (under a keyRate, a key counts until it has earned back its starts)'
+}
+
+export function quotaRefusalText ({ name, limits }: StoredQuota, kind: QuotaKind, added = 1): string {
+  const advice = added > Math.max(1, limits[kind]!)
+    ? `this request alone adds ${added}, so send fewer`
+    : ownRemedies[kind]
+  return `the quota ${JSON.stringify(name)} limits ${quotaKinds[kind]} to ${limits[kind]}; ` +
+    `${advice ?? 'finish or delete some'}, ${remedy}`
+}
 
 /** The error codes have other causes too, so only the text identifies such a refusal. */
 export const isQuotaRefusal = (text: string | null | undefined): boolean => text?.includes(remedy) === true
@@ -101,6 +112,6 @@ export class QuotaIndex {
       const limit = quota.limits[kind]
       return limit !== undefined && usedOf(quota) + added > limit + (drains ? allowanceOf(kind, limit) : 0)
     })
-    return exceeded && quotaRefusalText(exceeded, kind)
+    return exceeded && quotaRefusalText(exceeded, kind, added)
   }
 }

@@ -7,7 +7,14 @@ import type { Capacities } from '../capacities.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { internalTopics, isInternal } from '../../../protocol/domain/internal-topics.ts'
 import type { RandomSource } from '../../../base/prng.ts'
-import { appliesTo, QuotaIndex, type StoredQuota } from '../../../protocol/domain/prefix-quota.ts'
+import { retrySourceKey } from '../../../protocol/domain/dead-letters.ts'
+import {
+  allowanceOf,
+  appliesTo,
+  QuotaIndex,
+  quotaRefusalText,
+  type StoredQuota
+} from '../../../protocol/domain/prefix-quota.ts'
 import { firstFeatureLevel } from '../../../protocol/domain/versions.ts'
 import type { Loads } from '../../../protocol/domain/placement/loads.ts'
 import { placeMissing } from '../../../protocol/domain/placement/planner.ts'
@@ -52,7 +59,7 @@ export class Draft {
   #partitions = 0
   #quotas: QuotaIndex | undefined
   /** The partitions under each quota that the request has met, including its own. */
-  readonly #underQuota = new Map<StoredQuota, number>()
+  readonly #underQuota = new Map<StoredQuota, { all: number, sources: number }>()
   readonly #reserved = new Map<MemberId, number>()
   /** The refusals for lack of room since the last success, and the size and reason of the latest. */
   #refused: { readonly count: number, readonly partitions: number, readonly problem: Problem } | undefined
@@ -99,17 +106,34 @@ export class Draft {
     const { state } = this.#context
     const quotas = this.#quotas ??= new QuotaIndex(state.prefixQuotas)
     const matching = quotas.matching(topic)
-    for (const quota of matching.filter(quota => !this.#underQuota.has(quota))) {
-      const topics = state.topics.values().filter(one => !isInternal(one) && appliesTo(quota, one.name))
-      this.#underQuota.set(quota, topics.reduce((sum, { partitions }) => sum + partitions.length, 0))
-    }
-    const text = quotas.refusal(topic, 'partitions', quota => this.#underQuota.get(quota)!, assignments.length, drains)
-    const refusal = text === undefined
+    const added = assignments.length
+    const exceeded = matching.find(quota => {
+      const { partitions: limit = Infinity } = quota.limits
+      const { all, sources } = this.#partitionsUnder(quota)
+      if (!drains) return all + added > limit
+      // A consumer needs two such topics, each as large as its source, even if the limit was set below the use.
+      return all + added >
+        Math.max(limit, sources) + Math.max(allowanceOf('partitions', limit), 2 * Math.min(added, sources))
+    })
+    const refusal = exceeded === undefined
       ? this.#reserveRoom(assignments, drains)
-      : problem(ErrorCode.INVALID_PARTITIONS, text)
+      : problem(ErrorCode.INVALID_PARTITIONS, quotaRefusalText(exceeded, 'partitions', added))
     if (refusal !== undefined) return refusal
-    for (const quota of matching) this.#underQuota.set(quota, this.#underQuota.get(quota)! + assignments.length)
+    for (const quota of matching) this.#partitionsUnder(quota).all += added
     return undefined
+  }
+
+  /** `sources` leaves out the topics for retries and dead letters, and what the draft adds. */
+  #partitionsUnder (quota: StoredQuota): { all: number, sources: number } {
+    let counts = this.#underQuota.get(quota)
+    if (counts !== undefined) return counts
+    this.#underQuota.set(quota, counts = { all: 0, sources: 0 })
+    for (const topic of this.#context.state.topics.values()) {
+      if (isInternal(topic) || !appliesTo(quota, topic.name)) continue
+      counts.all += topic.partitions.length
+      if (!topic.config[retrySourceKey]) counts.sources += topic.partitions.length
+    }
+    return counts
   }
 
   /** Returns why a broker has no room for these partitions in its files or memory, or else counts them. */

@@ -153,6 +153,7 @@ export const setQuotas = endpoint({
 const prefixLimits = <Amount extends v.GenericSchema>(amount: Amount) =>
   v.strictObject({
     jobs: v.optional(amount),
+    results: v.optional(amount),
     jobKeys: v.optional(amount),
     tubes: v.optional(amount),
     schedules: v.optional(amount),

@@ -65,7 +65,7 @@ t.test('follow-ups pass a full quota, and producers get in again below the limit
   t.same([await fits('default', 2), await fits('default', 2, {}, { origin: 'worker' })], [true, true])
   t.notOk(await fits('default', 999, {}, { origin: 'worker' }), 'beyond the allowance')
   for (const { id, token } of await jobs.claim({ limit: 3 })) {
-    t.notOk(await fits('default'))
+    t.notOk(await fits('default', 1, {}, { origin: 'producer' }))
     await jobs.finish(id, token, 'deleted')
   }
   t.ok(await fits('default'))
@@ -115,4 +115,37 @@ t.test('limits and pauses take a tube, which is free again once they and its job
   const [job] = await jobs.claim({ tubes: ['a'] })
   await jobs.finish(job.id, job.token, 'deleted')
   t.match(await jobs.call(pause), { errorCode: ErrorCode.NONE })
+})
+
+t.test('a worker that does not mark its follow-ups drains a full quota', async t => {
+  const { jobs, fits, uses } = await withQuotas(t, { '*': { jobs: 2 } })
+  t.same([await fits('first', 2), await fits('second')], [true, false])
+  for (let round = 0; round < 2; round++) {
+    const [{ id, token }] = await jobs.claim({ tubes: ['first'] })
+    t.same([await fits('second'), await fits('second')], [true, false])
+    await jobs.finish(id, token, 'deleted')
+  }
+  t.same(await uses(), ['* jobs 2'])
+})
+
+t.test('kept results are capped until they expire, while jobs without one pass', async t => {
+  const { jobs, request, fits, uses } = await withQuotas(t, { '*': { results: 2 } })
+  const kept = { keepMs: 5000 }
+  await fits('default', 2, kept)
+  for (const { id, token } of await jobs.claim({ limit: 2 })) await jobs.finish(id, token, 'deleted')
+  t.match(await jobs.call(request('default', 1, kept)), { errorMessage: /kept results to 2; wait until some expire/ })
+  t.same([await fits('default'), await uses()], [true, ['* results 2']])
+  await jobs.cluster.run(6000)
+  t.same([await uses(), await fits('default', 1, kept)], [[], true])
+})
+
+t.test('the puts of one debounce id count once, unless its job is running', async t => {
+  const { jobs, request, fits } = await withQuotas(t, { '*': { jobs: 1 } })
+  const job = { debounceId: 'search' }
+  const replies = [request('default', 3, job), request('default', 1, job)].map(put => jobs.send(put))
+  await jobs.cluster.run(100)
+  t.same(replies.map(reply => reply().errorCode), [ErrorCode.NONE, ErrorCode.NONE])
+  t.equal((await jobs.claim()).length, 1)
+  t.notOk(await fits('default', 1, job, { origin: 'producer' }))
+  t.match(await jobs.call(request('default', 5)), { errorMessage: /this request alone adds 5/ })
 })

@@ -47,6 +47,12 @@ export class Debounces {
     return this.#byKey.get(scopedKey(tube, debounceId))
   }
 
+  /** Whether a new job with this debounce id would replace one, which it does unless that is running. */
+  hasWaiting (tube: string, debounceId: string): boolean {
+    const newest = this.find(tube, debounceId)?.ids.at(-1)
+    return newest !== undefined && this.#slots.state(this.#slots.find(newest)) !== SlotState.reserved
+  }
+
   /** @param atMs  Infinity if the group's hold, if any, lasts as long as the delay of its job */
   setHoldEnd (group: Group, atMs: number, rank = atMs): void {
     if (group.holdEnd !== undefined) this.holdEnds.remove(group.holdEnd)

@@ -1,10 +1,11 @@
 /**
- * Enforces the quotas on jobs, job keys and tubes. Each tube adds what it holds to the quotas that match its name, so a
+ * Enforces the quotas on jobs, results, job keys and tubes. Each tube adds what it holds to the quotas that match its name, so a
  * put only compares a few numbers. The counts are derived from the tubes, and are built anew by a new leader and after
  * each change of a quota.
  *
  * A worker must be able to put follow-ups, or it could not finish the jobs that fill the quota. So those may exceed a
  * limit by its allowance. If the limit was set below the use, the allowance counts from the lowest use since then.
+ * A put that does not say where it comes from may be a follow-up too. Such puts get one place for each running job.
  */
 import { assert } from '../../../../base/assert.ts'
 import {
@@ -15,12 +16,12 @@ import {
 } from '../../../../protocol/domain/prefix-quota.ts'
 import type { ReportUse } from '../../quota-messages.ts'
 import type { Debounces } from '../limits/debounces.ts'
-import type { NewJob } from '../messages.ts'
+import type { NewJob, PutJobs } from '../messages.ts'
 import { scopedKey } from './job-numbers.ts'
 import type { Tubes, TubeShare } from './tubes.ts'
 
-const kinds = ['jobs', 'jobKeys', 'tubes'] as const
-const nothing = (): TubeShare => ({ jobs: 0, jobKeys: 0, tubes: 0 })
+const kinds = ['jobs', 'results', 'jobKeys', 'tubes'] as const
+const nothing = (): TubeShare => ({ jobs: 0, results: 0, jobKeys: 0, tubes: 0, running: 0 })
 const noAccounts: readonly Account[] = []
 const noQuotas = new QuotaIndex()
 
@@ -41,9 +42,8 @@ interface Account extends TubeShare {
 /** What one put adds to each quota. */
 export interface Charge {
   readonly amounts: Map<Account, TubeShare>
-  /** Its new tubes and keys. Later puts do not count those again, and are applied after this one. */
-  readonly tubes: Set<string>
-  readonly keys: Set<string>
+  /** Its new tubes, keys and debounce ids. Later puts do not count those again, and are applied after this one. */
+  readonly names: Set<string>
 }
 
 export class JobQuotas {
@@ -51,8 +51,7 @@ export class JobQuotas {
   readonly #current: () => QuotaIndex
   #index = noQuotas
   #accounts = new Map<StoredQuota, Account>()
-  readonly #comingTubes = new Set<string>()
-  readonly #comingKeys = new Set<string>()
+  readonly #comingNames = new Set<string>()
 
   constructor (tables: Tables, current = () => noQuotas) {
     this.#tables = tables
@@ -73,19 +72,21 @@ export class JobQuotas {
   /** Returns what new jobs add, or undefined if no quota applies to them. */
   chargeOf (jobs: readonly NewJob[]): Charge | undefined {
     let charge: Charge | undefined
-    for (const { tube: name, key, debounceId } of jobs) {
+    for (const { tube: name, key, debounceId, keepMs = 0 } of jobs) {
       const tube = this.#tables.tubes.find(name)
       const accounts = (tube?.accounts ?? this.accountsOf(name)) as readonly Account[]
       if (accounts.length === 0) continue
-      charge ??= { amounts: new Map(), tubes: new Set(), keys: new Set() }
-      const isNewTube = tube?.isStored !== true && claim(name, charge.tubes, this.#comingTubes)
+      charge ??= { amounts: new Map(), names: new Set() }
+      const isNewTube = tube?.isStored !== true && this.#claim(charge, `tube ${name}`)
       const isNewKey = key !== undefined && tube?.keys?.has(key) !== true &&
-        claim(scopedKey(name, key), charge.keys, this.#comingKeys)
-      const replaces = debounceId !== undefined && this.#tables.debounces.find(name, debounceId) !== undefined
+        this.#claim(charge, `key ${scopedKey(name, key)}`)
+      const replaces = debounceId !== undefined && (this.#tables.debounces.hasWaiting(name, debounceId) ||
+        !this.#claim(charge, `debounce ${scopedKey(name, debounceId)}`))
       for (const account of accounts) {
         const added = charge.amounts.get(account) ?? nothing()
         charge.amounts.set(account, added)
         added.jobs += Number(!replaces)
+        added.results += Number(keepMs > 0)
         added.jobKeys += Number(isNewKey)
         added.tubes += Number(isNewTube)
       }
@@ -101,7 +102,7 @@ export class JobQuotas {
   }
 
   /** Returns the text of a refusal, or undefined if the charge fits. */
-  refusal (charge: Charge | undefined, drains = false): string | undefined {
+  refusal (charge: Charge | undefined, origin: PutJobs['origin'] | 'unknown' = 'producer'): string | undefined {
     if (charge === undefined) return undefined
     for (const [account, added] of charge.amounts) {
       const { quota, coming, lowest } = account
@@ -109,8 +110,11 @@ export class JobQuotas {
         const limit = quota.limits[kind]
         if (limit === undefined || added[kind] === 0) continue
         lowest[kind] = Math.min(lowest[kind], account[kind])
-        const most = drains ? Math.max(limit, lowest[kind]) + allowanceOf(kind, limit) : limit
-        if (account[kind] + coming[kind] + added[kind] > most) return quotaRefusalText(quota, kind)
+        const allowance = allowanceOf(kind, limit)
+        const most = origin === 'worker'
+          ? Math.max(limit, lowest[kind]) + allowance
+          : limit + (origin === 'unknown' ? Math.min(account.running, allowance) : 0)
+        if (account[kind] + coming[kind] + added[kind] > most) return quotaRefusalText(quota, kind, added[kind])
       }
     }
     return undefined
@@ -120,9 +124,7 @@ export class JobQuotas {
   count (charge: Charge | undefined, times: 1 | -1): void {
     if (charge === undefined) return
     for (const [{ coming }, added] of charge.amounts) for (const kind of kinds) coming[kind] += times * added[kind]
-    const change = times === 1 ? 'add' : 'delete'
-    for (const tube of charge.tubes) this.#comingTubes[change](tube)
-    for (const key of charge.keys) this.#comingKeys[change](key)
+    for (const name of charge.names) this.#comingNames[times === 1 ? 'add' : 'delete'](name)
   }
 
   measure (report: ReportUse): void {
@@ -134,18 +136,22 @@ export class JobQuotas {
   stop (): void {
     this.#index = noQuotas
     this.#accounts = new Map()
-    this.#comingTubes.clear()
-    this.#comingKeys.clear()
+    this.#comingNames.clear()
   }
 
   checkInvariants (): void {
     for (const account of this.#accounts.values()) {
       const tubes = this.#tables.tubes.all.filter(({ name }) => this.accountsOf(name).includes(account)).toArray()
-      for (const kind of kinds) {
+      for (const kind of [...kinds, 'running'] as const) {
         const sum = tubes.reduce((sum, tube) => sum + tube.share[kind], 0)
         assert(account[kind] === sum && account.coming[kind] >= 0, 'a quota counts what its tubes hold')
       }
     }
+  }
+
+  /** Adds a name to the charge, and returns true, unless the charge or a put in flight has it already. */
+  #claim ({ names }: Charge, name: string): boolean {
+    return !this.#comingNames.has(name) && names.size < names.add(name).size
   }
 
   #recount (index: QuotaIndex): void {
@@ -157,9 +163,4 @@ export class JobQuotas {
     for (const tube of this.#tables.tubes.all) tube.join(this.accountsOf(tube.name))
     for (const account of this.#accounts.values()) for (const kind of kinds) account.lowest[kind] = account[kind]
   }
-}
-
-/** Adds a name to `own`, and returns true, unless one of the sets has it. */
-function claim (name: string, own: Set<string>, others: ReadonlySet<string>): boolean {
-  return !others.has(name) && own.size < own.add(name).size
 }

@@ -158,7 +158,7 @@ export class NewJobs {
     const numbers = numberJobs(jobs, slots, state.highestJob)
     const { ids, known, keys } = numbers
     const charge = quotas.areSet ? quotas.chargeOf(newAmong(jobs, ids, state.highestJob)) : undefined
-    const overQuota = quotas.refusal(charge, request.origin === 'worker')
+    const overQuota = quotas.refusal(charge, request.origin ?? 'unknown')
     if (overQuota !== undefined) return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, overQuota)
     const byTube = this.#admission.isShort && this.#hasNew(jobs) ? countByTube(jobs) : undefined
     const refusal = byTube && this.#admission.refusal(byTube, request.origin, this.#count)

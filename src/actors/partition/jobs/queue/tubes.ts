@@ -98,8 +98,10 @@ function countsOf (byStatus: readonly number[]): JobCounts {
 /** What counts towards quotas, for one tube or for all that a quota applies to. */
 export interface TubeShare {
   jobs: number
+  results: number
   jobKeys: number
   tubes: number
+  running: number
 }
 const noAccounts: readonly TubeShare[] = []
 
@@ -188,6 +190,7 @@ export class Tube implements HeapItem {
     this.#counts[status]! += change
     this.#countStored(change)
     if (isUnfinished(status)) this.addToAccounts('jobs', change)
+    else if (status === StatusInTube.done) this.addToAccounts('results', change)
   }
 
   #countStored (change: number): void {
@@ -208,7 +211,8 @@ export class Tube implements HeapItem {
   }
 
   get share (): TubeShare {
-    return { jobs: this.unfinishedCount, jobKeys: this.keys?.keyCount ?? 0, tubes: Number(this.isStored) }
+    const { unfinishedCount: jobs, counts: { done: results }, keys, isStored, running } = this
+    return { jobs, results, jobKeys: keys?.keyCount ?? 0, tubes: Number(isStored), running }
   }
 
   get isStored (): boolean {
@@ -268,6 +272,7 @@ export class Tube implements HeapItem {
 
   countRunning (slot: number, change: 1 | -1): void {
     this.running += change
+    this.addToAccounts('running', change)
     this.keys?.countRunning(slot, change)
     if (change === -1) this.limiter?.freed()
   }

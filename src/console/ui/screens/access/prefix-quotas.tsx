@@ -11,7 +11,8 @@ import { count } from '../../text/format.ts'
 
 const limits = [
   { kind: 'jobs', title: 'Jobs', hint: 'Unfinished ones, also delayed and failed.' },
-  { kind: 'jobKeys', title: 'Job keys', hint: 'The fairness keys of those jobs.' },
+  { kind: 'results', title: 'Results', hint: 'Finished jobs that keep theirs.' },
+  { kind: 'jobKeys', title: 'Job keys', hint: 'The fairness keys of unfinished jobs.' },
   { kind: 'tubes', title: 'Tubes', hint: 'With jobs, results, limits or a pause.' },
   { kind: 'schedules', title: 'Schedules', hint: 'Of all tubes, and of each partition.' },
   { kind: 'partitions', title: 'Partitions', hint: 'Of all topics.' },
