@@ -1,5 +1,7 @@
 /** The journal's policy, format and damage. The walk in test/sim/models/journal-model.ts covers faults. */
 import t, { type Test } from 'tap'
+import { scanFile } from '../../../src/storage/log/recovery/scan.ts'
+import { Scrubber } from '../../../src/storage/log/recovery/scrub.ts'
 import { createShares, fairShare, type Share, wholeShare } from '../../../src/base/fair-share.ts'
 import type { Offset } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
@@ -223,6 +225,20 @@ for (const [name, need] of Object.entries(needsOfFile)) {
     t.equal(folder.deferredBytes(0), 0)
   })
 }
+
+t.test('the background check does not take the deferred groups of a segment that has just ended for damage', async t => {
+  const folder = await busyFolder(t)
+  const host = folder.hosts[0]!
+  const { log } = host
+  const count = log.segments.length
+  log.configure({ ...log.config, segmentBytesMax: log.segments.at(-1)!.size })
+  host.append(batchOf(1, busyBytes))
+  t.equal(log.segments.length, count + 1)
+  const scrubber = new Scrubber()
+  for (let request = scrubber.next(log); request !== undefined; request = scrubber.next(log)) {
+    t.equal(scrubber.done(request, await scanFile(folder.disk, request)), undefined)
+  }
+})
 
 for (const [name, ending] of [['a kill', 'kill'], ['a power loss', 'losePower']] as const) {
   t.test(`deferred groups survive ${name}`, async t => {

@@ -10,6 +10,15 @@ import { directory } from '../log/compaction-kit.ts'
 import { batchOf, LogHost } from '../log/kit.ts'
 import { MemoryKit } from '../../runtime/memory-kit.ts'
 
+const logOf = (directory: string, segments: Array<{ base: number }>): Log =>
+  ({
+    directory,
+    segments,
+    get closedEnd () {
+      return segments.at(-1)!.base
+    }
+  }) as unknown as Log
+
 const disk = new FaultyDisk()
 const host = await LogHost.open({ directory, disk, config: { segmentBytesMax: 100 } })
 for (const valueBytes of [5 << 20, ...Array<number>(10).fill(100)]) {
@@ -38,8 +47,8 @@ async function readsOf (t: Test, { storedGiB = 1, share = 1, hour = 0 }): Promis
     return { ...scanned, endPosition: request.stopPosition! }
   }
   const scans = new Scans({ ...options, offload, every, share: () => share, wallMs: () => hour * 3_600_000 })
-  const segments = Array.from({ length: storedGiB + 1 }, (_, base) => ({ base, size: gib, writtenSize: gib }))
-  scans.add('orders-0', { directory, segments } as unknown as Log)
+  const segments = Array.from({ length: storedGiB + 1 }, (_, base) => ({ base, size: gib }))
+  scans.add('orders-0', logOf(directory, segments))
   for (let count = 0; count < 40; count++) {
     every.calls[0]!.args[1]()
     await nextTurn()
@@ -65,12 +74,12 @@ t.test('logs that move to another thread after each step keep their turns and th
     reads.push(`${path[1]}${fromPosition >> 23}`)
     return { ...scanned, endPosition: Math.min(toPosition, stopPosition!) }
   }
-  const segments = () => [0, 1].map(base => ({ base, size: 16 << 20, writtenSize: 16 << 20, fileId: base + 1 }))
+  const segments = () => [0, 1].map(base => ({ base, size: 16 << 20, fileId: base + 1 }))
   const moved = new Map<string, ReturnType<Scans['exportState']>>()
   for (let step = 0; step < 5; step++) {
     const every = t.captureFn((_: number, _callback: () => void) => () => {})
     const scans = new Scans({ ...options, offload, every, wallMs: () => step })
-    const logs = ['/a', '/b'].map(directory => ({ directory, segments: segments() }) as unknown as Log)
+    const logs = ['/a', '/b'].map(directory => logOf(directory, segments()))
     for (const log of logs) scans.add(log.directory, log, moved.get(log.directory))
     every.calls[0]!.args[1]()
     await nextTurn()
@@ -82,7 +91,7 @@ t.test('logs that move to another thread after each step keep their turns and th
 t.test('a pass ends although the log grows faster than it is checked', async t => {
   const segmentAt = (base: number) => ({ base, size: 100, writtenSize: 100 })
   const segments = [0, 1, 2].map(segmentAt)
-  const [scrubber, log] = [new Scrubber(), { directory, segments } as unknown as Log]
+  const [scrubber, log] = [new Scrubber(), logOf(directory, segments)]
   const offsets = Array.from({ length: 4 }, () => {
     const request = scrubber.next(log)
     if (request !== undefined) scrubber.done(request, undefined)

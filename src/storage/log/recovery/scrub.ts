@@ -62,9 +62,8 @@ export class Scrubber {
    */
   next (log: Log): ScanRequest | undefined {
     const segment = log.segments.find(one => one.base >= this.#base)
-    const passEnd = this.#passEnd = Math.min(this.#passEnd ?? Infinity, log.segments.at(-1)!.base)
-    // A segment is closed only once all its batches are written.
-    if (segment === undefined || segment.base >= passEnd || segment.writtenSize < segment.size) {
+    const passEnd = this.#passEnd = Math.min(this.#passEnd ?? Infinity, log.closedEnd)
+    if (segment === undefined || segment.base >= passEnd) {
       this.#base = -1 as Offset
       this.#passEnd = undefined
       return undefined
