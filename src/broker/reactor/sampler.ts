@@ -232,9 +232,12 @@ export class Sampler {
     if (leader === undefined) return gateway.metadata.byName(jobsTopic.name) === undefined ? none : undefined
     if (typeof leader === 'number') return await askTubes(gateway, leader, query, waitMsMax)
     if (alerted.length === 0 || gateway.metadata.cluster.featureLevel < levelFor.tubeSurvey) return none
-    const listed = await askTubes(gateway, leader, onlyTubes(alerted), waitMsMax)
+    // Without the choice of the leader's own sample, its tubes would count as those beyond the limit on alerts.
+    const listed = await askTubes(gateway, leader, { ...query, limit: 0 }, waitMsMax)
+    const names = new Set(alerted)
+    const tubes = listed?.tubes.filter(({ name }) => names.has(name))
     // The histories of the brokers are added up, so only the leader's may have the rates.
-    return listed && { ...listed, tubes: listed.tubes.map(({ putRate, deletedRate, ...tube }) => tube) }
+    return listed && { ...listed, omitted: 0, tubes: tubes!.map(({ putRate, deletedRate, ...tube }) => tube) }
   }
 
   async #offsets (gateway: Gateway, counters: Counters): Promise<ReadOffsets> {
