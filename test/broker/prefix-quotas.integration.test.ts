@@ -4,7 +4,9 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { type Broker, RingMQ } from '../../src/index.ts'
 import { Task } from '../../src/jobs/index.ts'
+import { offsetCommit } from '../../src/protocol/apis/offset-commit.ts'
 import { retrySourceKey } from '../../src/protocol/domain/dead-letters.ts'
+import { groupsTopic } from '../../src/protocol/domain/internal-topics.ts'
 import { runHere } from '../cli/in-process.ts'
 import { apiOf } from '../console/api/kit.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
@@ -12,7 +14,7 @@ import { openSecuredBroker, securityFolder } from '../security/kit.ts'
 import { Brokers } from '../support/brokers.ts'
 import { freePort } from '../support/ports.ts'
 import { eventually, until } from '../support/until.ts'
-import { metricsText, openBroker, temporaryFolder } from './kit.ts'
+import { metricsText, openBroker, openClient, temporaryFolder } from './kit.ts'
 
 t.setTimeout(600_000)
 
@@ -81,6 +83,26 @@ t.test('a consumer gets its topics for retries and dead letters, even if the quo
   for (const name of ['shop-retries', 'shop-dead-letters']) await t.resolves(create(name))
   await t.rejects(create('shop-more'), refusal('partitions to 5'))
   await t.rejects(sdk.producer().send({ topic: 'shop-new', value: 'x' }), { message: /ringmq quota use/ })
+})
+
+t.test("a team's new groups are refused at each coordinator, but not its existing ones or another team's", async t => {
+  const broker = await openBroker(t, { threads: 1 })
+  await using sdk = new RingMQ({ brokers: broker.address })
+  await sdk.admin().createTopic({ name: 'orders', partitions: 1 })
+  await sdk.admin().setPrefixQuota('shop-*', { groups: 1 })
+  await cli(t, broker, 'group reset-offsets --group bank --topic orders --to-earliest --execute')
+  const client = await openClient(t, broker)
+  const topics = [{ name: 'orders', partitions: [{ index: 0, committedOffset: 0, committedMetadata: null }] }]
+  const commits = async (groupId: string): Promise<boolean> =>
+    (await client.call(offsetCommit, 8, { groupId, memberId: '', topics })).topics[0]!.partitions[0]!.errorCode === 0
+  const accepted = async (prefix: string): Promise<number> => {
+    let count = 0
+    for (let index = 0; index < 100; index++) count += Number(await commits(prefix + index))
+    return count
+  }
+  await eventually(t, () => accepted('bank-'), 100)
+  t.same([await accepted('shop-'), await accepted('shop-')], [groupsTopic.partitions, groupsTopic.partitions])
+  t.match(await sdk.admin().listPrefixQuotas(), [{ used: { groups: 1 } }])
 })
 
 t.test('partitions, schedules and waiting messages are capped through a failover, and an alert says whose', async t => {

@@ -17,7 +17,7 @@ import {
   type SignalsTried,
   Tried
 } from './messages.ts'
-import { isQuotaUse, type MeasureQuotas, type QuotasMeasured, quotaUsesMax } from './quota-messages.ts'
+import { isQuotaUse, type MeasureQuotas, type QuotasMeasured, quotaUsesMax } from '../common/quota-messages.ts'
 
 const isNull: Guard<null> = value => value === null
 const isForwardedSignal = objectOf<ForwardedSignal>({

@@ -26,6 +26,8 @@ export interface PrefixLimits<Amount = number> {
   readonly partitions?: Amount | undefined
   /** The delayed and half messages of each partition of a matching topic. */
   readonly waitingMessages?: Amount | undefined
+  /** The matching consumer groups of each of the 16 coordinators, over which groups are spread evenly. */
+  readonly groups?: Amount | undefined
 }
 
 /** A quota for names with its use, returned by `admin.listPrefixQuotas`. */

@@ -2,7 +2,7 @@
 import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
 import type { QuotasMeasured } from '../../actors/partition/messages.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
+import { groupsTopic, isInternal, jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { QuotaIndex, type QuotaKind, type StoredQuota, type UsedQuota } from '../../protocol/domain/prefix-quota.ts'
 import type { Gateway } from './gateway.ts'
 import { addressTo, leaderOf } from './partition-leaders.ts'
@@ -10,11 +10,15 @@ import { addressTo, leaderOf } from './partition-leaders.ts'
 const responseMsMax = 1000
 const askingMsMax = 2000
 const requestsAtOnce = 64
-const ofJobs: readonly QuotaKind[] = ['jobs', 'results', 'jobKeys', 'tubes', 'schedules']
-const ofTopics: readonly QuotaKind[] = ['waitingMessages', 'schedules']
+
+/** Returns the limits whose use a topic's leaders know. */
+function kindsOf (topic: TopicImage): readonly QuotaKind[] {
+  if (topic.name === jobsTopic.name) return ['jobs', 'results', 'jobKeys', 'tubes', 'schedules']
+  return topic.name === groupsTopic.name ? ['groups'] : isInternal(topic) ? [] : ['waitingMessages', 'schedules']
+}
 
 /**
- * Schedules and waiting messages count for the fullest partition, of which the job queue is one.
+ * Schedules, waiting messages and groups count for the fullest partition, of which the job queue is one.
  * @param scope  `own` counts only what this broker leads, and the partitions if it is the active controller
  */
 export async function readQuotaUse (
@@ -40,9 +44,8 @@ export async function readQuotaUse (
     const matching = isInternal(topic) ? [] : index.matching(topic.name)
     const count = !isCounted(controller) ? 0 : scope === 'own' && controller === noNode ? NaN : topic.partitions.length
     for (const { name } of matching) raise(name, 'partitions', used => used + count)
-    const concerns = topic.name === jobsTopic.name
-      ? quotas
-      : matching.filter(({ limits }) => ofTopics.some(kind => kind in limits))
+    const kinds = kindsOf(topic)
+    const concerns = (isInternal(topic) ? quotas : matching).filter(({ limits }) => kinds.some(kind => kind in limits))
     if (concerns.length === 0) continue
     for (const [partition, { leader }] of topic.partitions.entries()) {
       if (isCounted(leader)) asked.push({ topic, partition, concerns })
@@ -61,7 +64,7 @@ export async function readQuotaUse (
       for (const [name, kind, amount] of uses ?? []) raise(name, kind, used => Math.max(used, amount))
       if (uses !== undefined) continue
       for (const { name } of concerns) {
-        for (const kind of isInternal(topic) ? ofJobs : ofTopics) raise(name, kind, () => NaN)
+        for (const kind of kindsOf(topic)) raise(name, kind, () => NaN)
       }
     }
   }))

@@ -1,6 +1,6 @@
 /**
  * Quotas on the state that names with a prefix may hold, so that one team cannot use up what all share. A quota's name
- * is a prefix that ends with `*`, or the whole name of a tube or topic. Every matching quota applies.
+ * is a prefix that ends with `*`, or the whole name of a tube, topic or group. Every matching quota applies.
  */
 
 /** What a quota can cap, each with the words for it. */
@@ -11,7 +11,8 @@ export const quotaKinds = {
   tubes: 'tubes',
   schedules: 'schedules',
   partitions: 'partitions',
-  waitingMessages: 'waiting messages in a partition'
+  waitingMessages: 'waiting messages in a partition',
+  groups: 'consumer groups of a coordinator'
 } as const
 export type QuotaKind = keyof typeof quotaKinds
 export const quotaKindNames = Object.keys(quotaKinds) as QuotaKind[]
@@ -57,6 +58,9 @@ const remedy = 'or raise it with "ringmq quota set"'
 
 const ownRemedies: Partial<Record<QuotaKind, string>> = {
   results: 'wait until some expire',
+  partitions: 'delete topics',
+  schedules: 'delete some',
+  groups: 'delete some',
   jobKeys: 'finish their jobs (under a keyRate, a key counts until it has earned back its starts)'
 }
 

@@ -4,6 +4,8 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { assert } from '../../../base/assert.ts'
+import { stemOf, type StoredQuota } from '../../../protocol/domain/prefix-quota.ts'
+import type { QuotaUse } from '../../common/quota-messages.ts'
 import type { GroupConfig } from './group-config.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
 import { MemoryGate, routineBytes } from '../memory-gate.ts'
@@ -43,12 +45,14 @@ export class Budget {
   readonly undecided = new Usage()
   readonly #saved: SavedState
   readonly #gate: MemoryGate
+  readonly #quotas: ReplicaMemory['quotas']
 
   /** @param saved The groups' committed state, whose usage also counts against the limits. */
   constructor (config: GroupConfig, saved: SavedState, memory?: ReplicaMemory) {
     this.config = config
     this.#saved = saved
     this.#gate = new MemoryGate('groups', memory)
+    this.#quotas = memory?.quotas
   }
 
   get groups (): number {
@@ -67,13 +71,29 @@ export class Budget {
   }
 
   /**
-   * Returns why the replicas have no memory for a group to grow by `bytes`, or undefined if they have.
+   * Returns why a quota or the replicas' memory does not let a group grow by `bytes`, or undefined if it may.
    * @param routineMax  the growth that is routine if the group exists already
    */
   memoryRefusal (groupId: string, bytes: number, routineMax = routineBytes): string | undefined {
     if (bytes <= 0) return undefined
     const { groups, shares } = this.#saved
-    return this.#gate.refusal(this.bytes + shares.bytes, bytes, bytes <= routineMax && groups.has(groupId), groupId)
+    const exists = groups.has(groupId)
+    const overQuota = exists
+      ? undefined
+      : this.#quotas?.().refusal(groupId, 'groups', quota => this.#countUnder(quota), 1)
+    return overQuota ?? this.#gate.refusal(this.bytes + shares.bytes, bytes, bytes <= routineMax && exists, groupId)
+  }
+
+  measureQuotas (): QuotaUse[] {
+    const quotas = this.#quotas?.().quotas.filter(({ limits }) => limits.groups !== undefined) ?? []
+    return quotas.map(quota => [quota.name, 'groups', this.#countUnder(quota)])
+  }
+
+  /** Groups whose first entry is not committed yet do not count, so a burst of them can exceed a quota. */
+  #countUnder (quota: StoredQuota): number {
+    const stem = stemOf(quota.name)
+    if (stem === quota.name) return Number(this.#saved.groups.has(stem))
+    return this.#saved.groups.keys().reduce((count, groupId) => count + Number(groupId.startsWith(stem)), 0)
   }
 
   /**

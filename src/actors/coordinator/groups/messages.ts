@@ -6,6 +6,7 @@
  * coordinator and never change. `errorCode` is a value of `ErrorCode`, or 0 for success. Topics are identified by id,
  * because a name may pass to another topic.
  */
+import type { MeasureQuotas } from '../../common/quota-messages.ts'
 import type { ActorId, TopicId } from '../../../base/ids.ts'
 import type { CheckTopics, ForgetTopic } from '../../../replication/replica/placement-messages.ts'
 import type { Reply, Request, Message } from '../../../runtime/actor.ts'
@@ -422,7 +423,7 @@ export type GroupReply =
   GroupContinued |
   ShareReply |
   MarkersWritten
-export type GroupMessage = GroupRequest | ForgetTopic | TopicsNamed | GroupTimer
+export type GroupMessage = MeasureQuotas | GroupRequest | ForgetTopic | TopicsNamed | GroupTimer
 
 const kinds: { readonly [Kind in GroupMessage['kind']]: true } = {
   'join-group': true,
@@ -436,6 +437,7 @@ const kinds: { readonly [Kind in GroupMessage['kind']]: true } = {
   'offset-fetch': true,
   'offset-delete': true,
   'list-committed': true,
+  'measure-quotas': true,
   'forget-topic': true,
   'topics-named': true,
   'describe-groups': true,

@@ -13,7 +13,7 @@ import type { PendingRetry } from '../pending/slot-bodies.ts'
 import { type JobEvent, JobQueue, type JobQueueOptions, type QueueCounts } from './job-queue.ts'
 import type { JobRuns } from './queue/job-runs.ts'
 import { isJobMessage, reject, type JobMessage } from './messages.ts'
-import type { ReportUse } from '../quota-messages.ts'
+import type { ReportUse } from '../../common/quota-messages.ts'
 import type { ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
 
 export class PendingJobs extends Pending {

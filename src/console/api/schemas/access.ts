@@ -158,7 +158,8 @@ const prefixLimits = <Amount extends v.GenericSchema>(amount: Amount) =>
     tubes: v.optional(amount),
     schedules: v.optional(amount),
     partitions: v.optional(amount),
-    waitingMessages: v.optional(amount)
+    waitingMessages: v.optional(amount),
+    groups: v.optional(amount)
   })
 const quotaName = doc(text(1), 'A prefix such as `shop-*`, or the whole name of a tube or topic.')
 

@@ -1,7 +1,7 @@
 /**
- * Enforces the quotas on jobs, results, job keys and tubes. Each tube adds what it holds to the quotas that match its name, so a
- * put only compares a few numbers. The counts are derived from the tubes, and are built anew by a new leader and after
- * each change of a quota.
+ * Enforces the quotas on jobs, results, job keys and tubes. Each tube adds what it holds to the quotas that match its
+ * name, so a put only compares a few numbers. The counts are derived from the tubes, and are built anew by a new leader
+ * and after each change of a quota.
  *
  * A worker must be able to put follow-ups, or it could not finish the jobs that fill the quota. So those may exceed a
  * limit by its allowance. If the limit was set below the use, the allowance counts from the lowest use since then.
@@ -14,7 +14,7 @@ import {
   quotaRefusalText,
   type StoredQuota
 } from '../../../../protocol/domain/prefix-quota.ts'
-import type { ReportUse } from '../../quota-messages.ts'
+import type { ReportUse } from '../../../common/quota-messages.ts'
 import type { Debounces } from '../limits/debounces.ts'
 import type { NewJob, PutJobs } from '../messages.ts'
 import { scopedKey } from './job-numbers.ts'

@@ -2,9 +2,9 @@
 import type { VNode } from 'preact'
 import type { PrefixQuota } from '../../../api/schemas/access.ts'
 import { Action, onCluster, Opener } from '../../components/action.tsx'
-import { Card, Empty } from '../../components/basics.tsx'
+import { Badge, Card, Empty } from '../../components/basics.tsx'
 import { Input, numberOf, type Values } from '../../components/fields.tsx'
-import { actionsColumn, Filter, LoadedTable, numberColumn } from '../../components/table.tsx'
+import { actionsColumn, Filter, LoadedTable } from '../../components/table.tsx'
 import { api } from '../../state/api.ts'
 import { useSearchedList } from '../../state/search.ts'
 import { count } from '../../text/format.ts'
@@ -16,7 +16,8 @@ const limits = [
   { kind: 'tubes', title: 'Tubes', hint: 'With jobs, results, limits or a pause.' },
   { kind: 'schedules', title: 'Schedules', hint: 'Of all tubes, and of each partition.' },
   { kind: 'partitions', title: 'Partitions', hint: 'Of all topics.' },
-  { kind: 'waitingMessages', title: 'Waiting messages', hint: 'Delayed ones, in each partition.' }
+  { kind: 'waitingMessages', title: 'Waiting messages', hint: 'Delayed ones, in each partition.' },
+  { kind: 'groups', title: 'Groups', hint: 'Of each of the 16 coordinators.' }
 ] as const
 
 export function PrefixQuotas (): VNode {
@@ -38,19 +39,25 @@ export function PrefixQuotas (): VNode {
         </Empty>
       }
       columns={[
-        { title: 'Names', value: ({ name }) => name },
-        ...limits.map(({ kind, title }) =>
-          numberColumn<PrefixQuota>(title, ({ used }) => used[kind], {
-            width: 148,
-            cell: ({ limits, used }) => kind in limits ? `${count(used[kind])} of ${count(limits[kind])}` : ''
-          })
-        ),
+        { title: 'Names', width: 200, value: ({ name }) => name },
+        { title: 'Use', wraps: true, cell: quota => <Use quota={quota} /> },
         actionsColumn(
           80,
           quota => <Opener label={`Edit the quota of ${quota.name}`} dialog={<SetQuota quota={quota} />}>Edit</Opener>
         )
       ]} />
   </Card>
+}
+
+function Use ({ quota }: { quota: PrefixQuota }): VNode {
+  return <div class='badges'>
+    {limits.filter(({ kind }) => kind in quota.limits).map(({ kind, title }) => {
+      const [used, limit] = [quota.used[kind] ?? NaN, quota.limits[kind]!]
+      return <Badge key={kind} tone={used >= limit ? 'bad' : undefined}>
+        {title}: {count(quota.used[kind])} of {count(limit)}
+      </Badge>
+    })}
+  </div>
 }
 
 function SetQuota ({ quota }: { quota?: PrefixQuota }): VNode {
@@ -66,7 +73,7 @@ function SetQuota ({ quota }: { quota?: PrefixQuota }): VNode {
       api('PATCH /prefix-quotas', {
         body: { name: quota?.name ?? values['name']!, limits: Object.fromEntries(changesOf(values)) }
       })}
-    done={() => 'Saved the quota.'}>
+    done={() => 'Saved the quota. What already exceeds it stays, and new work is refused.'}>
     {quota === undefined &&
       <Input
         name='name'

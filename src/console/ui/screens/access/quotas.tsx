@@ -52,7 +52,7 @@ export function Quotas (): VNode {
       textOf={entityText}
       sort='Applies to'
       empty={
-        <Empty icon='overview' title='No quotas'>
+        <Empty icon='overview' title='No quotas for clients'>
           Add one to slow down a client that would take more than its share of a broker.
         </Empty>
       }

@@ -1,4 +1,4 @@
-/** The request for what a partition holds under each quota for names. It is sent only while such a quota exists. */
+/** Asks what a partition or coordinator holds under each quota for names. It is sent only while one exists. */
 import type { Guard } from '../../base/encoding/guards.ts'
 import {
   isQuotaKind,
