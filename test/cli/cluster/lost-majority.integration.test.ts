@@ -15,7 +15,8 @@ t.test('without a majority, no stopped broker leads, and commands say what is un
     runsHere: true,
     logFlush: 'os',
     brokerSessionMs: 60_000,
-    monitorIntervalMs: 10_000
+    monitorIntervalMs: 10_000,
+    httpConsole: 'auto'
   })
   const last = brokers.running.get(0)!
   const { nodeId } = (await brokers.status(0)).brokers.find(({ name }) => name === 'b0')!

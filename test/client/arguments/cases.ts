@@ -270,6 +270,10 @@ export const securityCases = (connect: (user: string, password: string) => RingM
   }),
   'Admin.createAcls': steps(admin(name => [[acl(name)]]), asAdmin((admin, name) => admin.listAcls(acl(name)))),
   'Admin.deleteAcls': steps(asAdmin((admin, name) => admin.createAcls([acl(name)])), admin(name => [acl(name)])),
+  'Admin.setPrefixQuota': steps(
+    admin(name => [name, { jobs: 5 }]),
+    asAdmin(async (admin, name) => (await admin.listPrefixQuotas()).filter(quota => quota.name === name))
+  ),
   'Admin.setQuotas': steps(
     admin(user => [{ user }, { producer_byte_rate: 1e6 }]),
     asAdmin(async (admin, user) => (await admin.listQuotas()).filter(({ entity }) => entity.user === user))
