@@ -60,7 +60,11 @@ t.test('one broker restores a salvage whose partitions and coordinators disagree
 
   t.same(await readTo(client, 'last'), ['committing', 'last'], 'no open transaction blocks a reader')
   const { offsets } = (await client.admin().getGroupInfo('billing'))!
-  t.same(offsets.map(({ partition, offset }) => [partition, offset]), [[0, 12], [1, 15]], 'offsets fit their logs')
+  t.same(
+    offsets.map(({ partition, offset }) => [partition, offset]),
+    [[0, 12], [1, 15], [2, 0]],
+    'offsets fit their logs'
+  )
   const { config, partitions } = await client.admin().getTopicInfo('orders')
   t.same(partitions.map(({ replicas }) => replicas), [[1], [1], [1]])
   t.notOk(config['leader.replication.throttled.replicas'])
