@@ -232,12 +232,10 @@ export class Sampler {
     if (leader === undefined) return gateway.metadata.byName(jobsTopic.name) === undefined ? none : undefined
     if (typeof leader === 'number') return await askTubes(gateway, leader, query, waitMsMax)
     if (alerted.length === 0 || gateway.metadata.cluster.featureLevel < levelFor.tubeSurvey) return none
-    // Without the choice of the leader's own sample, its tubes would count as those beyond the limit on alerts.
-    const listed = await askTubes(gateway, leader, { ...query, limit: 0 }, waitMsMax)
-    const names = new Set(alerted)
-    const tubes = listed?.tubes.filter(({ name }) => names.has(name))
-    // The histories of the brokers are added up, so only the leader's may have the rates.
-    return listed && { ...listed, omitted: 0, tubes: tubes!.map(({ putRate, deletedRate, ...tube }) => tube) }
+    const { alertsJobWaitMs: waitMs } = this.#dependencies.init.config
+    const survey = { watched: alerted, alertingMax: 1, waitMs }
+    const listed = await askTubes(gateway, leader, { limit: 0, survey }, waitMsMax)
+    return listed && followedTubes(listed, new Set(alerted), waitMs)
   }
 
   async #offsets (gateway: Gateway, counters: Counters): Promise<ReadOffsets> {
@@ -332,6 +330,23 @@ function sampleRacks (sample: Sample, metadata: Gateway['metadata']): void {
 
 function onlyTubes (watched: readonly string[]): TubeQuery {
   return { limit: 0, survey: { watched, alertingMax: 0, waitMs: 0 } }
+}
+
+/** Keeps the tubes that a former leader follows, and counts those beyond the limit on alerts as the leader does. */
+function followedTubes (listed: TubesListed, alerted: ReadonlySet<string>, waitMs: number): SeenTubes {
+  const { tubes, omittedBuried = 0, omittedWaiting = 0 } = listed
+  const beyond = (omitted: number, holds: (tube: TubesListed['tubes'][number]) => boolean): number =>
+    Math.max(0, omitted + tubes.filter(holds).length - alertsPerRuleMax)
+  return {
+    // The histories of the brokers are added up, so only the leader's may have the rates.
+    tubes: tubes.filter(({ name }) => alerted.has(name)).map(({ putRate, deletedRate, ...tube }) => tube),
+    omitted: 0,
+    omittedBuried: beyond(omittedBuried, ({ buried }) => buried > 0),
+    omittedWaiting: beyond(
+      omittedWaiting,
+      ({ oldestReadyMs, heldBy }) => oldestReadyMs > waitMs && heldBy === undefined
+    )
+  }
 }
 
 function sampleTubes (sample: Sample, seen: SeenTubes | undefined): void {

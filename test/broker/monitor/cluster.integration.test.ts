@@ -23,9 +23,19 @@ t.test('the alerts about tubes and quotas outlast a change of leader, and end wi
   const queue = sdk.jobs()
   const ids = [await queue.put('waits', 'x'), await queue.put('fails', 'x')]
   await queue.bury((await queue.reserve('fails'))!)
+  // One alert counts the tubes beyond the first hundred.
+  for (let index = 0; index < 110; index++) {
+    ids.push(await queue.put(`many-${index}`, 'x'))
+    await queue.bury((await queue.reserve(`many-${index}`))!)
+  }
   await sdk.admin().setPrefixQuota('fails', { jobs: 1 })
   const rules = ['JobsWaiting', 'JobsBuried', 'LimitNear']
   for (const rule of rules) await receiver.sees('firing', rule)
+
+  await until(
+    () => receiver.alerts('JobsBuried').some(({ labels }) => labels['tube'] === undefined),
+    'the rest is counted'
+  )
 
   const pageOf = async (index: number): Promise<string> =>
     (await send(brokers.running.get(index)!.address, '/metrics')).text
