@@ -54,6 +54,9 @@ export async function showUse ({ cluster, config }: Session, { json }: ClientFla
     }
   }
   console.log(table.toString())
+  if (quotas.some(({ used }) => Object.values(used).includes(null))) {
+    printNote('note: a use is unknown while a partition has no leader, or its leader does not respond')
+  }
 }
 
 function parseCount (kind: QuotaKind, text: string): number | null {

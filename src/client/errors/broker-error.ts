@@ -17,7 +17,11 @@ export class BrokerError extends RingMQError {
   /** @param detail  the broker's error message, if any */
   constructor (errorCode: number, detail: string | null = null, canRetry: boolean = isRetriable(errorCode)) {
     const code = errorName(errorCode)
-    const hint = outages.has(code) ? outageHint : ''
+    // Most responses of a coordinator have no text, so its refusals look like an outage.
+    const orRefusal = code === 'COORDINATOR_NOT_AVAILABLE'
+      ? ', or a quota or a full broker allows no new group or id'
+      : ''
+    const hint = outages.has(code) ? outageHint + orRefusal : ''
     super(code, detail ?? code.toLowerCase().replaceAll('_', ' ') + hint, { canRetry })
   }
 }

@@ -149,3 +149,13 @@ t.test('the puts of one debounce id count once, unless its job is running', asyn
   t.notOk(await fits('default', 1, job, { origin: 'producer' }))
   t.match(await jobs.call(request('default', 5)), { errorMessage: /this request alone adds 5/ })
 })
+
+t.test('neither a new leader nor the change of another quota renews a spent allowance', async t => {
+  const { jobs, set, fits } = await withQuotas(t, { '*': { jobs: 1 } }, [1, 2, 3])
+  const followUps = async (count: number): Promise<boolean> => await fits('default', count, {}, { origin: 'worker' })
+  t.same([await fits('default'), await followUps(1000), await followUps(1)], [true, true, false])
+  set({ '*': { jobs: 1 }, other: { jobs: 5 } })
+  t.notOk(await followUps(1))
+  await jobs.failOver()
+  t.notOk(await followUps(1))
+})

@@ -155,12 +155,25 @@ export class JobQuotas {
   }
 
   #recount (index: QuotaIndex): void {
-    const earlier = new Map(this.#accounts.values().map(({ quota, coming }) => [quota.name, coming]))
+    const earlier = new Map(this.#accounts.values().map(account => [account.quota.name, account]))
+    const isNewLeader = this.#index === noQuotas
     this.#index = index
     this.#accounts = new Map(index.quotas.map(quota => {
-      return [quota, { ...nothing(), quota, coming: earlier.get(quota.name) ?? nothing(), lowest: nothing() }]
+      return [quota, { ...nothing(), quota, coming: earlier.get(quota.name)?.coming ?? nothing(), lowest: nothing() }]
     }))
     for (const tube of this.#tables.tubes.all) tube.join(this.accountsOf(tube.name))
-    for (const account of this.#accounts.values()) for (const kind of kinds) account.lowest[kind] = account[kind]
+    for (const account of this.#accounts.values()) {
+      const before = earlier.get(account.quota.name)
+      for (const kind of kinds) {
+        const limit = account.quota.limits[kind] ?? Infinity
+        // A use within the allowance may come from follow-ups, which must not get a second one.
+        const hasAllowance = isNewLeader && account[kind] <= limit + allowanceOf(kind, limit)
+        account.lowest[kind] = before?.quota.limits[kind] === limit
+          ? before.lowest[kind]
+          : hasAllowance
+          ? 0
+          : account[kind]
+      }
+    }
   }
 }
