@@ -16,8 +16,8 @@ export const otherCommands = listed(`
   backup compare, topic list, topic describe, list-topics, describe-topic, group list, group describe, group keys,
   group settings, delay query, delay list, delay stats, delay why, jobs wait, jobs stats, jobs peek, jobs search,
   schedule list, schedule show, dlq list, dlq show, transactions list, transactions describe, half list, ordered list,
-  ordered describe, security status, whoami, user list, acl list, acl why, quota list, profile list, bench produce,
-  bench consume, bench latency, bench jobs, bench scaling, log inspect, completion`)
+  ordered describe, security status, whoami, user list, acl list, acl why, quota list, quota use, profile list,
+  bench produce, bench consume, bench latency, bench jobs, bench scaling, log inspect, completion`)
 
 /** Flags that the lines leave out. Those of the connection are settings, and the others only encode or decode. */
 export const otherFlags = listed(`
@@ -171,6 +171,9 @@ export const rows: readonly Row[] = [
   ),
   row('quota set --ip 192.0.2.1 --connection-rate 5 --connections 5'),
   row('quota remove --user anna --client-id shop', 'quota set --user anna --client-id shop --produce-rate 1MB'),
+  row('quota set --name shop-mail --max-jobs 5 --max-results 5 --max-job-keys 5 --max-tubes 5'),
+  row('quota set --name shop-mail --max-schedules 5 --max-partitions 5 --max-waiting-messages 5 --max-groups 5'),
+  row('quota remove --name shop-mail', 'quota set --name shop-mail --max-jobs 5'),
   row('quota remove --ip 192.0.2.1', 'quota set --ip 192.0.2.1 --connections 5'),
   ...[
     '--broker mq.invalid --ca-file other-ca.pem --mechanism plain --username anna --password-file password',

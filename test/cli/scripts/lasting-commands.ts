@@ -14,8 +14,8 @@ export const briefCommands = listed(`
   schedule trigger, schedule delete, transactions list, transactions describe, transactions abort, half list,
   half commit, half rollback, ordered list, ordered describe, ordered release, security init, security status,
   security renew, security issue, security revoke, security rotate-secret, security rotate-ca, security reset-admin,
-  whoami, user list, user delete, acl grant, acl list, acl why, acl revoke, quota set, quota list, quota remove,
-  profile add, profile list, profile remove, completion`)
+  whoami, user list, user delete, acl grant, acl list, acl why, acl revoke, quota set, quota list, quota use,
+  quota remove, profile add, profile list, profile remove, completion`)
 
 /** A command that goes on until it is stopped. `NAME` is a topic, tube and group of its own, and `ID` a job there. */
 export interface Waiting {
