@@ -58,6 +58,7 @@ export async function testPrometheus (t: Test, global: object, pauseMs: number):
   await client.admin().createTopic({ name: 'orders', partitions: 3 })
   await client.admin().createTopic({ name: 'billing.dlq', config: { 'ringmq.retry.of': 'orders' } })
   await client.admin().createTopic({ name: 'orders.billing.retry', config: { 'ringmq.retry.of': 'orders/billing' } })
+  await client.admin().setPrefixQuota('mail', { jobs: 100 })
   const producer = client.producer()
   const consumer = client.consumer({ group: 'billing', topics: ['orders'] })
   await queue.put('mail', 'fails')
