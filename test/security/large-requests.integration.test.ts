@@ -95,7 +95,8 @@ t.test('a flood of such batches is rejected in the end, and other requests are s
     return (await admin.call(apis.listOffsets, 5, { topics })).topics[0]!.partitions[0]!.offset
   }
   const before = await logEnd()
-  const flood = produce(1, new Array<Uint8Array>(7000).fill(costly))
+  // A turn takes two of them, and turns are a millisecond apart, so no machine is done within the wait of five seconds.
+  const flood = produce(1, new Array<Uint8Array>(14_000).fill(costly))
   let between = before
   await until(async () => (between = await logEnd()) > before)
   const results = await flood
