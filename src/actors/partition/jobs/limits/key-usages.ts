@@ -10,7 +10,7 @@ import { assert } from '../../../../base/assert.ts'
 import { converted } from '../../../../protocol/domain/key-rate.ts'
 import { SlotState } from '../../../../storage/pending/slots.ts'
 import type { JobDependencies } from '../job-dependencies.ts'
-import type { Tube } from '../queue/tubes.ts'
+import type { Tube } from '../queue/tube.ts'
 import type { Key } from './keys.ts'
 
 /** The ids from here on are apart from those of pauses, receipts and limits. */

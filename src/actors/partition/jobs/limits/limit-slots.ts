@@ -17,7 +17,7 @@ import { isSlow, Limiter, noUsage } from './limiter.ts'
 import type { SetLimits, TubeLimits } from '../messages.ts'
 import type { NewJobs } from '../queue/new-jobs.ts'
 import type { Receipts } from '../queue/receipts.ts'
-import type { Tube } from '../queue/tubes.ts'
+import type { Tube } from '../queue/tube.ts'
 import type { ReportLimit } from '../../../../runtime/metrics/shared-limits.ts'
 
 /** Tube limits are stored alongside jobs and pauses, so they need their own range of ids. That range starts here. */

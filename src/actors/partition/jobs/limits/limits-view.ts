@@ -1,6 +1,6 @@
 /** Shows an operator a tube's limits and fairness keys, and why its ready jobs are not given to workers. */
 import type { TubeCounts } from '../messages.ts'
-import type { Tube } from '../queue/tubes.ts'
+import type { Tube } from '../queue/tube.ts'
 
 const busiestKeysMax = 10
 

@@ -31,7 +31,7 @@ import { keepsResult, runOf } from '../job-slots.ts'
 import type { KeyUsages } from '../limits/key-usages.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
-import type { Claim, Tube } from './tubes.ts'
+import type { Claim, Tube } from './tube.ts'
 import { OpenRequests } from '../open-requests.ts'
 import type { ReportLimit } from '../../../../runtime/metrics/shared-limits.ts'
 

@@ -23,7 +23,7 @@ import { atOnce } from '../job-slots.ts'
 import type { Reservation } from './reservations.ts'
 import type { Ending, Results } from '../flows/results.ts'
 import type { InheritedHolds } from '../limits/inherited-holds.ts'
-import type { Tube } from './tubes.ts'
+import type { Tube } from './tube.ts'
 import type { Waiters } from '../flows/waiters.ts'
 import { type Due, fixedDeadline } from '../../../../storage/pending/deadlines.ts'
 

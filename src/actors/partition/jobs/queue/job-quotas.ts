@@ -18,7 +18,8 @@ import type { ReportUse } from '../../../common/quota-messages.ts'
 import type { Debounces } from '../limits/debounces.ts'
 import type { NewJob, PutJobs } from '../messages.ts'
 import { scopedKey } from './job-numbers.ts'
-import type { Tubes, TubeShare } from './tubes.ts'
+import type { TubeShare } from './tube.ts'
+import type { Tubes } from './tubes.ts'
 
 const kinds = ['jobs', 'results', 'jobKeys', 'tubes'] as const
 const nothing = (): TubeShare => ({ jobs: 0, results: 0, jobKeys: 0, tubes: 0, running: 0 })

@@ -22,7 +22,7 @@ import type { Results } from '../flows/results.ts'
 import { searchStep, type Selection } from './search-step.ts'
 import type { Statuses } from '../flows/statuses.ts'
 import { agesFor, TubeSurvey } from './tube-survey.ts'
-import type { Tube } from './tubes.ts'
+import type { Tube } from './tube.ts'
 
 /** An actor that serves job clients (a gateway) is considered gone if it sends no {@link UseTubes} for this long. */
 const gatewayMsMax = 60_000

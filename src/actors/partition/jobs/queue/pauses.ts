@@ -6,7 +6,7 @@ import type { JobDependencies } from '../job-dependencies.ts'
 import type { PauseTube } from '../messages.ts'
 import type { NewJobs } from './new-jobs.ts'
 import type { Receipts } from './receipts.ts'
-import type { Tube } from './tubes.ts'
+import type { Tube } from './tube.ts'
 import { type Due, fixedDeadline } from '../../../../storage/pending/deadlines.ts'
 
 /** The first id for a pause. Pauses share the store with jobs, so their ids start above every possible job id. */

@@ -16,7 +16,7 @@ import type { LimitSlots } from '../limits/limit-slots.ts'
 import type { Pauses } from './pauses.ts'
 import type { Receipts } from './receipts.ts'
 import type { Results } from '../flows/results.ts'
-import type { Tube } from './tubes.ts'
+import type { Tube } from './tube.ts'
 import type { Waiters } from '../flows/waiters.ts'
 
 /** The most jobs and other records that a new leader indexes per event loop turn. A job in a flow takes about 1 µs. */

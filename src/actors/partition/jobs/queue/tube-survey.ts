@@ -5,7 +5,8 @@
 import { fairPick } from '../../../../base/collections/fair-pick.ts'
 import type { DueMs } from '../../../../base/timing/dates.ts'
 import type { TubeCounts, TubeSurveyOptions } from '../messages.ts'
-import type { Tube, Tubes } from './tubes.ts'
+import type { Tube } from './tube.ts'
+import type { Tubes } from './tubes.ts'
 
 /** The number of ready jobs examined to find each tube's oldest one: per response, and (below) at most per tube. */
 const agesMax = 65_536

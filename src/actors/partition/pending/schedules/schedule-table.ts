@@ -318,6 +318,12 @@ export class ScheduleTable {
     const { slots } = this.#dependencies.store()
     const schedules = [...this.#byName.values()].flatMap(byTube => [...byTube.values()])
     assert(this.#count === schedules.length, 'the schedules are counted')
+    const byTube = Map.groupBy(schedules, ({ tube }) => tube)
+    assert(
+      byTube.size === this.#countByTube.size &&
+        byTube.entries().every(([tube, { length }]) => this.#countByTube.get(tube) === length),
+      'the schedules of each tube are counted'
+    )
     assert((this.#sorted ?? schedules).length === this.#count, 'the sorted list has all schedules')
     assert(this.#byName.values().every(byTube => byTube.size > 0), 'a name is kept only for its schedules')
     const queued = schedules.filter(({ isHeld }) => !isHeld)
