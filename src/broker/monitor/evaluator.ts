@@ -7,7 +7,7 @@
  * Every broker tracks the cluster-wide rules, but only the active controller reports them. A new controller therefore
  * knows the firing alerts at once: it sends each one more time, and later its resolution. If a sample lacks a value,
  * the alert keeps its state, so an election neither resolves an alert nor restarts its timer. A limit does not
- * resolve an alert either: the sampler is told which tubes and quotas have one.
+ * resolve an alert either: the sampler is told which tubes, groups and quotas have one.
  */
 import type { MonitorConfig } from '../../config/monitor-settings.ts'
 import { type Alert, type Silence, silenceOf } from '../../protocol/domain/alert.ts'
@@ -64,6 +64,7 @@ interface Tracked {
 /** The subjects with pending or firing alerts. A sample must have all that exist, whichever broker leads them now. */
 export interface Watched {
   readonly tubes: readonly string[]
+  readonly groups: readonly string[]
   readonly quotas: readonly string[]
 }
 
@@ -109,7 +110,11 @@ export class Evaluator {
     const subjectsOf = (resource: Rule['resource']): string[] =>
       [...this.#tracked].flatMap(([name, byKey]) => this.rules[name]!.resource === resource ? [...byKey.keys()] : [])
         .filter(key => key !== rest)
-    return { tubes: subjectsOf('tube'), quotas: subjectsOf('limit').filter(isQuotaSubject) }
+    return {
+      tubes: subjectsOf('tube'),
+      groups: subjectsOf('group'),
+      quotas: subjectsOf('limit').filter(isQuotaSubject)
+    }
   }
 
   evaluate (sample: Sample, moment: Moment): Outcome {

@@ -9,6 +9,8 @@ export interface GroupOffsets {
   readonly idleMs: number
   /** How many unfinished offsets a share group has recently lost. */
   readonly lostCount?: number | undefined
+  /** Whether another broker coordinates the group, and so adds its rates to the cluster's history. */
+  readonly isFollowed?: boolean
   readonly topics: ReadonlyArray<{
     readonly topic: string
     /** The sums of the partitions that are not listed. */
@@ -36,6 +38,7 @@ interface GroupReading {
   /** A lower bound of that age, which is always known. */
   readonly leastSeconds: number
   readonly lostCount?: number | undefined
+  readonly isFollowed?: boolean
   /** How much the lag has grown over about the last `stepMs` of {@link LagTracker}; NaN if that is unknown. */
   readonly growth: number
   /** For each topic, the sum of the group's committed offsets, and the number of partitions in that sum. */
@@ -83,7 +86,7 @@ export class LagTracker {
     while (lags.length > 1 && nowMs - lags[1]!.atMs >= this.#stepMs) lags.shift()
     const earlier = lags.length > 0 && nowMs - lags[0]!.atMs >= this.#stepMs ? lags[0]!.byGroup : undefined
     const readings = new Map<string, GroupReading>()
-    for (const { groupId, members, idleMs, lostCount, topics } of groups) {
+    for (const { groupId, members, idleMs, lostCount, isFollowed = false, topics } of groups) {
       const committed = new Map<string, readonly [number, number]>()
       let lag = 0
       for (const { topic, partitions, rest } of topics) {
@@ -96,7 +99,17 @@ export class LagTracker {
       const growth = lag - (earlier?.get(groupId) ?? NaN)
       const [ageMs, leastMs] = ages.get(groupId) ?? [0, 0]
       const [lagSeconds, leastSeconds] = [Number.isNaN(lag) ? NaN : ageMs / 1000, leastMs / 1000]
-      readings.set(groupId, { members, idleMs, lag, lagSeconds, leastSeconds, lostCount, growth, committed })
+      readings.set(groupId, {
+        members,
+        idleMs,
+        lag,
+        lagSeconds,
+        leastSeconds,
+        lostCount,
+        isFollowed,
+        growth,
+        committed
+      })
     }
     if (nowMs - (lags.at(-1)?.atMs ?? -Infinity) >= this.#stepMs / lagsPerStep) {
       lags.push({ atMs: nowMs, byGroup: new Map(readings.entries().map(([groupId, { lag }]) => [groupId, lag])) })
@@ -208,13 +221,14 @@ function sampleGroups (
 ): void {
   sample.measured('group.lag', 'lost.group')
   let total = 0
-  for (const [group, { members, idleMs, lag, lostCount, growth, committed }] of after) {
+  for (const [group, { members, idleMs, lag, lostCount, isFollowed, growth, committed }] of after) {
     sample.set('group.members', members, group)
     sample.set('idleSeconds.group', idleMs / 1000, group)
     sample.set('group.lag', lag, group)
     if (lostCount !== undefined) sample.set('lost.group', lostCount, group)
     // A group without lag is not falling behind, whatever its earlier lag was.
     sample.set('lagGrowth.group', lag === 0 ? 0 : growth, group)
+    if (isFollowed === true) continue
     const earlier = before?.get(group)?.committed
     let own = 0
     for (const [topic, [sum, partitions]] of committed) {

@@ -80,6 +80,8 @@ export class Sampler {
   #fresh: Readings | undefined
   #refreshing: Promise<Readings> | undefined
   #usage: Promise<DiskUsage | undefined> | undefined
+  /** The groups with alerts, which are followed to their next coordinator, so that an alert ends with its cause. */
+  #watchedGroups: readonly string[] = []
   #partitionsRead = 0
   #sliceStartMs = 0
 
@@ -92,7 +94,8 @@ export class Sampler {
     this.#regular = this.#counters().then(counters => ({ counters, ...unread }))
   }
 
-  async next ({ tubes: watched, quotas }: Watched): Promise<Sample> {
+  async next ({ tubes: watched, groups, quotas }: Watched): Promise<Sample> {
+    this.#watchedGroups = groups
     const { config } = this.#dependencies.init
     const before = await this.#regular
     const everyMs = (intervalsPerOffsets - 0.5) * config.monitorIntervalMs
@@ -245,7 +248,7 @@ export class Sampler {
     const ordered = orderedTopics(gateway.metadata.topics())
     const wanted = ordered.flatMap(topic => topic.partitions.map((_, index) => ({ topic, index })))
     const [lags, ranges, deadLetterEnds] = await Promise.all([
-      config.metricsGroupPartitions === 0 ? { groups: [], isPartial: false } : reader.read(),
+      config.metricsGroupPartitions === 0 ? { groups: [], isPartial: false } : reader.read(this.#watchedGroups),
       partitionRanges(gateway, wanted),
       readDeadLetterEnds(gateway, counters)
     ])

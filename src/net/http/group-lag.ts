@@ -8,9 +8,12 @@
 import { nextTurn } from '../../base/host/real-timers.ts'
 import type { PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
 import type { CommittedGroup, CommittedListed } from '../../actors/coordinator/groups/messages.ts'
-import { isInternal } from '../../protocol/domain/internal-topics.ts'
+import { groupPartition } from '../../protocol/domain/group-partition.ts'
+import { groupsTopic, isInternal } from '../../protocol/domain/internal-topics.ts'
+import { levelFor } from '../../protocol/domain/versions.ts'
 import type { GroupLag, GroupLags, TopicLag } from './group-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
+import { addressTo, leaderOf } from '../gateway/partition-leaders.ts'
 import { lagIn, partitionRanges, type PartitionRange, type WantedPartition } from '../gateway/partition-ranges.ts'
 import { survivingFinished } from '../gateway/share-progress.ts'
 
@@ -26,7 +29,9 @@ interface CommittedTopic {
   readonly offsets: CommittedGroup['topics'][number]['offsets']
 }
 
-type ReadGroup = Omit<CommittedGroup, 'topics'> & { readonly topics: readonly CommittedTopic[] }
+type ReadGroup = Omit<CommittedGroup, 'topics'> & Pick<GroupLag, 'isFollowed'> & {
+  readonly topics: readonly CommittedTopic[]
+}
 
 const countOffsets = ({ topics }: ReadGroup): number => topics.reduce((sum, { offsets }) => sum + offsets.length, 0)
 
@@ -41,10 +46,13 @@ export class GroupLagReader {
     this.#partitionsMax = partitionsMax
   }
 
-  /** Returns the groups' lag, or undefined on a timeout or if `partitionsMax` is 0. Concurrent calls share one read. */
-  async read (): Promise<GroupLags | undefined> {
+  /**
+   * Returns the groups' lag, or undefined on a timeout or if `partitionsMax` is 0. Concurrent calls share one read.
+   * @param followed  groups to read even if another broker coordinates them now
+   */
+  async read (followed: readonly string[] = []): Promise<GroupLags | undefined> {
     if (this.#partitionsMax === 0) return undefined
-    this.#reading ??= this.#read().finally(() => {
+    this.#reading ??= this.#read(followed).finally(() => {
       this.#reading = undefined
     })
     const late = Promise.withResolvers<undefined>()
@@ -52,47 +60,66 @@ export class GroupLagReader {
     return await Promise.race([this.#reading, late.promise]).finally(() => this.#gateway.cancelTimer(timer))
   }
 
-  async #read (): Promise<GroupLags> {
+  async #read (followed: readonly string[]): Promise<GroupLags> {
     const groups: GroupLag[] = []
     let [linesLeft, detailsLeft] = [this.#partitionsMax, detailedMax]
     const missing = { isPartial: false }
-    for await (const batch of this.#committed(missing)) {
+    for await (const batch of this.#committed(new Set(followed), missing)) {
       const wanted = new Map<PartitionImage, WantedPartition>()
       for (const { topic, offsets } of batch.flatMap(({ topics }) => topics)) {
         for (const [index] of offsets) wanted.set(topic.partitions[index]!, { topic, index })
       }
       const ranges = await partitionRanges(this.#gateway, [...wanted.values()])
       for (const group of batch) {
-        const { groupId, members, idleMs, isOrdered, lostCount, retriesInPlace } = group
+        const { subscribed, ...rest } = group
         const count = countOffsets(group)
         const hasOnlySum = count > linesLeft
         if (hasOnlySum) detailsLeft -= count
         else linesLeft -= count
-        const surviving = await survivingFinished(this.#gateway, groupId, group.topics, ranges)
+        const surviving = await survivingFinished(this.#gateway, group.groupId, group.topics, ranges)
         const lags = group.topics.map(committed => lagOf(committed, ranges, surviving))
         const topics = hasOnlySum && detailsLeft < 0 ? lags.map(summarize) : lags
-        groups.push({ groupId, members, idleMs, isOrdered, lostCount, retriesInPlace, hasOnlySum, topics })
+        groups.push({ ...rest, hasOnlySum, topics })
       }
     }
     return { groups, omitted: groups.filter(({ hasOnlySum }) => hasOnlySum).length, ...missing }
   }
 
   /** Yields the committed offsets in batches. Coordinators are asked one by one, and clients are served in between. */
-  async *#committed (missing: { isPartial: boolean }): AsyncGenerator<ReadGroup[]> {
+  async *#committed (followed: Set<string>, missing: { isPartial: boolean }): AsyncGenerator<ReadGroup[]> {
     const batch: ReadGroup[] = []
+    const add = (group: CommittedGroup, isFollowed: boolean): void => {
+      const topics = this.#topicsOf(group)
+      if (topics.length > 0) batch.push({ ...group, topics, isFollowed })
+    }
     for (const coordinator of this.#gateway.coordinators.here()) {
       const reply = await this.#gateway.callAsync(coordinator, { kind: 'list-committed' }, coordinatorMsMax)
       missing.isPartial ||= reply.kind !== 'committed-listed'
       if (reply.kind !== 'committed-listed') continue
       const { groups } = reply as CommittedListed
       for (const group of groups) {
-        const topics = this.#topicsOf(group)
-        if (topics.length > 0) batch.push({ ...group, topics })
+        followed.delete(group.groupId)
+        add(group, false)
       }
       if (batch.reduce((sum, group) => sum + countOffsets(group), 0) > detailedMax) yield batch.splice(0)
       else if (groups.length > 0) await nextTurn()
     }
+    for (const groups of await Promise.all(followed.values().map(groupId => this.#askCoordinator(groupId)))) {
+      missing.isPartial ||= groups === undefined
+      for (const group of groups ?? []) add(group, true)
+    }
     yield batch
+  }
+
+  /** Returns the group if it exists, or undefined if its coordinator does not respond. */
+  async #askCoordinator (groupId: string): Promise<readonly CommittedGroup[] | undefined> {
+    const { metadata, links } = this.#gateway
+    const topic = metadata.byName(groupsTopic.name)
+    if (topic === undefined || metadata.cluster.featureLevel < levelFor.followedGroups) return []
+    const leader = leaderOf(metadata, topic, groupPartition(groupId, topic.partitions.length))
+    if (leader === undefined) return undefined
+    const { target, request } = addressTo(leader, links, { kind: 'list-committed', only: groupId }, coordinatorMsMax)
+    return (await this.#gateway.callAsync(target, request, coordinatorMsMax) as Partial<CommittedListed>).groups
   }
 
   /**

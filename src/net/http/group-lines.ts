@@ -20,6 +20,8 @@ export interface GroupLag {
   readonly lostCount?: number | undefined
   /** The number of partitions in which a message waits in its consumer for a retry. */
   readonly retriesInPlace?: number | undefined
+  /** Whether another broker coordinates the group. */
+  readonly isFollowed?: boolean
   /** Whether the lines of its partitions are omitted. */
   readonly hasOnlySum?: boolean
   readonly topics: readonly TopicLag[]

@@ -206,6 +206,8 @@ export const levelFor = {
   messageAges: 18,
   /** A broker follows its alerts about tubes at the job queue's next leader. */
   tubeSurvey: 18,
+  /** A broker follows its alerts about consumer groups at their next coordinator. */
+  followedGroups: 18,
   /** The job queue's leader reports how many jobs of a tube were completed. */
   completedJobs: 18,
   /** A committed offset can have a leader epoch below -1, which earlier versions would pass on to Kafka's clients. */

@@ -2,6 +2,9 @@
 import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { orderedSlots } from '../../../src/protocol/apis/ordered-slots.ts'
+import { groupPartition } from '../../../src/protocol/domain/group-partition.ts'
+import { groupsTopic } from '../../../src/protocol/domain/internal-topics.ts'
+import { runHere } from '../../cli/in-process.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openClient } from '../kit.ts'
 import { send } from '../../console/http-kit.ts'
@@ -60,6 +63,42 @@ t.test('the alerts about tubes and quotas outlast a change of leader, and end wi
   for (const id of ids) await queue.delete(id)
   for (const rule of rules) await receiver.sees('resolved', rule)
   await until(async () => !(await sdk.admin().listAlerts()).firing.some(({ resource }) => resource === 'tube'))
+})
+
+t.test("a group's alert outlasts a change of coordinator, and ends with its cause", async t => {
+  const receiver = await Receiver.open(t)
+  const brokers = await Brokers.three(t, {
+    runsHere: true,
+    ...receiver.options,
+    alertsLagForMs: 3000,
+    alertsLagAgeMs: 1000,
+    httpConsole: 'auto'
+  })
+  const addresses = [...brokers.running.values()].map(({ address }) => address)
+  await using sdk = new RingMQ({ brokers: addresses, timeoutMs: '1m' })
+  await sdk.admin().createTopic({ name: 'orders', partitions: 1, replicas: 3 })
+  const reset = async (to: string) => {
+    const line = `group reset-offsets --group slow --topic orders --to-${to} --execute --broker ${addresses.join()}`
+    await runHere(t, line.split(' '))
+  }
+  await reset('earliest')
+  let isSending = true
+  const sending = until(async () => await sdk.producer().send({ topic: 'orders', value: 'x' }) && !isSending)
+  await receiver.sees('firing', 'GroupLagRising')
+
+  const partition = groupPartition('slow', groupsTopic.partitions)
+  const { leader } = (await sdk.admin().getTopicInfo(groupsTopic.name)).partitions[partition]!
+  const { name } = (await brokers.status(0)).brokers.find(({ nodeId }) => nodeId === leader)!
+  const index = Number(name.slice(1))
+  await brokers.stop(index)
+  await until(() => receiver.alerts('GroupLagRising').length > 1, 'the next coordinator sends the alert')
+  await brokers.start(index)
+  await until(() => receiver.alerts('GroupLagRising').length > 2, 'the former coordinator has judged it again')
+  t.same(receiver.alerts('GroupLagRising').map(({ status }) => status), ['firing', 'firing', 'firing'])
+  isSending = false
+  await sending
+  await reset('latest')
+  await until(async () => !(await sdk.admin().listAlerts()).firing.some(({ resource }) => resource === 'group'))
 })
 
 t.test('three brokers', async t => {

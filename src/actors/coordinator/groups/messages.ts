@@ -247,6 +247,8 @@ export interface OffsetsDeleted extends Reply {
  */
 export interface ListCommitted extends Request {
   readonly kind: 'list-committed'
+  /** Lists only this group. Other brokers must name one. */
+  readonly only?: string
 }
 
 export interface CommittedListed extends Reply {

@@ -129,12 +129,13 @@ export class OffsetRequests {
     return ErrorCode.NONE
   }
 
-  list ({ replyTo, correlation }: ListCommitted, wallMs: number, out: Outbox): void {
+  list ({ replyTo, correlation, only }: ListCommitted, wallMs: number, out: Outbox): void {
     const { shares, settings } = this.#table
     const groups: CommittedGroup[] = []
-    for (const [groupId, group] of this.#table.groups) {
+    for (const groupId of only === undefined ? this.#table.groups.keys() : [only]) {
+      const group = this.#table.groups.get(groupId)
+      if (group === undefined || group.offsets.isEmpty) continue
       const { offsets, at, type, memberCount: members } = group
-      if (offsets.isEmpty) continue
       const idleMs = members > 0 ? 0 : Math.max(0, wallMs - at)
       const progress = type === 'share'
         ? {
