@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { type Broker, RingMQ } from '../../src/index.ts'
 import { Task } from '../../src/jobs/index.ts'
+import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { offsetCommit } from '../../src/protocol/apis/offset-commit.ts'
 import { retrySourceKey } from '../../src/protocol/domain/dead-letters.ts'
 import { groupsTopic } from '../../src/protocol/domain/internal-topics.ts'
@@ -103,6 +104,32 @@ t.test("a team's new groups are refused at each coordinator, but not its existin
   await eventually(t, () => accepted('bank-'), 100)
   t.same([await accepted('shop-'), await accepted('shop-')], [groupsTopic.partitions, groupsTopic.partitions])
   t.match(await sdk.admin().listPrefixQuotas(), [{ used: { groups: 1 } }])
+})
+
+t.test('a flood of producers or transactional ids stops at its quota, and the earlier ones go on', async t => {
+  const broker = await openBroker(t, { threads: 1 })
+  await using sdk = new RingMQ({ brokers: broker.address })
+  for (const name of ['shop-a', 'bank']) await sdk.admin().createTopic({ name, partitions: 1 })
+  await cli(t, broker, 'quota set --name shop-* --max-producers 1 --max-transactional-ids 1')
+  await sdk.producer().send({ topic: 'shop-a', value: 'x' })
+  await using second = new RingMQ({ brokers: broker.address, timeoutMs: 3000 })
+  await t.rejects(second.producer().send({ topic: 'shop-a', value: 'x' }), {
+    message: /the quota "shop-\*" limits idempotent producers of a partition to 1/
+  })
+  await sdk.producer().send({ topic: 'shop-a', value: 'x' })
+  await sdk.producer().transaction(async tx => await tx.send({ topic: 'bank', value: 'x' }))
+  const client = await openClient(t, broker)
+  const accepted = async (prefix: string): Promise<number> => {
+    let count = 0
+    for (let index = 0; index < 100; index++) {
+      const request = { transactionalId: prefix + index, transactionTimeoutMs: 1000 }
+      count += Number((await client.call(initProducerId, 1, request)).errorCode === 0)
+    }
+    return count
+  }
+  await eventually(t, () => accepted('bank-'), 100)
+  t.same([await accepted('shop-'), await accepted('shop-')], [16, 16])
+  t.match(await sdk.admin().listPrefixQuotas(), [{ used: { producers: 1, transactionalIds: 1 } }])
 })
 
 t.test('partitions, schedules and waiting messages are capped through a failover, and an alert says whose', async t => {

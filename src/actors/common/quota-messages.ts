@@ -1,5 +1,6 @@
 /** Asks what a partition or coordinator holds under each quota for names. It is sent only while one exists. */
 import type { Guard } from '../../base/encoding/guards.ts'
+import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import {
   isQuotaKind,
   prefixQuotaBounds,
@@ -7,7 +8,7 @@ import {
   quotaKindNames,
   type StoredQuota
 } from '../../protocol/domain/prefix-quota.ts'
-import type { Reply, Request } from '../../runtime/actor.ts'
+import type { Outbox, Reply, Request } from '../../runtime/actor.ts'
 
 export interface MeasureQuotas extends Request {
   readonly kind: 'measure-quotas'
@@ -20,6 +21,10 @@ export interface QuotasMeasured extends Reply {
   readonly errorCode: number
   /** A use that is not listed is 0. */
   readonly uses: readonly QuotaUse[]
+}
+
+export function tellQuotaUses ({ replyTo, correlation }: MeasureQuotas, uses: readonly QuotaUse[], out: Outbox): void {
+  out.tell<QuotasMeasured>(replyTo, { kind: 'quotas-measured', correlation, errorCode: ErrorCode.NONE, uses })
 }
 
 export type ReportUse = (quota: StoredQuota, kind: QuotaKind, used: number) => void

@@ -31,7 +31,9 @@ export function addQuotaCommands (program: Command): void {
     .option('--max-schedules <n>', 'for --name: schedules of the tubes, and of each partition')
     .option('--max-partitions <n>', 'for --name: partitions')
     .option('--max-waiting-messages <n>', 'for --name: delayed and half messages of each partition')
+    .option('--max-producers <n>', 'for --name: idempotent producers of each partition')
     .option('--max-groups <n>', 'for --name: consumer groups of each of the 16 coordinators')
+    .option('--max-transactional-ids <n>', 'for --name: transactional ids of each of the 16 coordinators')
     .addHelpText(
       'after',
       '\nOther limits stay. The value "unlimited" removes one.\nEach broker enforces the limits of clients separately.'

@@ -26,8 +26,12 @@ export interface PrefixLimits<Amount = number> {
   readonly partitions?: Amount | undefined
   /** The delayed and half messages of each partition of a matching topic. */
   readonly waitingMessages?: Amount | undefined
+  /** The idempotent producers that have written to each partition of a matching topic within a day. */
+  readonly producers?: Amount | undefined
   /** The matching consumer groups of each of the 16 coordinators, over which groups are spread evenly. */
   readonly groups?: Amount | undefined
+  /** The matching transactional ids of each of the 16 coordinators. A new id replaces one idle for 15 minutes. */
+  readonly transactionalIds?: Amount | undefined
 }
 
 /** A quota for names with its use, returned by `admin.listPrefixQuotas`. */

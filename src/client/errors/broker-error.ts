@@ -19,7 +19,7 @@ export class BrokerError extends RingMQError {
     const code = errorName(errorCode)
     // Most responses of a coordinator have no text, so its refusals look like an outage.
     const orRefusal = code === 'COORDINATOR_NOT_AVAILABLE'
-      ? ', or a quota or a full broker allows no new group or id'
+      ? ', or a full broker or a quota allows no new group or id (see "ringmq quota use")'
       : ''
     const hint = outages.has(code) ? outageHint + orRefusal : ''
     super(code, detail ?? code.toLowerCase().replaceAll('_', ' ') + hint, { canRetry })

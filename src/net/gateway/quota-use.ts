@@ -14,11 +14,12 @@ const requestsAtOnce = 64
 /** Returns the limits whose use a topic's leaders know. */
 function kindsOf (topic: TopicImage): readonly QuotaKind[] {
   if (topic.name === jobsTopic.name) return ['jobs', 'results', 'jobKeys', 'tubes', 'schedules']
-  return topic.name === groupsTopic.name ? ['groups'] : isInternal(topic) ? [] : ['waitingMessages', 'schedules']
+  if (!isInternal(topic)) return ['waitingMessages', 'schedules', 'producers']
+  return [topic.name === groupsTopic.name ? 'groups' : 'transactionalIds']
 }
 
 /**
- * Schedules, waiting messages and groups count for the fullest partition, of which the job queue is one.
+ * A limit for each partition or coordinator counts for the fullest one. The job queue is such a partition.
  * @param scope  `own` counts only what this broker leads, and the partitions if it is the active controller
  */
 export async function readQuotaUse (

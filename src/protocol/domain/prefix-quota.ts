@@ -1,6 +1,7 @@
 /**
  * Quotas on the state that names with a prefix may hold, so that one team cannot use up what all share. A quota's name
- * is a prefix that ends with `*`, or the whole name of a tube, topic or group. Every matching quota applies.
+ * is a prefix that ends with `*`, or the whole name of a tube, topic, group or transactional id. Every matching quota
+ * applies.
  */
 
 /** What a quota can cap, each with the words for it. */
@@ -12,7 +13,9 @@ export const quotaKinds = {
   schedules: 'schedules',
   partitions: 'partitions',
   waitingMessages: 'waiting messages in a partition',
-  groups: 'consumer groups of a coordinator'
+  producers: 'idempotent producers of a partition',
+  groups: 'consumer groups of a coordinator',
+  transactionalIds: 'transactional ids of a coordinator'
 } as const
 export type QuotaKind = keyof typeof quotaKinds
 export const quotaKindNames = Object.keys(quotaKinds) as QuotaKind[]
@@ -60,6 +63,7 @@ const ownRemedies: Partial<Record<QuotaKind, string>> = {
   results: 'wait until some expire',
   partitions: 'delete topics',
   schedules: 'delete some',
+  producers: 'reuse producers (an idle one counts for a day)',
   groups: 'delete some',
   jobKeys: 'finish their jobs (under a keyRate, a key counts until it has earned back its starts)'
 }

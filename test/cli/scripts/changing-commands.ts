@@ -173,6 +173,7 @@ export const rows: readonly Row[] = [
   row('quota remove --user anna --client-id shop', 'quota set --user anna --client-id shop --produce-rate 1MB'),
   row('quota set --name shop-mail --max-jobs 5 --max-results 5 --max-job-keys 5 --max-tubes 5'),
   row('quota set --name shop-mail --max-schedules 5 --max-partitions 5 --max-waiting-messages 5 --max-groups 5'),
+  row('quota set --name shop-mail --max-producers 5 --max-transactional-ids 5'),
   row('quota remove --name shop-mail', 'quota set --name shop-mail --max-jobs 5'),
   row('quota remove --ip 192.0.2.1', 'quota set --ip 192.0.2.1 --connections 5'),
   ...[

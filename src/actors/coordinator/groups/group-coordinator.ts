@@ -53,7 +53,7 @@ import { LockHolders } from './share/lock-holders.ts'
 import type { ShareMembership, ShareIo } from './share/io.ts'
 import { shareStateLimits, ShareStateRequests } from './share/state-requests.ts'
 import { type GroupsPlace, type JoinedCommit, TransactionOffsets } from './transaction-offsets.ts'
-import type { QuotasMeasured } from '../../common/quota-messages.ts'
+import { tellQuotaUses } from '../../common/quota-messages.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
 import type { Holders, ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
 
@@ -279,15 +279,9 @@ export class GroupCoordinator implements Actor<GroupMessage> {
       case 'list-committed':
         this.#offsets.list(message, this.#options.wallMs(now), out)
         break
-      case 'measure-quotas': {
-        const measured = {
-          correlation: message.correlation,
-          errorCode: ErrorCode.NONE,
-          uses: this.#budget.measureQuotas()
-        }
-        out.tell<QuotasMeasured>(message.replyTo, { kind: 'quotas-measured', ...measured })
+      case 'measure-quotas':
+        tellQuotaUses(message, this.#budget.measureQuotas(), out)
         break
-      }
       case 'offset-delete':
         this.#deleteOffsets(message, out)
         break

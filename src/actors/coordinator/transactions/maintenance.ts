@@ -4,6 +4,9 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { type Dates, dueMsOf, expiryMsOf } from '../../../base/timing/dates.ts'
+import { appliesTo, type StoredQuota } from '../../../protocol/domain/prefix-quota.ts'
+import type { QuotaUse } from '../../common/quota-messages.ts'
+import type { ReplicaMemory } from '../../common/state-memory.ts'
 import type { BusyKeys } from '../../../replication/replica/busy-keys.ts'
 import type { Decisions } from '../../../replication/replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -35,6 +38,7 @@ export interface MaintenanceOptions extends Dates {
   readonly busy: BusyKeys<TransactionEntry, unknown>
   readonly deadlines: Deadlines<Outbox>
   readonly config: TransactionConfig
+  readonly stateMemory?: ReplicaMemory
 }
 
 export class Maintenance {
@@ -45,10 +49,10 @@ export class Maintenance {
   readonly #expiry = new Deadline<Outbox>('', (out, now) => {
     this.expire(out, now)
   })
-  /** The number of new transactional ids that are being written to the log and are not in the table yet. */
-  idsComing = 0
-  /** The number of ids whose removal is proposed but not yet applied to the table. */
-  #leaving = 0
+  /** The new transactional ids that are being written to the log and are not in the table yet. */
+  readonly idsComing = new Set<string>()
+  /** The ids whose removal is proposed but not yet applied to the table. */
+  readonly #leaving = new Set<string>()
   /**
    * The metadata of the ids that were idle when the table was last sorted, with the oldest last. Any use replaces an
    * id's metadata by a newer object, so the order of the others stays valid.
@@ -60,7 +64,7 @@ export class Maintenance {
   }
 
   get isRemoving (): boolean {
-    return this.#leaving > 0
+    return this.#leaving.size > 0
   }
 
   /** Schedules or cancels the expiry check. Call it after any change. */
@@ -78,16 +82,29 @@ export class Maintenance {
   }
 
   /**
-   * Ensures capacity for a new id, by evicting the oldest idle one if necessary. Returns false if none can be evicted.
+   * Ensures capacity for a new id, by evicting the oldest idle one of a full quota or table. Returns false if none can
+   * be evicted.
    */
-  ensureCapacity (out: Outbox, now: number): boolean {
-    const { config: { bytesMax, idsMax }, table } = this.#options
-    if (table.byId.size + this.idsComing - this.#leaving < idsMax && table.bytes < idsShare * bytesMax) return true
-    const oldest = this.#oldestIdle()
+  ensureCapacity (id: string, out: Outbox, now: number): boolean {
+    const { config: { bytesMax, idsMax }, table, stateMemory } = this.#options
+    // The most specific quota comes first, and an id that leaves it also makes room in the others.
+    const full = stateMemory?.quotas?.().matching(id).find(quota => {
+      const limit = quota.limits.transactionalIds
+      return limit !== undefined && this.#countUnder(quota) >= limit
+    })
+    const count = table.byId.size + this.idsComing.size - this.#leaving.size
+    if (full === undefined && count < idsMax && table.bytes < idsShare * bytesMax) return true
+    const oldest = full === undefined ? this.#oldestIdle() : this.#oldestIdleUnder(full)
     // Never evict a recently used id: its producer is likely to use it again, and would then get a fatal error.
     if (oldest === undefined || dueMsOf(this.#options, now) - oldest.at <= evictableAfterMs) return false
     this.#remove(oldest, out, now)
     return true
+  }
+
+  measureQuotas (): QuotaUse[] {
+    const quotas = this.#options.stateMemory?.quotas?.().quotas ?? []
+    return quotas.filter(({ limits }) => limits.transactionalIds !== undefined)
+      .map(quota => [quota.name, 'transactionalIds', this.#countUnder(quota)])
   }
 
   measureLimits (report: ReportLimit): void {
@@ -116,11 +133,25 @@ export class Maintenance {
     assert((byId.size > 0) === (this.#expiry.dueMs !== Infinity), 'expiry is checked while there are ids')
     assert(this.#ended.size === 0 || this.#endedDeadline.dueMs !== Infinity, 'ended transactions are due to be logged')
     if (!isSettled) return
-    assert(this.idsComing === 0 && this.#leaving === 0, 'ids come and go only through uncommitted entries')
+    assert(this.idsComing.size + this.#leaving.size === 0, 'ids come and go only through uncommitted entries')
     for (const { id, phase, number } of byId.values()) {
       if (phase !== 'ending') continue
       assert(lacksMarkers(id) || this.#ended.get(id)?.number === number, 'a decided transaction is being completed')
     }
+  }
+
+  #countUnder (quota: StoredQuota): number {
+    const countOf = (ids: IteratorObject<string>): number => ids.reduce((sum, id) => sum + +appliesTo(quota, id), 0)
+    return countOf(this.#options.table.byId.keys()) + countOf(this.idsComing.keys()) - countOf(this.#leaving.keys())
+  }
+
+  #oldestIdleUnder (quota: StoredQuota): TransactionMetadata | undefined {
+    if (quota.limits.transactionalIds === 0) return undefined
+    return this.#idle().filter(({ id }) => appliesTo(quota, id))
+      .reduce<TransactionMetadata | undefined>(
+        (oldest, one) => one.at < (oldest?.at ?? Infinity) ? one : oldest,
+        undefined
+      )
   }
 
   #oldestIdle (): TransactionMetadata | undefined {
@@ -142,12 +173,12 @@ export class Maintenance {
   /** Removes an id. Requests for it wait until the removal is committed, and then find no such id. */
   #remove ({ id, at }: TransactionMetadata, out: Outbox, now: number): void {
     const entry: ProducerGone = { kind: 'gone', id, at }
-    this.#leaving++
+    this.#leaving.add(id)
     this.#options.busy.decide(
       id,
       [entry],
       () => {
-        this.#leaving--
+        this.#leaving.delete(id)
       },
       out,
       now

@@ -6,6 +6,7 @@
  * and the protocol layer translates it into one that the client's version knows.
  */
 import type { Message, Reply, Request } from '../../../runtime/actor.ts'
+import type { MeasureQuotas } from '../../common/quota-messages.ts'
 import type { Identity, Participants } from './transaction-entry.ts'
 
 export type { Identity, Participants } from './transaction-entry.ts'
@@ -180,7 +181,7 @@ export type TransactionReply =
   OutcomeKnown |
   TransactionsDescribed |
   TransactionsListed
-export type TransactionMessage = TransactionRequest | TransactionTimer
+export type TransactionMessage = TransactionRequest | MeasureQuotas | TransactionTimer
 
 const kinds: { readonly [Kind in TransactionMessage['kind']]: true } = {
   'init-producer': true,
@@ -189,6 +190,7 @@ const kinds: { readonly [Kind in TransactionMessage['kind']]: true } = {
   'find-outcome': true,
   'describe-transactions': true,
   'list-transactions': true,
+  'measure-quotas': true,
   'transaction-timer': true
 }
 

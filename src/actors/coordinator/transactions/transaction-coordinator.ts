@@ -46,6 +46,7 @@ import {
   type TransactionTable
 } from './transaction-table.ts'
 import { type HeldRequest, WaitingRequests } from './waiting-requests.ts'
+import { tellQuotaUses } from '../../common/quota-messages.ts'
 import type { ReplicaMemory } from '../../common/state-memory.ts'
 import { MemoryGate, routineBytes } from '../memory-gate.ts'
 import type { ReportLimit } from '../../../runtime/metrics/shared-limits.ts'
@@ -200,6 +201,9 @@ export class TransactionCoordinator {
           errorCode: ErrorCode.NONE,
           transactions: list(message, byId, lacksMarkers, this.#options.wallMs(now))
         }, out)
+        break
+      case 'measure-quotas':
+        tellQuotaUses(message, this.#maintenance.measureQuotas(), out)
         break
       case 'transaction-timer':
         this.#passDeadlines(out, now)
@@ -390,19 +394,19 @@ export class TransactionCoordinator {
     const { next, previous } = initialize(requester, metadata ?? noOwners, this.#config.epochMax)
     if (
       metadata === undefined &&
-      !(this.#hasMemoryFor(id, metadataBytes + id.length) && this.#maintenance.ensureCapacity(out, now))
+      !(this.#hasMemoryFor(id, metadataBytes + id.length) && this.#maintenance.ensureCapacity(id, out, now))
     ) {
       return reject(request, ErrorCode.COORDINATOR_NOT_AVAILABLE, out)
     }
     const identity = next ?? this.#newIdentity(id, out)
     if (identity === undefined) return this.#waiting.hold(held, ErrorCode.COORDINATOR_NOT_AVAILABLE, out, now)
-    if (metadata === undefined) this.#maintenance.idsComing++
+    if (metadata === undefined) this.#maintenance.idsComing.add(id)
     const timeoutMs = request.kind === 'init-producer' ? request.timeoutMs : metadata!.timeoutMs
     this.#busy.decide(
       id,
       [{ kind: 'producer', id, ...identity, previous, timeoutMs, at: this.#options.wallMs(now) }],
       (committed, out) => {
-        if (metadata === undefined) this.#maintenance.idsComing--
+        this.#maintenance.idsComing.delete(id)
         this.#fence.beginEpoch(request)
         tellDecided(request, identified(request, identity), committed, out)
       },
@@ -412,7 +416,7 @@ export class TransactionCoordinator {
   }
 
   #hasMemoryFor (id: string, bytes: number, isRoutine = false): boolean {
-    const comingBytes = this.#maintenance.idsComing * metadataBytes + this.#joiningCount * participantBytes
+    const comingBytes = this.#maintenance.idsComing.size * metadataBytes + this.#joiningCount * participantBytes
     return this.#gate.refusal(this.#table.bytes + comingBytes, bytes, isRoutine, id) === undefined
   }
 

@@ -274,10 +274,10 @@ export class Appends {
     return false
   }
 
-  /** Returns whether the replicas have memory for the batch's state. If not, this method sends the rejection. */
+  /** Returns whether memory and quotas allow the batch's state. If not, this method sends the rejection. */
   #hasMemory (append: Append, out: Outbox, now: number): boolean {
     const { memory, limits } = this.#options
-    if (memory.shortage() === undefined) return true
+    if (memory.shortage() === undefined && !memory.quotas?.().quotas.length) return true
     const refusal = batchRefusal(append.records, this.#state, memory, limits().holdsFailures)
     if (refusal === undefined) return true
     this.#refusedAt = now
@@ -534,7 +534,7 @@ export class Appends {
 }
 
 /**
- * Finds the state that a client's batch would add to a partition, and asks whether the replicas have memory for it.
+ * Finds the state that a client's batch would add to a partition, and asks whether memory and quotas allow it.
  * @param drains  whether the topic takes the retries or dead letters of a consumer
  */
 function batchRefusal (
@@ -545,9 +545,12 @@ function batchRefusal (
 ): MemoryRefusal | undefined {
   const id = producerIdOf(records, 0)
   if (id >= 0 && !producers.hasSequence(id)) {
+    const text = memory.quotas?.().refusal(memory.topic ?? '', 'producers', () => producers.size, 1, drains)
+    if (text !== undefined) return { errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, text }
     const refusal = memory.refusal('producers', { table: producers, held: producers.size, added: 1, drains })
     if (refusal !== undefined) return refusal
   }
+  if (memory.shortage() === undefined) return undefined
   if (isTransactional(records, 0)) {
     if (transactions === undefined || transactions.openEpoch(id) !== undefined) return undefined
     // A transaction that commits leaves nothing behind, so only the earlier ones count.

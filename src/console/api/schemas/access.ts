@@ -159,7 +159,9 @@ const prefixLimits = <Amount extends v.GenericSchema>(amount: Amount) =>
     schedules: v.optional(amount),
     partitions: v.optional(amount),
     waitingMessages: v.optional(amount),
-    groups: v.optional(amount)
+    producers: v.optional(amount),
+    groups: v.optional(amount),
+    transactionalIds: v.optional(amount)
   })
 const quotaName = doc(text(1), 'A prefix such as `shop-*`, or the whole name of a tube or topic.')
 

@@ -1,6 +1,8 @@
 /** When the coordinator logs that transactions have ended, and when it removes transactional ids. */
 import t from 'tap'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
+import { unlimitedMemory } from '../../../../src/actors/common/state-memory.ts'
+import { QuotaIndex } from '../../../../src/protocol/domain/prefix-quota.ts'
 import { atAndBelow } from '../limits.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 
@@ -68,6 +70,19 @@ t.test('a full table evicts its oldest id only after 15 minutes', async t => {
   t.equal(kit.init({ transactionalId: 'c' }).errorCode, COORDINATOR_NOT_AVAILABLE)
   kit.advance(1)
   t.same([kit.init({ transactionalId: 'c' }).errorCode, idsOf(kit)], [NONE, ['b', 'c']])
+})
+
+t.test('a full quota evicts only its own ids, and refuses no others', async t => {
+  const quotas = [{ name: 'shop/*', limits: { transactionalIds: 2 } }, { name: 'off', limits: { transactionalIds: 0 } }]
+  const index = new QuotaIndex({ version: 1, quotas })
+  const kit = new TransactionKit({ stateMemory: { ...unlimitedMemory, quotas: () => index } })
+  const init = (transactionalId: string): number => kit.init({ transactionalId }).errorCode
+  t.same(['bank', 'shop/1', 'shop/2'].map(init), [NONE, NONE, NONE])
+  kit.advance(1)
+  t.same(['shop/3', 'off', 'shop/1', 'bank/2'].map(init), [COORDINATOR_NOT_AVAILABLE, COORDINATOR_NOT_AVAILABLE, 0, 0])
+  kit.advance(15 * 60_000)
+  t.same(['shop/3', 'shop/4'].map(init), [NONE, COORDINATOR_NOT_AVAILABLE])
+  t.same(idsOf(kit), ['bank', 'shop/1', 'bank/2', 'shop/3'])
 })
 
 t.test('new ids may use three quarters of the bytes, and participants all of them', async t => {

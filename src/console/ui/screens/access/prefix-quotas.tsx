@@ -17,7 +17,9 @@ const limits = [
   { kind: 'schedules', title: 'Schedules', hint: 'Of all tubes, and of each partition.' },
   { kind: 'partitions', title: 'Partitions', hint: 'Of all topics.' },
   { kind: 'waitingMessages', title: 'Waiting messages', hint: 'Delayed ones, in each partition.' },
-  { kind: 'groups', title: 'Groups', hint: 'Of each of the 16 coordinators.' }
+  { kind: 'producers', title: 'Producers', hint: 'Idempotent ones, in each partition.' },
+  { kind: 'groups', title: 'Groups', hint: 'Of each of the 16 coordinators.' },
+  { kind: 'transactionalIds', title: 'Transactional ids', hint: 'Of each of the 16 coordinators.' }
 ] as const
 
 export function PrefixQuotas (): VNode {
