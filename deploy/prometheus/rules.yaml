@@ -385,8 +385,9 @@ groups:
           severity: warning
         annotations:
           summary: More than 80 % of a limit that all clients share, or of a quota for names, is in use
-          description: The line "the limit on" in the broker's log says what uses it. Delete what is unused, or stop the client
-            that adds it; see docs/operations/troubleshooting.md. For a quota, see "ringmq quota use".
+          description: Delete what is unused, or stop the client that adds it. For a quota, see "ringmq quota use". For a shared
+            limit, the line "the limit on" in the broker's log says what uses it; see
+            docs/operations/troubleshooting.md.
       - alert: RingMQIncompleteChain
         expr: ringmq_certificate_chains_incomplete > 0
         for: 1m

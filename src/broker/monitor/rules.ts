@@ -586,8 +586,9 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       condition: `More than ${
         100 * nearLimitRatio
       } % of a limit that all clients share, or of a quota for names, is in use`,
-      remedy: `The line "the limit on" in the broker's log says what uses it. Delete what is unused, or stop the ` +
-        'client that adds it; see docs/operations/troubleshooting.md. For a quota, see "ringmq quota use".',
+      remedy: 'Delete what is unused, or stop the client that adds it. For a quota, see "ringmq quota use". For a ' +
+        `shared limit, the line "the limit on" in the broker's log says what uses it; see ` +
+        'docs/operations/troubleshooting.md.',
       promql: `ringmq_limit_used_ratio > ${nearLimitRatio} or ringmq_quota_used_ratio > ${nearLimitRatio}`,
       check: sample => {
         const [shared, watched, quotas] = (['used.limit', 'watched.quota', 'used.quota'] as const).map(signal =>
