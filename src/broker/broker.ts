@@ -75,6 +75,8 @@ import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createConnectionCounts } from '../runtime/threads/connection-counts.ts'
 import { createSharedSlots } from '../runtime/threads/shared-slots.ts'
 import { permissionProblem } from './main/permission-problem.ts'
+import { firstThreadsOf } from './main/first-threads.ts'
+import { checkThreadStart } from './main/check-thread-start.ts'
 import { startThreads } from './main/start-threads.ts'
 import { createBuckets } from '../runtime/threads/shared-buckets.ts'
 import { sizingFields, startFields } from './log-lines/start.ts'
@@ -143,7 +145,7 @@ export interface Broker {
   /** All listeners, beginning with `default`, which is the one at {@link address}. */
   readonly listeners: readonly BoundListener[]
   readonly clusterId: string
-  /** The number of threads that the broker uses. */
+  /** The number of threads that the broker may use. Those beyond the first start when the load needs them. */
   readonly threads: number
   /** Whether the broker admits only `admin`, because it has not reached the controller since its start. */
   readonly isAdminOnly: boolean
@@ -186,10 +188,16 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const startMs = systemClock.monotonicMs()
   const inMemory = config.dataDir === 'memory'
   const [words, clockWords] = [createMetrics(1 + threads), createClockWords()]
-  const logEvent = logRuntimeEvents(log.logger, new ThreadCounters(words, 0))
+  const mainMetrics = new ThreadCounters(words, 0)
+  const logEvent = logRuntimeEvents(log.logger, mainMetrics)
+  const showThreads = (count: number): void => {
+    memoryBoard.publish('threads', count)
+    mainMetrics.set(metrics.startedThreads, count)
+  }
   const onEvent: OnRuntimeEvent = event => {
     logEvent(event)
-    if (event.kind === 'thread-exited') memoryBoard.clear(event.thread)
+    if (event.kind === 'thread-exited' || event.kind === 'thread-not-started') memoryBoard.clear(event.thread)
+    if (event.kind === 'thread-started') showThreads(Math.max(memoryBoard.fact('threads'), event.thread + 1))
     if (
       event.kind === 'thread-silent' && new ThreadCounters(words, 1 + event.thread).at(metrics.diskBlockedThreads) > 0
     ) {
@@ -217,7 +225,6 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const mayMissJobs = hooks.mayMissJobs === true
   // Seconds may pass between choosing a free port and listening on it, so the port is held meanwhile.
   const heldPorts = new HeldPorts()
-  const mainMetrics = new ThreadCounters(words, 0)
   const savedFiles = new SavedFiles(config.dataDir, log.logger)
   const reloadDependencies = { logger: log.logger, metrics: mainMetrics, signal: stopped.signal, savedFiles }
   const securityFiles = watchSecurityFiles(config, reloadDependencies).then(async files => {
@@ -236,6 +243,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     return await findBindHosts(config, resolver)
   })
   const interfaces = chooseInterfaces(config)
+  const firstThreads = interfaces.then(async () => await firstThreadsOf(sizing, directIoProblem(config) === undefined))
   const place: Promise<Place> = Promise.all([securityFiles, bindHosts, interfaces]).then(async ([files, bindHost]) =>
     await findPlace(config, {
       calls: peerCalls(config, files, mainMetrics, log.logger, resolver.resolve, bindHost),
@@ -296,11 +304,16 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     ? watchMemory(memoryBoard, { allCounters: countersByThread(words), logger: log.logger, readBounds, consoleProcess })
     : shareHostMemory(memoryBoard, mainMetrics)
   try {
+    // Racing `init` handles its failure meanwhile.
+    const first = await Promise.race([firstThreads, init.then(async () => await firstThreads)])
+    showThreads(first)
     const local = inMemory || hooks.runsHere === true ? await startHere(await init, clock) : undefined
     const runtime = local ??
       await startThreads(
         flags => ({
           threads,
+          firstThreads: first,
+          checkStart: starting => checkThreadStart(memoryBoard, starting),
           program: entryUrl('broker/reactor-thread'),
           init,
           gateway,
@@ -322,7 +335,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     let discovery: Discovery
     try {
       // A duplicate broker gets no metadata, so its listeners would wait, and then serve what the folder has.
-      const placing = placeActors(runtime, config, listeners, threads, await bindHosts)
+      const placing = placeActors(runtime, config, listeners, { threads, first }, await bindHosts)
       const rejection = await Promise.race([placing, removal.promise])
       if (rejection !== undefined) throw new Error(rejection)
       discovery = await openDiscovery({

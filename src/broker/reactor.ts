@@ -45,7 +45,12 @@ import { BrokerPages } from '../net/http/broker-pages.ts'
 import { KafkaServer } from '../net/kafka/kafka-server.ts'
 import { type LoadSample, ThreadLoad } from '../runtime/threads/thread-load.ts'
 import type { Balancer } from './thread-balance/balancer.ts'
-import { isPacking, openBalancer, reportActiveThreads } from './partitions/partition-moves.ts'
+import { isPacking } from './main/first-threads.ts'
+import { openBalancer, reportActiveThreads } from './partitions/partition-moves.ts'
+import { ClientListeners } from './reactor/client-listeners.ts'
+import type { ListenerConfig } from '../config/listeners.ts'
+import type { MoveOptions, NewParcel } from '../net/kafka/moves/connection-moves.ts'
+import type { RawHandle } from '../net/socket-internals.ts'
 import { moveOptions } from './reactor/move-options.ts'
 import { openListener } from './reactor/open-listener.ts'
 import type { OpenMonitor, openMonitor } from './reactor/open-monitor.ts'
@@ -150,6 +155,8 @@ class Reactor {
   readonly #logs: ReactorLogs
   readonly #replicas: ReplicaFactory
   readonly #load: ThreadLoad
+  readonly #moves: MoveOptions | undefined
+  readonly #clientListeners: ClientListeners
   readonly #balancer: Balancer
   readonly #bulk: BulkDetector
   readonly #diskWatchdog: DiskWatchdog
@@ -280,7 +287,11 @@ class Reactor {
       logger: this.#logger
     })
     this.#load = new ThreadLoad(io.idleCores, io.watchStarvation?.(), io.usableCores)
-    this.#balancer = openBalancer(context, io, this.#logger)
+    const startedThreads = (): number => io.memory.threads
+    this.#moves = moveOptions(context, this.#load, startedThreads)
+    this.#clientListeners = new ClientListeners(context, this.#moves, startedThreads, () => tls?.handshakes() ?? 0)
+    this.#listeners.push(this.#clientListeners)
+    this.#balancer = openBalancer(context, io, this.#logger, () => this.#kafka?.connections.count ?? 0)
     this.#bulk = new BulkDetector(io.openBatchPolicy)
     this.#archive = new ArchiveLoader({
       init,
@@ -403,7 +414,7 @@ class Reactor {
       acceptPort: port => {
         const moves = this.#kafka?.connections.moves
         if (moves === undefined) port.close()
-        else moves.reserve(port)
+        else moves.reserve(port, this.#acceptPassed)
       },
       rested: this.#io.trimMemory,
       drain: async () => await this.#drain(),
@@ -472,7 +483,7 @@ class Reactor {
       surplusMax: this.#keptOpenMax,
       descriptorShortage: descriptor => this.#io.descriptors?.shortageAt(descriptor),
       idleMs: config.connectionIdleTimeoutMs,
-      moves: moveOptions(this.#context, this.#load),
+      moves: this.#moves,
       requestMemoryBytes: memoryBytes,
       // Where memory is short, the garbage that large requests leave on each thread must not add up.
       weights: {
@@ -483,7 +494,7 @@ class Reactor {
       hasTestClock: () => this.#io.clock.isControlledByTest,
       ...requestSettings(this.#context, this.#logger),
       describeBroker: async () => await (await import('./reactor/broker-facts.ts')).brokerFacts(init, this.#io.disk),
-      security: brokerSecurity(init, this.#io.securityFiles, this.#total),
+      security: brokerSecurity(this.#context, this.#io.securityFiles, this.#total),
       outages: this.#replicas.links.outages,
       topicMetrics: this.#topicMetrics,
       partitionDirectory: (topicId, partition) => this.#logs.directory(topicId, partition)
@@ -558,10 +569,23 @@ class Reactor {
     }
   }
 
+  async #acceptOf (config: ListenerConfig, ofThread?: boolean): Promise<(handle: unknown, remote: string) => void> {
+    const jobs = config.protocol === 'jobs' ? await this.#loadJobs() : undefined
+    const serve = jobs !== undefined
+      ? (handle: unknown, remote: string) => jobs().accept(handle, remote, config)
+      : (handle: unknown, remote: string) => this.#kafka!.accept(handle, remote, config, ofThread)
+    return this.#tls?.before(config, serve) ?? serve
+  }
+
+  readonly #acceptPassed = (handle: RawHandle, { listener, remote }: NewParcel): void => {
+    this.#acceptOf(this.#context.init.listenerConfigs.find(({ name }) => name === listener)!)
+      .then(accept => this.#draining ? handle.close() : accept(handle, remote), () => handle.close())
+  }
+
   /** Opens the port only once this thread has the metadata, or clients would be told their topics do not exist. */
   async #makeListener (spec: Extract<ReactorSpec, { type: 'listener' }>, isStart: boolean): Promise<Actor> {
     const config = this.#context.init.listenerConfigs.find(({ name }) => name === spec.name)!
-    const jobs = config.protocol === 'jobs' ? await this.#loadJobs() : undefined
+    const accept = this.#clientListeners.before(config, await this.#acceptOf(config, spec.ofThread))
     const { clock } = this.#io
     let logAt = this.#context.thread === 0 && spec.name === defaultListenerName
       ? clock.monotonicMs() + logWaitMs
@@ -574,12 +598,8 @@ class Reactor {
       if (this.#unfit !== undefined) throw this.#unfit
       if (this.#draining) throw new Error('the broker was stopped before it could listen')
       // With more threads, each polls less often, to leave CPU time for the thread that loads the metadata.
-      await this.#io.sleep(Math.max(listenPollMs, 2 * this.#context.threads))
+      await this.#io.sleep(Math.max(listenPollMs, 2 * this.#io.memory.threads))
     }
-    const serve = jobs !== undefined
-      ? (handle: unknown, remote: string) => jobs().accept(handle, remote, config)
-      : (handle: unknown, remote: string) => this.#kafka!.accept(handle, remote, config, spec.ofThread)
-    const accept = this.#tls?.before(config, serve) ?? serve
     const listener = await openListener(spec, { config, io: this.#io, logger: this.#logger, accept, isStart })
     if (listener === undefined) return { receive: () => {} }
     if (config.protocol === 'jobs' && spec.isFirst === true) this.#report.listeningForJobs()

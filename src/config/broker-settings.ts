@@ -92,7 +92,13 @@ export const settings = {
     'threads',
     0,
     integer(0, 256),
-    'Threads that serve clients and partitions; 0: one per core, or fewer if memory is short'
+    'The most threads that serve clients and partitions; 0: one per core, or fewer if memory is short'
+  ),
+  threadsMin: setting(
+    'min_threads',
+    1,
+    integer(1, 256),
+    'Threads that start with the broker, up to `threads`. The others start when the load needs them'
   ),
   threadPlacement: setting(
     'thread_placement',

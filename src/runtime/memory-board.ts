@@ -27,7 +27,9 @@ const facts = {
   /** Whether the broker was at the brink a moment ago. */
   recovering: 11,
   /** The memory from which the broker's capacity for replicas follows. */
-  planned: 12
+  planned: 12,
+  /** How many threads have started, and so share the budget. */
+  threads: 13
 } as const
 /** `live` is the size of a thread's heap and buffers, and `collections` the latest request that it has fulfilled. */
 const cells = { allocated: 0, expected: 1, ticket: 2, live: 3, heapPercent: 4, collections: 5, writing: 6 } as const
@@ -46,6 +48,7 @@ export class MemoryBoard {
     board.publishBytes('limit', limitBytes)
     board.publishBytes('budget', budgetBytes)
     board.publishBytes('early', Infinity)
+    board.publish('threads', threads)
     return board
   }
 
@@ -88,8 +91,9 @@ export class MemoryBoard {
     this.set(thread, name, toKib(bytes))
   }
 
+  /** Returns the cells of the threads that have started. */
   column (name: keyof typeof cells): number[] {
-    return Array.from({ length: this.threads }, (_, thread) => this.cell(thread, name))
+    return Array.from({ length: this.fact('threads') }, (_, thread) => this.cell(thread, name))
   }
 
   totalBytes (name: keyof typeof cells): number {

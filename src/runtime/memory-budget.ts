@@ -142,11 +142,12 @@ export class MemoryBudget {
     return Math.max(2 ** 20, Math.floor(this.usableBytes / 6))
   }
 
+  /** The threads that have started. */
   get threads (): number {
-    return this.#board.threads
+    return this.#board.fact('threads')
   }
 
-  /** The limit divided by the threads, from which a thread sizes its buffers. */
+  /** The limit divided by the most threads that may start, from which a thread sizes its buffers. */
   get threadShareBytes (): number {
     return this.limitBytes / this.#board.threads
   }

@@ -41,6 +41,11 @@ export interface Placer {
    * lost.
    */
   move(name: string, thread: ThreadIndex): Promise<void>
+  /**
+   * Starts those of the first `count` threads that have not started yet, at most `atOnce` at a time. Resolves when they
+   * and their actors run, or after a few seconds, or when it is clear that they cannot start now.
+   */
+  startThreads?(count: number, atOnce: number): Promise<void>
 }
 
 export interface ThreadContext<Init = unknown> {

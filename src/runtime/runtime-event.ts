@@ -38,6 +38,8 @@ export type RuntimeEvent =
     readonly attempt: number
     readonly actors: number
   } |
+  { readonly kind: 'thread-started', readonly thread: ThreadIndex } |
+  { readonly kind: 'thread-not-started', readonly thread: ThreadIndex, readonly reason: string } |
   { readonly kind: 'thread-given-up', readonly thread: ThreadIndex, readonly attempt: number } |
   /** Reports how many actors have closed so far during shutdown. */
   { readonly kind: 'actors-closed', readonly actors: number }

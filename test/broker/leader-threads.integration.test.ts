@@ -62,7 +62,7 @@ t.test('new partitions fill the active threads first, and those with files go to
     initial = [1]
   ): Promise<number[]> => {
     const files = { exists: async () => hasFiles, remove: async () => {} }
-    const packing = () => ({ threads, actorsMax: 4 })
+    const packing = { where: () => ({ threads, actorsMax: 4 }), startThreads: async () => {} }
     const { place } = partitionPlacer(placer, nodeScheduler, console as unknown as Logger, files, undefined, packing)
     const names = Array.from({ length }, (_, partition) => partitionName(topicId, partition))
     const specs = names.map((_, partition) => ({ topicId, partition, config, initial, voters: [1], mayBegin: true }))

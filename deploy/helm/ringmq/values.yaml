@@ -105,7 +105,7 @@ metrics:
 # its protocol and addresses. An example is { name: outside, auth: [certificate], proxies: [10.0.0.0/8] }.
 # In an IPv6 cluster, set bind_addr to "::". All ports of the chart then listen on that address.
 config:
-  # Without this, a pod that has no CPU limit starts a thread for each core of its node, as far as its memory limit
+  # Without this, a pod that has no CPU limit may start a thread for each core of its node, as far as its memory limit
   # allows. Keep it equal to the CPU request, and allow at least 128 MiB for each thread and 128 MiB more.
   threads: 2
 

@@ -36,7 +36,6 @@ export class TableMemory {
   /** The producers of all replicas at the last measurement. */
   producerCount = 0
   readonly #memory: MemoryBudget
-  readonly #threads: number
   readonly #tables: () => Iterable<Tables>
   #bytes = noBytes
   #expectedBytes = 0
@@ -45,9 +44,8 @@ export class TableMemory {
   #excessIndexBytes = 0
   #largeIndexBytes = 0
 
-  constructor (memory: MemoryBudget, threads: number, tables: () => Iterable<Tables>) {
+  constructor (memory: MemoryBudget, tables: () => Iterable<Tables>) {
     this.#memory = memory
-    this.#threads = threads
     this.#tables = tables
     for (const use of Object.keys(noBytes) as Array<keyof typeof noBytes>) memory.report(use, () => this.#bytes[use])
   }
@@ -132,6 +130,6 @@ export class TableMemory {
   }
 
   get #roomBytes (): number {
-    return this.#memory.roomBytes / this.#threads
+    return this.#memory.roomBytes / this.#memory.threads
   }
 }

@@ -72,11 +72,13 @@ export class ArchiveSupport {
     this.#warnings = new RateLimitedLogger(options.logger)
     this.gauges = new ArchiveGauges(options.metrics, countersByThread(options.init.metrics), options.clock)
     this.probe = new StoreProbe(options.clock, async () => (await this.run('announce', null)).failure)
+    const mainCounters = countersByThread(options.init.metrics)[0]!
     const { dataDir, archiveCacheBytes } = options.init.config
     this.#coldFiles = new ColdFiles({
       ...options,
       directory: coldFolderOf(dataDir),
       bytesMax: archiveCacheBytes,
+      startedThreads: () => mainCounters.at(metrics.startedThreads),
       remove: path => options.disk.remove(path),
       search: async plan => await findAsPlanned(options.disk, plan, options.decompress),
       walkBatches: (...walk) => walkBatches(options.disk, ...walk),

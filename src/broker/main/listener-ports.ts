@@ -75,8 +75,8 @@ export async function reserveListeners (config: BrokerConfig, options: ReserveOp
       }
       // Two brokers on one machine often have the same default jobs port, and with `SO_REUSEPORT` both could bind it.
       // So a broker may use that option only if it gets a lock. Take the lock before checking the port, because its
-      // previous holder is listening by then. With two threads, only one listens, so no lock is needed.
-      const isExclusive = listener.protocol === 'jobs' && bind.port !== 0 && threads > 2 &&
+      // previous holder is listening by then.
+      const isExclusive = listener.protocol === 'jobs' && bind.port !== 0 && threads > 1 &&
         heldPorts.add(await lockSharing(bind.port)) === undefined
       const port = await reserve(bind.port)
       const threadPorts: number[] = []

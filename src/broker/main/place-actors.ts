@@ -25,7 +25,7 @@ export async function placeActors (
   placer: Placer,
   config: BrokerConfig,
   listeners: readonly ReservedListener[],
-  threads: number,
+  { threads, first = threads }: { readonly threads: number, readonly first?: number },
   bindHost: BindHost
 ): Promise<void> {
   const sharing = canSharePort ? threads : 1
@@ -48,15 +48,15 @@ export async function placeActors (
       },
       thread
     ]),
-    ...listeners.flatMap(listener => listenerActors(listener, listeningThreads(listener, threads), bindHost))
+    ...listeners.flatMap(listener => listenerActors(listener, listeningThreads(listener, threads, first), bindHost))
   ]
   await Promise.all(others.map(place))
 }
 
-/** Returns the threads that listen on the listener's own port. */
-function listeningThreads ({ config, isExclusive }: ReservedListener, threads: number): number[] {
+/** Returns the threads that listen on the listener's own port. One of the `first`, which start at once, must. */
+function listeningThreads ({ config, isExclusive }: ReservedListener, threads: number, first: number): number[] {
   const all = Array.from({ length: threads }, (_, thread) => thread)
-  const wanted = config.protocol === 'jobs' && threads > 1 ? all.filter(thread => thread !== jobsThread) : all
+  const wanted = config.protocol === 'jobs' && first > 1 ? all.filter(thread => thread !== jobsThread) : all
   return canSharePort && isExclusive !== true ? wanted : wanted.slice(0, 1)
 }
 

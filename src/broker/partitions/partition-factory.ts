@@ -100,10 +100,10 @@ export class PartitionFactory {
   #begun = 0
 
   constructor (options: PartitionFactoryOptions) {
-    const { context: { init, threads }, memory, brokers, clock } = this.#options = options
+    const { context: { init }, memory, brokers, clock } = this.#options = options
     const report = this.#report = new PartitionReports(options)
     const shareSupport = this.#shareGroups = new ShareSupport(options)
-    const tableMemory = new TableMemory(memory, threads, () => this.gauges.partitions().map(({ tables }) => tables))
+    const tableMemory = new TableMemory(memory, () => this.gauges.partitions().map(({ tables }) => tables))
     const coordinators = (): typeof Coordinators => this.#coordinators
     this.gauges = new PartitionGauges({ ...options, report, shareSupport, tableMemory, coordinators })
     this.#shared = sharedByPartitions(options, tableMemory, report)

@@ -3,24 +3,30 @@ import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
+import { type Metric, type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import type { ActorSpec, ThreadContext } from '../../runtime/program.ts'
 import { partitionName, type ReactorInit } from '../actor-specs.ts'
 import { Balancer, type MovablePartition } from '../thread-balance/balancer.ts'
+import { ThreadDemand } from '../thread-balance/demand.ts'
 import type { Backoff } from '../thread-balance/lanes.ts'
 import { LoadBoard } from '../../runtime/threads/load-board.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import { packedSizeMax } from '../main/capacity.ts'
+import { isPacking, openedPerThread } from '../main/first-threads.ts'
 
-/** Whether the broker packs its partitions. Clients of thread addresses expect every thread to have some. */
-export const isPacking = ({ config, threads }: ReactorInit): boolean =>
-  threads > 1 && config.threadPlacement === 'packed' && !config.threadAddresses
-
-/** Returns a function that tells where new partitions go at present, or undefined if they go to all threads. */
-export function packingOf (init: ReactorInit): (() => ActorSpec['packing']) | undefined {
+/** Returns what the placer of partitions needs to pack them, or undefined if they go to all threads. */
+export function packingOf ({ init, placer }: ThreadContext<ReactorInit>, total: (metric: Metric) => number) {
   if (!isPacking(init)) return undefined
   const board = new LoadBoard(init.loadBoard, init.threads)
-  return () => ({ threads: board.activeThreads, actorsMax: packedSizeMax(heapBytesMax()) })
+  const actorsMax = packedSizeMax(heapBytesMax())
+  return {
+    where: (): ActorSpec['packing'] => ({ threads: board.activeThreads, actorsMax }),
+    startThreads: async (isNew: boolean): Promise<void> => {
+      const opening = total(metrics.openingPartitions)
+      const count = Math.max((total(metrics.partitions) + opening) / actorsMax, isNew ? 0 : opening / openedPerThread)
+      if (board.startedThreads < Math.min(count, init.threads)) await placer.startThreads?.(Math.ceil(count), 4)
+    }
+  }
 }
 
 /** Publishes the number of active threads, and logs a change. Thread 0 calls it once a second. */
@@ -42,16 +48,19 @@ interface BalancerIo extends Pick<Backoff, 'sleep'> {
 }
 
 export function openBalancer (
-  { init, system, thread, threads }: ThreadContext<ReactorInit>,
+  { init, system, thread, threads, placer }: ThreadContext<ReactorInit>,
   { clock, sleep, watchStarvation }: BalancerIo,
-  logger: Logger
+  logger: Logger,
+  connections: () => number
 ): Balancer {
+  const [board, now] = [new LoadBoard(init.loadBoard, threads), (): number => clock.monotonicMs()]
+  const startThreads = async (count: number): Promise<void> => await placer.startThreads?.(count, count)
   const balancer = new Balancer({
     thread,
-    threads,
-    board: new LoadBoard(init.loadBoard, threads),
+    board,
+    demand: isPacking(init) ? new ThreadDemand({ threads, board, now, connections, startThreads }) : undefined,
     sizeMax: isPacking(init) ? packedSizeMax(heapBytesMax()) : undefined,
-    now: () => clock.monotonicMs(),
+    now,
     backoff: watchStarvation && { starvedShare: watchStarvation(), sleep },
     onShed: (utilization, moves) =>
       logger.info(

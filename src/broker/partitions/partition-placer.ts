@@ -29,7 +29,7 @@ function familyOf ({ topicId, voters }: PartitionSpec): string {
 
 /**
  * @param files    checks whether a partition has files, and removes the files of stopped partitions
- * @param packing  tells where new partitions go, unless they go to all threads
+ * @param packing  tells where new partitions go, and starts threads for many; undefined if they go to all threads
  */
 export function partitionPlacer (
   placer: Placer,
@@ -40,7 +40,7 @@ export function partitionPlacer (
     remove(topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void>
   },
   countOpening = (_change: number): void => {},
-  packing?: () => ActorSpec['packing']
+  packing?: { where(): ActorSpec['packing'], startThreads(isNew: boolean): Promise<void> }
 ): PartitionPlacer {
   const exists = async (topicId: TopicId, partition: PartitionIndex): Promise<boolean> =>
     await files.exists(topicId, partition).catch(() => false)
@@ -55,7 +55,8 @@ export function partitionPlacer (
     const [first] = specs
     const isNew = packing !== undefined && first?.mayBegin === true && first.initial.length > 0 && !isInternal(first) &&
       !await exists(topicId, first.partition)
-    const where = isNew && { packing: packing() }
+    await packing?.startThreads(isNew)
+    const where = isNew && { packing: packing.where() }
     let cancelReport: (() => void) | undefined
     const report = (): void => {
       cancelReport?.()

@@ -164,7 +164,7 @@ export async function openController (
       logger,
       logs,
       change => allCounters[1 + thread]!.add(metrics.openingPartitions, change),
-      packingOf(init)
+      packingOf(context, total)
     ),
     groups: groupsId(threads),
     gateways: ofThreads(index => index as ActorId),

@@ -9,12 +9,17 @@ import type { ThreadContext } from '../../runtime/program.ts'
 import type { ReactorInit } from '../actor-specs.ts'
 
 /** Returns the options for moving connections between threads, or undefined if connections are never moved. */
-export function moveOptions (context: ThreadContext<ReactorInit>, load: ThreadLoad): MoveOptions | undefined {
+export function moveOptions (
+  context: ThreadContext<ReactorInit>,
+  load: ThreadLoad,
+  startedThreads: () => number
+): MoveOptions | undefined {
   const { init: { movesConnections, listenerConfigs, metrics: words }, system, thread, openPort } = context
   if (movesConnections !== true || openPort === undefined) return undefined
   const [, ...allCounters] = countersByThread(words)
   return {
     thread,
+    startedThreads,
     listeners: listenerConfigs,
     threadOf: actor => threadOf(system.placement.lookup(actor)),
     utilizationOf: other => allCounters[other]!.at(metrics.loopUtilization),

@@ -10,7 +10,7 @@ import { peerLimits } from '../../net/peers/peer-links-options.ts'
 import type { ListenAt } from '../../net/peers/transport.ts'
 import type { Actor } from '../../runtime/actor.ts'
 import { controllerId, peersId } from '../actor-specs.ts'
-import { isPacking } from '../partitions/partition-moves.ts'
+import { isPacking } from '../main/first-threads.ts'
 import type { ReactorDependencies } from './reactor-dependencies.ts'
 import { remoteKinds } from './remote-kinds.ts'
 import { peerIdleBytes, usualRequestBytes } from './thread-budgets.ts'
@@ -32,6 +32,7 @@ export async function openPeers (
     identity: { clusterId, member, nodeName: config.nodeId, directoryId, incarnation },
     thread,
     links: Array.from({ length: threads }, (_, index) => peersId(threads, index)),
+    startedThreads: () => Math.max(thread + 1, io.memory.threads),
     isPacking: isPacking(init),
     controller: controllerId(threads),
     listen,

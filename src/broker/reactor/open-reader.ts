@@ -32,7 +32,7 @@ export function openReader (
     pageCache,
     fileLimits: descriptors && sharedFileLimits(descriptors, share, clock, { threads, memoryBytes: memory.limitBytes }),
     indexBytesMax: Math.min(indexBytesMax, memory.threadShareBytes / 64),
-    bufferBytesMax: Math.floor(init.config.performanceReadCacheBytes / threads)
+    bufferBytesMax: () => Math.floor(init.config.performanceReadCacheBytes / memory.threads)
   })
   memory.report('caches', () => reader.bufferBytes + reader.indexBytes)
   memory.onPressure(() => reader.shrink())

@@ -3,6 +3,8 @@ import type { TubeRights } from '../../actors/partition/jobs/job-access.ts'
 import type { OwnerRights } from '../../actors/partition/pending/schedules/dependencies.ts'
 import { Operation, resourceText, ResourceType, tubeResource } from '../../protocol/domain/acl.ts'
 import { type Metric, metrics } from '../../runtime/metrics/metrics.ts'
+import { ActorState } from '../../runtime/actors/placement.ts'
+import type { ThreadContext } from '../../runtime/program.ts'
 import type { Gateway } from '../../net/gateway/gateway.ts'
 import { canDecide, chargeProduced, isDeleted } from '../../net/gateway/owner-rights.ts'
 import type { BrokerSecurity } from '../../net/kafka/request-context.ts'
@@ -11,13 +13,16 @@ import { networkId, type ReactorInit } from '../actor-specs.ts'
 
 /** @param total  returns the sum of a metric over all threads */
 export function brokerSecurity (
-  { config, threads, listenerConfigs }: ReactorInit,
+  { init: { config, listenerConfigs }, system, threads }: ThreadContext<ReactorInit>,
   files: SecurityFiles,
   total: (metric: Metric) => number
 ): BrokerSecurity {
+  const networkActors = Array.from({ length: threads }, (_, thread) => networkId(thread))
   return {
     mode: config.securityMode,
-    networkActors: Array.from({ length: threads }, (_, thread) => networkId(thread)),
+    get networkActors () {
+      return networkActors.filter(id => system.stateOf(id) >= ActorState.running)
+    },
     files,
     listeners: listenerConfigs,
     hasSignIn: config.oauthClientId !== '',

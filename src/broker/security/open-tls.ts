@@ -14,6 +14,8 @@ export interface ClientTls {
   before(listener: ListenerConfig, accept: Accept): Accept
   /** Returns warnings about the issuers of the client certificates seen on this thread, for the security status. */
   readonly warnings: () => string[]
+  /** Returns the number of connections that have not been passed to `accept` yet. */
+  readonly handshakes: () => number
   /** Closes the connections that have not been passed to `accept` yet, such as those in a TLS handshake. */
   close(): void
 }
@@ -30,6 +32,7 @@ export function openClientTls (
       return (handle, remote) => acceptor.accept(handle, remote, port, accept)
     },
     warnings: () => ports.unlistedIssuers.warnings(),
+    handshakes: () => acceptor.count,
     close: () => acceptor.close()
   }
 }

@@ -18,6 +18,7 @@
 import type { ActorId } from '../../base/ids.ts'
 import { calmLoadMax, calmSecondsMin } from '../../runtime/threads/thread-load.ts'
 import type { LoadBoard, ThreadFigures } from '../../runtime/threads/load-board.ts'
+import type { ThreadDemand } from './demand.ts'
 import { type Backoff, runInLanes } from './lanes.ts'
 import { backoffAfterSpreading, calmMsOf, largeSizeMin, planPacking, planSpreading, threadsNeeded } from './packing.ts'
 import { movesAtOnceMax, planShedding, targetLoadMax, workMin } from './shedding.ts'
@@ -58,11 +59,12 @@ export interface MovablePartition {
 
 export interface BalancerOptions {
   readonly thread: number
-  readonly threads: number
   readonly board: LoadBoard
   /** The size up to which partitions are packed on a thread. Without it, they are not packed. */
   readonly sizeMax?: number | undefined
   readonly backoff?: Backoff | undefined
+  /** Undefined if all threads start at once. */
+  readonly demand?: ThreadDemand | undefined
   now(): number
   /** @param moves  the partitions that this overloaded thread gives away: each one's new thread, by name */
   onShed(utilization: number, moves: Record<string, number>): void
@@ -163,7 +165,7 @@ export class Balancer {
    * @param spareCores  how many more threads the machine could run, if this one is overloaded; otherwise 0
    */
   measure (utilization: number, shouldShed: boolean, spareCores = 0): void {
-    const { board, thread, sizeMax } = this.#options
+    const { board, thread, sizeMax, demand } = this.#options
     const now = this.#options.now()
     // Use the higher of the last two samples, so that one quiet second does not make the thread look idle.
     const load = Math.max(utilization, this.#lastUtilization)
@@ -182,7 +184,10 @@ export class Balancer {
       resident.calmSamples = isCalm ? resident.calmSamples + 1 : 0
       if (resident.calmSamples >= calmSecondsMin && resident.mayLeave) returns.set(resident, wanted!)
     }
-    if (sizeMax !== undefined && spareCores > 0 && this.#unpack(board.activeThreads + spareCores, now)) return
+    const busyCount = (): number => this.#residents.values().reduce((sum, { work }) => sum + +(work >= workMin), 0)
+    const extraThreads = demand === undefined ? spareCores : demand.measure(utilization, spareCores, busyCount)
+    if (extraThreads === undefined) return
+    if (sizeMax !== undefined && extraThreads > 0 && this.#unpack(board.activeThreads + extraThreads, now)) return
     // Once a rule has begun moves, its lock on this thread stops those that follow.
     if (shouldShed) this.#shed(utilization, now)
     else if (returns.size > 0) this.#reunite(returns, now)
@@ -251,6 +256,9 @@ export class Balancer {
     const large = this.#movable(({ size, stayUntil }) => size >= largeSizeMin && now >= stayUntil)
     if (large.length === 0) return
     const isTarget = (_: number, { load, size }: ThreadFigures): boolean => load <= targetLoadMax && size < own.size / 2
+    if (!this.#figures(now).some((figures, other) => isTarget(other, figures))) {
+      this.#options.demand?.add(large.length - 1)
+    }
     this.#rebalance('size', now, isTarget, targets => planSpreading('size', own, large, targets))
   }
 
@@ -270,8 +278,8 @@ export class Balancer {
   }
 
   #figures (now: number): ThreadFigures[] {
-    const { board, threads } = this.#options
-    return Array.from({ length: threads }, (_, thread) => board.figuresOf(thread, now))
+    const { board } = this.#options
+    return Array.from({ length: board.startedThreads }, (_, thread) => board.figuresOf(thread, now))
   }
 
   #movable (isChosen: (resident: Resident) => boolean): Resident[] {

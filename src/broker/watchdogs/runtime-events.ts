@@ -23,6 +23,12 @@ export function logRuntimeEvents (logger: Logger, counters: ThreadCounters): OnR
         counters.add(metrics.threadRestarts)
         logger.warn(fields, 'thread replaced')
         break
+      case 'thread-started':
+        logger.info(fields, 'a further thread has started')
+        break
+      case 'thread-not-started':
+        logger.warn(fields, 'cannot start a thread; the broker goes on without it, and tries again later')
+        break
       default:
         logger.error(fields, kind.replace('-', ' '))
     }

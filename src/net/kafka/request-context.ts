@@ -29,6 +29,7 @@ export interface BrokerIdentity {
 /** What the security status reports about the whole broker. */
 export interface BrokerSecurity extends LoginPolicy {
   readonly mode: SecurityMode
+  /** Each has its thread's index as its id. A thread that has not started yet has none. */
   readonly networkActors: readonly ActorId[]
   readonly files: Pick<SecurityFiles, 'current'>
   /** Returns the number of events that are missing from the audit log. */

@@ -173,6 +173,7 @@ export class Outgoing {
   }
 
   flush (): void {
+    this.pairing.isUsed = true
     this.#attempt?.flush()
   }
 

@@ -5,21 +5,29 @@
  * any other one would wake for each message only to pass it on. The first threads of two brokers are therefore paired
  * by index: the sender dials again until a connection reaches the right thread.
  *
+ * The peer may start the partner later, so a link in use that has found too few threads there asks again now and then.
+ *
  * A broker that spreads its partitions asks for no pairs, because a partition's threads on two brokers then match only
  * by chance. A failed attempt does no harm, because the receiver replaces a connection only when its successor is used.
  *
  * At the switch to the new connection, a frame may overtake one that still lies in a ring. Raft and the controller
  * tolerate that. Job commands need their order, so a link keeps a connection that has carried one.
  */
-import type { Acceptor } from './frames.ts'
+import { type Acceptor, unpairedAcceptor } from './frames.ts'
 
 /** A pair takes about as many handshakes as the peer has threads, and a broker that uses many threads gains nothing. */
 const pairedThreadsMax = 4
 /** A search fails once in 3,000 times with this many connections for each of the peer's threads. */
 const dialsPerThreadMax = 8
+const checksPerInquiry = 5
 
 export class Pairing {
+  /** Whether the link has carried a message since the last inquiry. */
+  isUsed = false
   readonly #thread: number
+  /** The thread at which the connection ends, and the latest count of the peer's threads. */
+  #acceptor = unpairedAcceptor
+  #checks = 0
   #dialsLeft = 0
   #mustStay = false
 
@@ -30,7 +38,7 @@ export class Pairing {
 
   /** Called whenever the link begins to use a connection. */
   reached (acceptor: Acceptor): void {
-    this.#dialsLeft = this.#isPartner(acceptor) ? 0 : dialsPerThreadMax * acceptor.threads
+    this.#learn(acceptor)
     this.#mustStay = false
   }
 
@@ -44,13 +52,27 @@ export class Pairing {
 
   /** Returns whether the link should try another connection now, and counts it. */
   takeDial (): boolean {
-    if (this.#dialsLeft <= 0 || this.#mustStay) return false
+    if (this.#mustStay) return false
+    if (this.#dialsLeft <= 0) return this.#takeInquiry()
     this.#dialsLeft--
     return true
   }
 
   canSwitchTo (acceptor: Acceptor): boolean {
-    return this.#isPartner(acceptor) && !this.#mustStay
+    if (acceptor.threads !== this.#acceptor.threads) this.#learn({ ...this.#acceptor, threads: acceptor.threads })
+    return this.#isPartner(acceptor) && !this.#isPartner(this.#acceptor) && !this.#mustStay
+  }
+
+  #takeInquiry (): boolean {
+    const { threads } = this.#acceptor
+    if (!this.isUsed || threads === 0 || threads > this.#thread || ++this.#checks % checksPerInquiry > 0) return false
+    this.isUsed = false
+    return true
+  }
+
+  #learn (acceptor: Acceptor): void {
+    this.#acceptor = acceptor
+    this.#dialsLeft = this.#isPartner(acceptor) ? 0 : dialsPerThreadMax * acceptor.threads
   }
 
   #isPartner ({ thread, threads }: Acceptor): boolean {

@@ -45,6 +45,8 @@ export interface PeerLinksOptions {
   readonly thread: ThreadIndex
   /** The `PeerLinks` actors of all threads, indexed by thread. */
   readonly links: readonly ActorId[]
+  /** Returns how many of those threads have started. By default all have. */
+  readonly startedThreads?: () => number
   /** Whether this broker packs its partitions onto its first threads. If not, any thread suits a link as well. */
   readonly isPacking: boolean
   readonly controller: ActorId

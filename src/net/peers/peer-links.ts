@@ -104,8 +104,13 @@ export class PeerLinks implements Actor<PeersMessage>, ReceptionHost {
     this.identity = options.identity
     this.acceptClient = dependencies.acceptClient
     this.#frameBytesMax = options.limits.frameBytesMax
-    const threads = options.isPacking && options.listen?.reusePort === true ? options.links.length : 0
-    this.#reception = new Reception(this, options.limits, { thread: options.thread, threads })
+    const isPaired = options.isPacking && options.listen?.reusePort === true
+    this.#reception = new Reception(this, options.limits, {
+      thread: options.thread,
+      get threads () {
+        return isPaired ? options.startedThreads?.() ?? options.links.length : 0
+      }
+    })
     this.#warnings = new RateLimitedLogger(dependencies.logger)
     this.#peers = new Peers(
       options,

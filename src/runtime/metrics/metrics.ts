@@ -432,7 +432,7 @@ const byName = {
   jobResultsDropped: counter('job_results_dropped_total', 'Jobs that completed with a result that could not be stored'),
   jobResultsEvicted: counter('job_results_evicted_total', 'Job results removed early to stay within their size limit'),
   jobListeners: gauge('job_listeners', 'Whether job queue clients can connect to this broker'),
-  jobConnections: gauge('job_connections', 'Open connections of job queue clients'),
+  jobConnections: gauge('job_connections', 'Open connections of job queue clients', { perThread: true }),
   jobConnectionsOpened: counter(
     'job_connections_opened_total',
     'Connections accepted from job queue clients'
@@ -442,6 +442,7 @@ const byName = {
   jobWaits: gauge('job_waits', 'Open connections that are waiting for a job'),
 
   partitions: gauge('partitions', 'Partitions on this broker', { perThread: true }),
+  startedThreads: gauge('started_threads', 'Threads that have started, because the load has needed them'),
   activeThreads: gauge('active_threads', 'Threads whose partitions have had work in the last minute; never below 1'),
   partitionMoves: counter('partition_moves_total', 'Partitions moved to another thread'),
   partitionsShed: counter('partitions_shed_total', 'Partitions that an overloaded thread gave away', {

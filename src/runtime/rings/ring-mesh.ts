@@ -32,16 +32,16 @@ export function meshSizesFor (threads: number, memoryBytes = Infinity): { ringBy
   return { ringBytes: Math.max(smallRingBytesMin, ringBytes), spillBytes: backlogBytes }
 }
 
+/** It creates each part at its first use, so threads that never start cost nothing. */
 export class RingMesh {
   readonly #options: RingMeshOptions
-  readonly #words: SharedArrayBuffer[] = []
-  readonly #spills: SharedArrayBuffer[] = []
-  /** The ring from thread `a` to thread `b` is at index `a * threads + b`. */
-  readonly #rings: SharedArrayBuffer[] = []
+  readonly #words = new Map<number, SharedArrayBuffer>()
+  readonly #spills = new Map<number, SharedArrayBuffer>()
+  /** The ring from thread `a` to thread `b` has the key `a * threads + b`. */
+  readonly #rings = new Map<number, SharedArrayBuffer>()
 
   constructor (options: RingMeshOptions) {
     this.#options = options
-    for (let thread = 0; thread < options.threads; thread++) this.#create(thread, thread)
   }
 
   /**
@@ -49,48 +49,45 @@ export class RingMesh {
    * read again, so leftover frames and late writes of a dying thread are harmless.
    */
   renew (thread: ThreadIndex): void {
-    this.#create(thread, this.#options.threads)
-  }
-
-  /** Creates the memory of a thread, with rings to and from the first `peers` threads. */
-  #create (thread: number, peers: number): void {
-    const { spillBytes = 0 } = this.#options
-    this.#words[thread] = createThreadWords()
-    if (spillBytes > 0) this.#spills[thread] = new SharedArrayBuffer(spillBytes)
-    for (let other = 0; other < peers; other++) {
-      if (other === thread) continue
-      this.#renewRing(thread, other)
-      this.#renewRing(other, thread)
+    const { threads } = this.#options
+    this.#words.delete(thread)
+    this.#spills.delete(thread)
+    for (let other = 0; other < threads; other++) {
+      this.#rings.delete(thread * threads + other)
+      this.#rings.delete(other * threads + thread)
     }
   }
 
   wordsOf (thread: ThreadIndex): SharedArrayBuffer {
-    return this.#words[thread]!
+    return obtain(this.#words, thread, createThreadWords)
   }
 
   /** Returns the shared memory that thread `own` needs to communicate with `other`. */
   endsOf (own: ThreadIndex, other: ThreadIndex): LinkEnds {
-    const { threads } = this.#options
+    const { threads, ringBytes, ringFirstSequence, spillBytes = 0 } = this.#options
+    const ringOf = (from: number, to: number): SharedArrayBuffer =>
+      obtain(this.#rings, from * threads + to, () => createRing(ringBytes, ringFirstSequence))
+    const spillOf = (thread: number): SharedArrayBuffer | undefined =>
+      spillBytes === 0 ? undefined : obtain(this.#spills, thread, () => new SharedArrayBuffer(spillBytes))
     return {
       thread: other,
-      outgoing: this.#rings[own * threads + other]!,
-      incoming: this.#rings[other * threads + own]!,
-      peer: this.#words[other]!,
-      outgoingSpill: this.#spills[own],
-      incomingSpill: this.#spills[other]
+      outgoing: ringOf(own, other),
+      incoming: ringOf(other, own),
+      peer: this.wordsOf(other),
+      outgoingSpill: spillOf(own),
+      incomingSpill: spillOf(other)
     }
   }
 
-  allEndsOf (own: ThreadIndex): LinkEnds[] {
+  /** Returns the ends towards the other threads among the first `threads`. */
+  allEndsOf (own: ThreadIndex, threads = this.#options.threads): LinkEnds[] {
     const all: LinkEnds[] = []
-    for (let other = 0; other < this.#options.threads; other++) {
-      if (other !== own) all.push(this.endsOf(own, other as ThreadIndex))
-    }
+    for (let other = 0; other < threads; other++) if (other !== own) all.push(this.endsOf(own, other as ThreadIndex))
     return all
   }
+}
 
-  #renewRing (from: number, to: number): void {
-    const { threads, ringBytes, ringFirstSequence } = this.#options
-    this.#rings[from * threads + to] = createRing(ringBytes, ringFirstSequence)
-  }
+function obtain (parts: Map<number, SharedArrayBuffer>, key: number, create: () => SharedArrayBuffer) {
+  if (!parts.has(key)) parts.set(key, create())
+  return parts.get(key)!
 }

@@ -49,6 +49,7 @@ const commonWords = backoffWords + 2
 
 export function createLoadBoard (threads: number): SharedArrayBuffer {
   const shared = new SharedArrayBuffer(8 * commonWords + 37 * threads + 2 * actorsMax)
+  new Float64Array(shared, 8 * (commonWords + threads), threads).fill(-Infinity)
   new LoadBoard(shared, threads).backoff = { calmMs: 0, raisedAt: 0, packedAt: -Infinity }
   return shared
 }
@@ -96,6 +97,11 @@ export class LoadBoard {
   /** Returns the time that a move has lost to long turns, or 0 if none is being held up now. */
   moveLagMs (now: number): number {
     return now - this.#heldMove[1]! > longTurnAgeMsMax ? 0 : this.#heldMove[0]!
+  }
+
+  /** The threads up to the highest one that has ever published its load. */
+  get startedThreads (): number {
+    return this.#measuredAt.findLastIndex(at => at !== -Infinity) + 1
   }
 
   /** The number of threads whose partitions have had work lately, and at least one. */

@@ -66,7 +66,8 @@ export function serveThread<Init> (program: Program<Init>): void {
     placer: {
       place: async (name, spec, thread) => await within(init.placeMs, remote.place(name, spec, thread)),
       remove: async name => await within(init.placeMs, remote.remove(name)),
-      move: async (name, thread) => await within(init.placeMs, remote.move(name, thread))
+      move: async (name, thread) => await within(init.placeMs, remote.move(name, thread)),
+      startThreads: async (count, atOnce) => await remote.startThreads(count, atOnce)
     },
     askMain: async <Result>(request: object) => await within(init.placeMs, remote.askMain(request)) as Result,
     openPort: thread => {

@@ -5,6 +5,9 @@
  * A thread whose heartbeat stops for too long is reported with the actor it last ran, and then terminated. It is
  * replaced only after its worker has exited, because until then one of its writes may still land. New rings then
  * replace the old ones at both ends, a new worker starts, and the thread's actors restart on it.
+ *
+ * A thread that starts on demand takes the same steps. Until it runs, no other thread depends on it, so it may be slow
+ * or fail without harm.
  */
 import { availableParallelism } from 'node:os'
 import type { MessagePort, ResourceLimits } from 'node:worker_threads'
@@ -16,6 +19,7 @@ import type { ActorId, ThreadIndex } from '../../base/ids.ts'
 import { ActorNames } from '../actors/actor-names.ts'
 import { ActorState, actorsMax, createPlacement, Placement, threadsMax } from '../actors/placement.ts'
 import type { ActorSpec } from '../program.ts'
+import type { LinkEnds } from '../rings/link.ts'
 import { meshSizesFor, RingMesh } from '../rings/ring-mesh.ts'
 import type { OnRuntimeEvent } from '../runtime-event.ts'
 import { afterRunningFor, nodeScheduler, type Scheduler } from '../actors/scheduler.ts'
@@ -62,16 +66,28 @@ export const supervisorDefaults = {
   restartMsMax: 5000,
   /** Once a thread has run this long, earlier crashes no longer count towards its restart delay or restart limit. */
   restartStableMs: 60_000,
-  restartAttemptsMax: 20
+  restartAttemptsMax: 20,
+  /** How long a caller waits for threads that start on demand. It then goes on without them. */
+  demandMs: 5000,
+  /** The pause after such a start was refused or has failed. It doubles, up to a quarter of an hour. */
+  demandPauseMs: 5000
 }
 
 const closeCheckMs = 100
+const demandPauseMsMax = 900_000
 
 /** A thread ended while it loaded its code, so the program has not been opened on any thread. */
 export class LoadFailed extends ThreadGone {}
 
 export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly threads: number
+  /** How many threads start at once; by default all. The others wait for {@link Placer.startThreads}. */
+  readonly firstThreads?: number
+  /**
+   * Throws if a thread must not start now. It is called before a later worker loads its code, and again afterwards.
+   * @param starting  how many threads are starting on demand, including this one; 0 if it replaces a lost one
+   */
+  readonly checkStart?: (starting: number) => void
   /** The threads' entry point, which passes the program to `serveThread`. */
   readonly program: URL
   /** The program's start-up data, copied to each thread. If it is a promise, threads load their code meanwhile. */
@@ -112,6 +128,12 @@ interface Slot {
   thread: ThreadHandle | undefined
   /** Whether the thread accepts actors and calls. */
   running: boolean
+  /** Whether other threads have rings to it. */
+  connected: boolean
+  /** Whether it has ever run, and so is replaced when it is lost. */
+  hasRun: boolean
+  /** The start on demand that is under way. */
+  starting: Promise<void> | undefined
   attempt: number
   runningSince: number
   givenUp: boolean
@@ -131,6 +153,7 @@ export class Supervisor implements SupervisorControl {
   readonly #last = new Map<ActorId, Promise<unknown>>()
   #init: unknown
   #watchdog: ThreadWatchdog | undefined
+  #demandPause = { failures: 0, untilMs: -Infinity }
   #started = false
   #startFailure: ThreadGone | undefined
   #closing = false
@@ -148,7 +171,7 @@ export class Supervisor implements SupervisorControl {
   }
 
   /**
-   * Starts all threads, and resolves when their programs and network actors run.
+   * Starts the first threads, and resolves when their programs and network actors run.
    * @throws if one of them cannot start
    */
   static async start (options: SupervisorOptions): Promise<Supervisor> {
@@ -225,6 +248,16 @@ export class Supervisor implements SupervisorControl {
 
   // ---- Threads
 
+  async startThreads (count: number, atOnce: number): Promise<void> {
+    const late = Promise.withResolvers<void>()
+    const cancel = this.#scheduler.later(this.#options.demandMs, late.resolve)
+    const starts = this.#inTurns(this.#slots.slice(0, count), atOnce, async slot => {
+      if (slot.hasRun || this.#scheduler.clock.monotonicMs() < this.#demandPause.untilMs) return await slot.starting
+      await (slot.starting ??= this.#startOnDemand(slot).finally(() => (slot.starting = undefined)))
+    })
+    await Promise.race([starts, late.promise]).finally(cancel)
+  }
+
   /** Returns the statistics of each running thread. A thread that does not respond in time is omitted. */
   async stats (): Promise<ThreadStats[]> {
     const requested = this.#slots.filter(slot => slot.running).map(async ({ index }) => {
@@ -276,7 +309,7 @@ export class Supervisor implements SupervisorControl {
     this.#closesActors = true
     // A thread that is being replaced is not asked to close its actors, and makes the shutdown count as unclean.
     const ended = Promise.all(
-      this.#slots.map(async ({ index, running }) =>
+      this.#slots.filter(({ hasRun }) => hasRun).map(async ({ index, running }) =>
         running && await this.#call(index, startMs, control => control.close()).catch(() => false)
       )
     )
@@ -307,31 +340,33 @@ export class Supervisor implements SupervisorControl {
   // ---- Starting threads
 
   async #startAll (): Promise<void> {
-    const { threads } = this.#options
+    const { threads, firstThreads = threads, loadingMax } = this.#options
     for (let index = 0; index < threads; index++) {
       this.#slots.push({
         index: index as ThreadIndex,
         thread: undefined,
         running: false,
+        connected: index < firstThreads,
+        hasRun: index < firstThreads,
+        starting: undefined,
         attempt: 0,
         runningSince: Infinity,
         givenUp: false
       })
     }
-    const loading = this.#inTurns(async slot => {
-      this.#spawn(slot)
-      // A thread responds to its first call when it has loaded the program.
-      await this.#call(slot.index, this.#options.openMs, control => control.stats())
+    const first = this.#slots.slice(0, firstThreads)
+    const loading = this.#inTurns(first, loadingMax, async slot => {
+      await this.#load(slot, this.#mesh.allEndsOf(slot.index, first.length))
     }).catch((error: unknown) => {
       throw error instanceof ThreadGone ? new LoadFailed(error.message, { cause: error.cause }) : error
     })
     const [init] = await Promise.all([this.#options.init, loading])
     this.#init = init
-    await this.#inTurns(async slot => await this.#open(slot))
-    await Promise.all(this.#slots.map(async slot => await this.#startGateway(slot)))
+    await this.#inTurns(first, loadingMax, async slot => await this.#open(slot))
+    await Promise.all(first.map(async slot => await this.#startGateway(slot)))
     if (this.#startFailure !== undefined) throw this.#startFailure
     this.#started = true
-    for (const slot of this.#slots) this.#becomeRunning(slot)
+    for (const slot of first) this.#becomeRunning(slot)
     const { silentMs, spawn } = this.#options
     if (spawn !== undefined) return
     this.#watchdog = new ThreadWatchdog({
@@ -345,22 +380,22 @@ export class Supervisor implements SupervisorControl {
     })
   }
 
-  /** Runs one startup step for every thread, on at most `loadingMax` threads at a time. */
-  async #inTurns (step: (slot: Slot) => Promise<void>): Promise<void> {
-    const waiting = [...this.#slots]
-    await Promise.all(Array.from({ length: this.#options.loadingMax }, async () => {
+  /** Runs one startup step for each of these threads, on at most `atOnce` at a time. */
+  async #inTurns (slots: readonly Slot[], atOnce: number, step: (slot: Slot) => Promise<void>): Promise<void> {
+    const waiting = [...slots]
+    await Promise.all(Array.from({ length: atOnce }, async () => {
       while (waiting.length > 0 && !this.#closing) await step(waiting.shift()!)
     }))
   }
 
-  #spawn (slot: Slot): void {
+  async #load (slot: Slot, links: readonly LinkEnds[]): Promise<void> {
     const { threads, program, limits = {}, resourceLimits, flags, silentMs, startMs, spawn } = this.#options
     const init = {
       thread: slot.index,
       threads,
       placement: this.placement.shared,
       words: this.#mesh.wordsOf(slot.index),
-      links: this.#mesh.allEndsOf(slot.index),
+      links,
       beatMs: beatMsOf(silentMs),
       placeMs: startMs,
       limits
@@ -369,6 +404,8 @@ export class Supervisor implements SupervisorControl {
     slot.runningSince = Infinity
     const { thread } = slot
     thread.exited.then(end => this.#onExit(slot, thread, end))
+    // A thread responds to its first call when it has loaded the program.
+    await this.#call(slot.index, this.#options.openMs, control => control.stats())
   }
 
   async #open (slot: Slot): Promise<void> {
@@ -376,7 +413,7 @@ export class Supervisor implements SupervisorControl {
   }
 
   #becomeRunning (slot: Slot): void {
-    slot.running = true
+    slot.running = slot.hasRun = true
     slot.runningSince = systemClock.monotonicMs()
   }
 
@@ -404,19 +441,14 @@ export class Supervisor implements SupervisorControl {
 
   /** Marks a lost thread's actors as unreachable and disconnects the other threads from it, so no request hangs. */
   #lose (slot: Slot): void {
-    slot.running = false
-    for (const placed of this.#placed.values()) {
-      if (placed.thread === slot.index) {
-        this.placement.set(
-          placed.id,
-          slot.index,
-          slot.givenUp || placed.ending ? ActorState.dead : ActorState.restarting
-        )
-      }
+    slot.running = slot.connected = false
+    for (const { id, thread, ending } of this.#placed.values()) {
+      const state = slot.givenUp || ending ? ActorState.dead : ActorState.restarting
+      if (thread === slot.index) this.placement.set(id, thread, slot.hasRun ? state : ActorState.free)
     }
     if (this.#closing) return
     for (const other of this.#slots) {
-      if (other !== slot && other.running) {
+      if (other.connected) {
         this.#call(other.index, this.#options.callMs, control => control.disconnect(slot.index)).catch(error => {
           // A busy thread handles the call later, and a hung one is found by its heartbeat.
           if (!(error instanceof CallExpired)) ignoreGone(error)
@@ -428,6 +460,7 @@ export class Supervisor implements SupervisorControl {
   #onExit (slot: Slot, thread: ThreadHandle, { code, error }: ThreadEnd): void {
     slot.thread = undefined
     if (this.#closing) return
+    if (!slot.hasRun) return this.#lose(slot)
     this.#onEvent({ kind: 'thread-exited', thread: slot.index, code, actor: thread.currentActor, error })
     // If a thread dies during the initial startup, `start` fails and its caller handles that.
     if (!this.#started) {
@@ -435,6 +468,10 @@ export class Supervisor implements SupervisorControl {
       return
     }
     if (systemClock.monotonicMs() - slot.runningSince >= this.#options.restartStableMs) slot.attempt = 0
+    this.#replaceLater(slot)
+  }
+
+  #replaceLater (slot: Slot): void {
     slot.attempt++
     slot.givenUp = slot.attempt > this.#options.restartAttemptsMax
     this.#lose(slot)
@@ -448,43 +485,78 @@ export class Supervisor implements SupervisorControl {
     )
     this.#scheduler.later(delayMs, () => {
       if (this.#closing) return
-      this.#replace(slot).catch(() => {
+      this.#startThread(slot).catch((error: Error) => {
         if (slot.thread !== undefined) this.#terminate(slot.thread)
+        if (error instanceof ThreadGone || this.#closing) return
+        this.#onEvent({ kind: 'thread-not-started', thread: slot.index, reason: error.message })
+        // Otherwise the worker's exit leads to the next attempt.
+        if (slot.thread === undefined) this.#replaceLater(slot)
       })
     })
   }
 
-  async #replace (slot: Slot): Promise<void> {
-    this.#mesh.renew(slot.index)
-    this.#spawn(slot)
-    const { thread } = slot
-    const connected = this.#slots.map(async other => {
-      // Connect all live threads, even those still starting, to the new one. Dead threads connect once replaced.
-      if (other !== slot && other.thread !== undefined) {
-        await other.thread.call(
-          this.#options.openMs,
-          control => control.connect(this.#mesh.endsOf(other.index, slot.index))
-        ).catch(ignoreGone)
+  async #startOnDemand (slot: Slot): Promise<void> {
+    try {
+      await this.#startThread(slot)
+      this.#demandPause.failures = 0
+    } catch (error) {
+      const nowMs = this.#scheduler.clock.monotonicMs()
+      if (!this.#closing && nowMs >= this.#demandPause.untilMs) {
+        const failures = this.#demandPause.failures + 1
+        const pauseMs = backOffMs({ firstMs: this.#options.demandPauseMs, msMax: demandPauseMsMax }, failures)
+        this.#demandPause = { failures, untilMs: nowMs + pauseMs }
+        this.#onEvent({ kind: 'thread-not-started', thread: slot.index, reason: (error as Error).message })
       }
-    })
-    await Promise.all(connected)
+      const { thread } = slot
+      thread?.terminate()
+      await thread?.exited
+    }
+  }
+
+  /** Starts a worker beside running ones, and then the actors that were placed on it. */
+  async #startThread (slot: Slot): Promise<void> {
+    const { index, hasRun: isReplacement } = slot
+    const check = (): void => {
+      if (this.#closing) throw new ThreadGone('the threads are stopping')
+      const others = this.#slots.filter(other => other !== slot && other.starting !== undefined && !other.hasRun)
+      this.#options.checkStart?.(isReplacement ? 0 : 1 + others.length)
+    }
+    check()
+    this.#mesh.renew(index)
+    await this.#load(slot, [])
+    check()
     await this.#open(slot)
+    const { thread } = slot
+    // A move waits for every connected thread, so one that is still loading its code must not be among them.
+    await this.#connect(slot)
     await this.#startGateway(slot)
-    if (slot.thread !== thread) return
+    if (slot.thread !== thread || this.#closing) return
     // Actors placed on this thread from now on are started by `place`. Those placed earlier are started below.
     this.#becomeRunning(slot)
     const actors = [...this.#placed.values()].filter(placed =>
-      placed.thread === slot.index && !placed.ending && placed.id >= this.#options.threads
+      placed.thread === index && !placed.ending && placed.id >= this.#options.threads
     )
-    this.#onEvent({ kind: 'thread-replaced', thread: slot.index, attempt: slot.attempt, actors: actors.length })
-    for (const placed of actors) {
-      this.#serialize(placed.id, async () => {
+    this.#onEvent(
+      isReplacement
+        ? { kind: 'thread-replaced', thread: index, attempt: slot.attempt, actors: actors.length }
+        : { kind: 'thread-started', thread: index }
+    )
+    await Promise.all(actors.map(async placed => {
+      await this.#serialize(placed.id, async () => {
         if (
-          this.#placed.get(placed.id) === placed && !placed.ending && placed.thread === slot.index &&
-          slot.thread === thread
+          this.#placed.get(placed.id) === placed && !placed.ending && placed.thread === index && slot.thread === thread
         ) await this.#startActor(placed)
-      }).catch(error => this.#onEvent({ kind: 'actor-lost', actor: placed.id, error }))
-    }
+      }).catch(error => this.#closing || this.#onEvent({ kind: 'actor-lost', actor: placed.id, error }))
+    }))
+  }
+
+  async #connect (slot: Slot): Promise<void> {
+    const others = this.#slots.filter(({ connected }) => connected)
+    slot.connected = true
+    const connect = async ({ index }: Slot, to: Slot): Promise<void> =>
+      await this.#call(index, this.#options.openMs, control => control.connect(this.#mesh.endsOf(index, to.index)))
+    // A thread that is lost meanwhile connects once it is replaced.
+    await Promise.all(others.flatMap(other => [connect(slot, other), connect(other, slot).catch(ignoreGone)]))
   }
 
   // ---- Starting and moving actors
@@ -519,11 +591,10 @@ export class Supervisor implements SupervisorControl {
     const { leaveMs } = this.#options
     this.placement.set(id, from, ActorState.moving)
     const left = this.#call(from, leaveMs, control => control.leave(id))
-    const marked = this.#slots.map(async ({ index, thread }) => {
-      // Have every other thread tell the old thread that no more messages for the actor will follow. Include threads
-      // that are still starting, because they may be connected already. Ignore failures, because nobody waits for a
-      // dead thread.
-      if (thread !== undefined && index !== from) {
+    const marked = this.#slots.map(async ({ index, connected }) => {
+      // Have every other thread tell the old thread that no more messages for the actor will follow. Ignore
+      // failures, because nobody waits for a dead thread.
+      if (connected && index !== from) {
         await this.#call(index, leaveMs, control => control.markEnd(id, from)).catch(() => {})
       }
     })

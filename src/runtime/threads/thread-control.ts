@@ -20,7 +20,7 @@ export const remoteOf = <T>(port: MessagePort | Worker): Comlink.Remote<T> => Co
 export const transferred = (port: MessagePort): MessagePort => Comlink.transfer(port, [port as never])
 
 /** The methods that a thread calls on the supervisor. */
-export interface SupervisorControl extends Placer {
+export interface SupervisorControl extends Required<Placer> {
   /** Passes a port to the program of a thread, or closes it if that fails. */
   passPort(port: MessagePort, thread: ThreadIndex): Promise<void>
   askMain(request: object): Promise<unknown>

@@ -1,7 +1,7 @@
 /** Judges a thread's load. Work should leave a thread only if requests queue up there and a core is free. */
 
 /** A thread that is busier than this may be overloaded. */
-const busyMin = 0.8
+export const busyMin = 0.8
 /**
  * A request waits for about one event loop turn, so a thread can count as overloaded only if its turns are longer than
  * this. With shorter turns, waiting is quicker than a round trip to another thread.

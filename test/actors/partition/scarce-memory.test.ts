@@ -10,7 +10,7 @@ import { done, later, put, setUp, values } from './pending/kit.ts'
 /** All three replicas share one budget. */
 async function open (t: Test) {
   const memory = new MemoryBudget()
-  const tableMemory: TableMemory = new TableMemory(memory, 1, () => cluster.partitions.values().map(one => one.tables))
+  const tableMemory: TableMemory = new TableMemory(memory, () => cluster.partitions.values().map(one => one.tables))
   const { cluster, leader } = await setUp({ partition: { tableMemory } })
   t.teardown(async () => await done(cluster))
   const exhaust = () => Object.defineProperty(memory, 'roomBytes', { value: 0 })

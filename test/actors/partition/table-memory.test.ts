@@ -63,7 +63,7 @@ t.test('thousands of returning producers stay active only while there is room', 
   const { producers } = stateWith(count)
   for (const fullness of ['full', 'room'] as const) {
     kit.setFullness(fullness)
-    new TableMemory(kit.memory, 1, () => []).renew()
+    new TableMemory(kit.memory, () => []).renew()
     for (const id of range(count)) producers.hasSequence(id)
     t.equal(producers.memoryBytes > count * activeBytes, fullness === 'room')
   }
@@ -132,7 +132,7 @@ t.test('narrow columns are widened for large values, also when they are loaded',
 t.test('the tables are reported, and a follower of the job queue keeps room to lead', async t => {
   const [kit, count] = [new MemoryKit(), 1024]
   const tables = { state: stateWith(3), store: storeWith(count, true), leads: false }
-  const watch = new TableMemory(kit.memory, 1, () => [tables])
+  const watch = new TableMemory(kit.memory, () => [tables])
   watch.measure()
   t.equal(watch.producerCount, 3)
   t.same([...kit.memory.uses().keys()], ['producers', 'jobs'])
@@ -147,7 +147,8 @@ t.test('with little room, large snapshots take turns, and messages get their tim
   override(t, freeReturns, { left: 0 })
   const [{ memory }, count] = [new MemoryKit(), 1000]
   const tables = { state: stateWith(count), store: storeWith(count), leads: true }
-  const watch = new TableMemory(memory, memory.roomBytes / (count * dueMessageBytes - 1), () => [tables])
+  Object.defineProperty(memory, 'roomBytes', { value: count * dueMessageBytes - 1 })
+  const watch = new TableMemory(memory, () => [tables])
   t.ok(watch.isCrowded)
   watch.renew()
   t.ok(watch.admitSnapshot(tables.state))
@@ -160,7 +161,7 @@ t.test('with little room, large snapshots take turns, and messages get their tim
 t.test('a full broker keeps fewer visible spans', async t => {
   const kit = new MemoryKit()
   const log = { indexBytes: 0, spans: new VisibleSpans(range(2 * spansMax)) }
-  const watch = new TableMemory(kit.memory, 1, () => [{ state: stateWith(0), store: undefined, leads: true, log }])
+  const watch = new TableMemory(kit.memory, () => [{ state: stateWith(0), store: undefined, leads: true, log }])
   watch.measure()
   t.equal(kit.memory.uses().get('partitions'), 16 * spansMax)
   kit.setFullness('full')
@@ -172,7 +173,7 @@ t.test('a full broker keeps fewer outcomes of messages', async t => {
   const [kit, count] = [new MemoryKit(), 1024]
   const tables = { state: stateWith(0), store: storeWith(0), leads: true }
   for (const id of range(2 * count)) tables.store.outcomes.add(id, 1, id)
-  const watch = new TableMemory(kit.memory, 1, () => range(fullOutcomesMax / count).map(() => tables))
+  const watch = new TableMemory(kit.memory, () => range(fullOutcomesMax / count).map(() => tables))
   watch.measure()
   t.equal(tables.store.outcomes.count, 2 * count)
   kit.setFullness('full')

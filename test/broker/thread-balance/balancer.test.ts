@@ -25,7 +25,7 @@ function open (timesGiven = 0, isNew = false) {
   const board = new LoadBoard(createLoadBoard(2), 2)
   const moves: string[] = []
   let now = 0
-  const balancer = new Balancer({ thread: 0, threads: 2, board, now: () => now, onShed: () => {} })
+  const balancer = new Balancer({ thread: 0, board, now: () => now, onShed: () => {} })
   for (const id of [0, 1] as ActorId[]) {
     board.setTimesGiven(id, timesGiven)
     const move = async (_to: number, reason: string): Promise<void> => {
@@ -69,7 +69,7 @@ t.test('all threads learn how much time a move has lost while long turns hold it
   const board = new LoadBoard(createLoadBoard(2), 2)
   const moved = Promise.withResolvers<void>()
   let now = 10_000
-  const balancer = new Balancer({ thread: 0, threads: 2, board, now: () => now, onShed: () => {} })
+  const balancer = new Balancer({ thread: 0, board, now: () => now, onShed: () => {} })
   const partition = { id: 0 as ActorId, name: '', canMove: () => true, size: () => 1, hasBacklog: () => false }
   balancer.add({ ...partition, takeWork: () => 0, move: () => moved.promise }, true)
   const lagAfter = (ms: number, turnMs?: number): number => {
@@ -107,7 +107,7 @@ t.test('a partition that was given away follows its clients only once both threa
 
 t.test('large partitions move one at a time, and small ones beside them', async t => {
   const board = new LoadBoard(createLoadBoard(2), 2)
-  const balancer = new Balancer({ thread: 0, threads: 2, board, now: () => 0, onShed: () => {} })
+  const balancer = new Balancer({ thread: 0, board, now: () => 0, onShed: () => {} })
   const moving: Array<{ size: number, end: () => void }> = []
   for (const [id, size] of [50, 50, 50, 50, 1, 1, 1, 1].entries()) {
     const move = async (): Promise<void> => await new Promise(resolve => moving.push({ size, end: resolve }))
@@ -135,7 +135,7 @@ t.test('large partitions move one at a time, and small ones beside them', async 
 t.test('a slow plan keeps its locks, and begins no move after a minute', async t => {
   const board = new LoadBoard(createLoadBoard(2), 2)
   let now = 0
-  const balancer = new Balancer({ thread: 0, threads: 2, board, now: () => now, onShed: () => {} })
+  const balancer = new Balancer({ thread: 0, board, now: () => now, onShed: () => {} })
   const ends: Array<() => void> = []
   const move = async (): Promise<void> => await new Promise(resolve => ends.push(resolve))
   const traits = { name: '', canMove: () => true, size: () => 1, hasBacklog: () => false, takeWork: () => 200, move }

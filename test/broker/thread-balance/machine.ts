@@ -8,7 +8,8 @@ import type { RandomSource } from '../../../src/base/prng.ts'
 import { Balancer, type MoveReason } from '../../../src/broker/thread-balance/balancer.ts'
 import { createLoadBoard, LoadBoard } from '../../../src/runtime/threads/load-board.ts'
 import { Affinity, itineraryFrom } from '../../../src/net/kafka/moves/affinity.ts'
-import { destinationOf } from '../../../src/net/kafka/moves/destination.ts'
+import { ThreadDemand } from '../../../src/broker/thread-balance/demand.ts'
+import { destinationOf, rehome } from '../../../src/net/kafka/moves/destination.ts'
 import { ThreadLoad } from '../../../src/runtime/threads/thread-load.ts'
 import type { ClientTraits, PartitionTraits, Phase, Scenario } from './scenario.ts'
 
@@ -58,7 +59,8 @@ export interface Move {
 export class Machine {
   now = 0
   idleCores = 0
-  readonly threads: Thread[]
+  /** The threads that have started. */
+  readonly threads: Thread[] = []
   readonly partitions: Partition[]
   readonly moves: Move[] = []
   connectionMovedAt = 0
@@ -66,24 +68,22 @@ export class Machine {
   readonly #random: RandomSource
   #clients: Client[] = []
   #pauseMs = 0
+  #rehomed = 0
+  readonly #board: LoadBoard
+  #starts: Array<{ readonly count: number, readonly at: number, readonly done: () => void }> = []
 
   constructor (scenario: Scenario, random: RandomSource, Board = LoadBoard) {
     this.#scenario = scenario
     this.#random = random
     const { threads, placement } = scenario
-    const packing = placement !== 'spread' && { sizeMax }
-    const board = new Board(createLoadBoard(threads), threads)
-    this.threads = Array.from({ length: threads }, (_, thread) => ({
-      load: new ThreadLoad(() => this.idleCores),
-      balancer: new Balancer({ thread, threads, board, ...packing, now: () => this.now, onShed: () => {} }),
-      busy: 0,
-      reported: 0,
-      busyMs: 0,
-      sampledAt: 0,
-      sampleAt: 1000 * random.next()
-    }))
+    this.#board = new Board(createLoadBoard(threads), threads)
+    this.#startThreads(scenario.startMs === undefined ? threads : Math.ceil(scenario.partitions.length / sizeMax))
     const threadOf = (id: number): number => (placement === 'packed' ? Math.floor(id / sizeMax) : id) % threads
     this.partitions = scenario.partitions.map((traits, id) => this.#open(traits, id as ActorId, threadOf(id), true))
+  }
+
+  get isFullyStarted (): boolean {
+    return this.threads.length === this.#scenario.threads
   }
 
   /** The threads' worth of work that the clients get done in this step. */
@@ -93,7 +93,7 @@ export class Machine {
 
   async runUntil (end: () => number): Promise<void> {
     while (this.now < end()) {
-      const isMoving = this.partitions.some(({ journey }) => journey !== undefined)
+      const isMoving = this.#starts.length > 0 || this.partitions.some(({ journey }) => journey !== undefined)
       this.#step()
       // The balancers hear of finished moves through promises.
       if (isMoving) await new Promise(setImmediate)
@@ -102,8 +102,11 @@ export class Machine {
 
   begin ({ clients, pauseMs }: Phase): void {
     this.#pauseMs = pauseMs
-    this.#clients = clients.map(({ home, usesTls, demand, shares }) => {
-      const affinity = new Affinity(itineraryFrom(home), id => this.partitions[id]!.thread, this.now)
+    this.#startThreads(clients.filter(({ usesTls }) => usesTls).length / 4)
+    const { length } = this.threads
+    this.#clients = clients.map(({ home: drawn, usesTls, demand, shares }) => {
+      const home = drawn % length
+      const affinity = new Affinity(itineraryFrom(home, length), id => this.partitions[id]!.thread, this.now)
       return { home, usesTls, demand, shares, affinity, thread: home, rate: demand }
     })
   }
@@ -113,8 +116,34 @@ export class Machine {
     this.#clients = this.#clients.map(client => ({ ...client, demand }))
   }
 
+  #startThreads (count: number): void {
+    const { threads, placement, startMs } = this.#scenario
+    const [board, now] = [this.#board, (): number => this.now]
+    const packing = placement !== 'spread' && { sizeMax }
+    const startThreads = async (count: number): Promise<void> =>
+      await new Promise(resolve => this.#starts.push({ count, at: this.now + startMs!, done: resolve }))
+    for (let thread = this.threads.length; thread < Math.min(count, threads); thread++) {
+      const connections = (): number => this.#clients.filter(client => client.thread === thread).length
+      const demand = new ThreadDemand({ threads, board, now, connections, startThreads })
+      this.threads.push({
+        load: new ThreadLoad(() => this.idleCores),
+        balancer: new Balancer({ thread, board, ...packing, demand, now, onShed: () => {} }),
+        busy: 0,
+        reported: 0,
+        busyMs: 0,
+        sampledAt: this.now,
+        sampleAt: this.now + 1000 * this.#random.next()
+      })
+    }
+  }
+
   #step (): void {
+    for (const { count, done } of this.#starts.filter(({ at }) => at <= this.now + stepMs)) {
+      this.#startThreads(count)
+      done()
+    }
     this.now += stepMs
+    this.#starts = this.#starts.filter(({ at }) => at > this.now)
     for (const partition of this.partitions) {
       const { id, journey, thread } = partition
       if (journey === undefined || journey.endsAt > this.now) continue
@@ -132,7 +161,7 @@ export class Machine {
   }
 
   #open (traits: PartitionTraits, id: ActorId, thread: number, fresh: boolean): Partition {
-    const traffic = new Traffic({ own: thread as ThreadIndex, threads: this.threads.length, now: this.now, fresh })
+    const traffic = new Traffic({ own: thread as ThreadIndex, threads: this.#scenario.threads, now: this.now, fresh })
     const partition: Partition = { size: 1, ...traits, id, thread, traffic, served: 0, journey: undefined }
     this.threads[thread]!.balancer.add({
       id,
@@ -209,6 +238,7 @@ export class Machine {
       }
     }
     if (wanted === undefined) return
+    rehome(affinity, thread, this.threads.length, () => this.#rehomed++)
     const to = destinationOf(this.threads[thread]!.load, affinity, wanted, {
       thread,
       isOverloaded: other => this.threads[other]!.load.isOverloaded,
@@ -229,7 +259,8 @@ export class Machine {
     thread.busyMs = 0
     thread.sampledAt = this.now
     thread.sampleAt = this.now + 1000 + (next() < 0.1 ? this.#scenario.lateMsMax * next() : 0)
-    const guests = this.#clients.filter(client => client.thread === index && client.home !== index).length
+    const guests =
+      this.#clients.filter(client => client.thread === index && client.affinity.itinerary.home !== index).length
     const { load, balancer } = thread
     load.measure({ utilization, turnMs: 1 }, guests, this.#scenario.placement === 'spread' ? 0 : balancer.activeThreads)
     balancer.measure(utilization, load.shouldShed, load.spareCores)

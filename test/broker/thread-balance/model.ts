@@ -24,7 +24,8 @@ export interface Outcome {
  */
 export async function runModel (seed: number, Board = LoadBoard): Promise<Outcome> {
   const random = seededRandom(seed)
-  const scenario = drawScenario(random, seed % 2 === 0)
+  const drawn = drawScenario(random, seed % 2 === 0)
+  const scenario = drawn.placement === 'packed' ? { ...drawn, startMs: [100, 400, 8000][seed % 3]! } : drawn
   const machine = new Machine(scenario, random, Board)
   const { moves } = machine
   const [gathering, ...phases] = scenario.phases
@@ -55,8 +56,8 @@ export async function runModel (seed: number, Board = LoadBoard): Promise<Outcom
   return { moves, settledMs }
 }
 
-function checkSpread ({ threads, partitions, idleCores }: Machine): void {
-  if (idleCores < 1 || threads.every(({ busy }) => busy > 0.2)) return
+function checkSpread ({ threads, partitions, idleCores, isFullyStarted }: Machine): void {
+  if (idleCores < 1 || (isFullyStarted && threads.every(({ busy }) => busy > 0.2))) return
   for (const [thread, own] of Map.groupBy(partitions, ({ thread }) => thread)) {
     const total = own.reduce((sum, { served }) => sum + served, 0)
     const busy = own.filter(({ served, isPinned }) => !isPinned && served > 0.1 * total)

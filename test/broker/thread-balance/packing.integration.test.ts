@@ -68,6 +68,35 @@ t.test('an idle broker is saturated: within 10 s it has the rate of one that was
   }
 })
 
+t.test('a burst reaches an idle broker: all cores are in use at most a second later than with all threads', async t => {
+  for (const threads of [2, 4, 16, 64]) {
+    const results = []
+    for (const late of [{}, { startMs: 400 }]) {
+      const { machine, run, used } = open({ threads, partitions: 2 * threads, ...late })
+      await run(3, 0.2)
+      const idleThreads = machine.threads.length
+      await run(0.5, 4 * threads)
+      while (used() < threads && machine.now < 20_000) await run(0.5)
+      const spreadMs = machine.now
+      await run(15)
+      results.push({ idleThreads, spreadMs, rate: machine.rate })
+    }
+    const [all, late] = [results[0]!, results[1]!]
+    t.equal(late.idleThreads, 1)
+    t.ok(late.spreadMs <= all.spreadMs + 1000 && late.rate >= 0.95 * all.rate, JSON.stringify({ threads, all, late }))
+  }
+})
+
+t.test('a load that cannot be divided starts no thread, and a moment of load starts only one', async t => {
+  const lone = open({ threads: 16, partitions: 1, startMs: 400 })
+  await lone.run(30, lone.clientsOf(64).slice(0, 1))
+  t.equal(lone.machine.threads.length, 1)
+  const { machine, run } = open({ threads: 16, partitions: 32, startMs: 400 })
+  await run(1.5, 4)
+  await run(30, 0)
+  t.ok(machine.threads.length <= 2)
+})
+
 t.test('none of 1,000 equal partitions stands out: they spread over 16 threads within 15 s', async t => {
   const { run, used, counts } = open({ threads: 16, partitions: 1000 })
   await run(600, 0)

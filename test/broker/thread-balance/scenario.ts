@@ -32,6 +32,8 @@ export interface Scenario {
   readonly cores: number
   /** `restarted` packs too, but begins with the partitions spread. */
   readonly placement: 'spread' | 'packed' | 'restarted'
+  /** How long a thread takes to start on demand. Without it, all run from the beginning. */
+  readonly startMs?: number
   /** The share of a request's cost that falls on the thread of its connection. */
   readonly socketShare: number
   /** The longest time that a move takes, and by which a sample is late. */

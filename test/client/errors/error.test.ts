@@ -12,7 +12,10 @@ t.test('an error says by both names whether the call may succeed later', async t
 
 t.test('errors of a cluster without a majority say that brokers may be down', async t => {
   for (const code of [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.COORDINATOR_NOT_AVAILABLE]) {
-    t.match(new BrokerError(code).message, /; the leader or a majority of the brokers may be down($|, or a full broker or a quota)/)
+    t.match(
+      new BrokerError(code).message,
+      /; the leader or a majority of the brokers may be down($|, or a full broker or a quota)/
+    )
     t.equal(new BrokerError(code, 'a reason').message, 'a reason')
   }
   t.equal(new BrokerError(ErrorCode.INVALID_RECORD).message, 'invalid record')

@@ -262,6 +262,23 @@ t.test('a proxy leads every connection to the thread that already has the link',
   await world.isUndisturbed(t)
 })
 
+t.test('the peer starts the partner later, and a link in use finds it', async t => {
+  let started = 1
+  const world = await World.open(t, { threads: 2 }, { threads: 2, startedThreads: () => started })
+  world.accepting = 0
+  const reached = async (seconds: number): Promise<number[]> => {
+    while (seconds-- > 0) {
+      world.send(1)
+      await world.scheduler.advance(1000)
+    }
+    return await world.reached()
+  }
+  t.same(await reached(12), [0, 0])
+  started = 2
+  world.accepting = 1
+  t.same(await reached(12), [0, 1])
+})
+
 t.test('the peer has no room for another connection', async t => {
   const world = await World.open(t, {}, { threads: 2, limits: { connectionsMax: 2 } })
   await world.sendFor(3000)

@@ -54,6 +54,7 @@ export interface BrokerOptions {
   /** False if only thread 0 listens. */
   readonly sharesPort?: boolean
   readonly isPacking?: boolean
+  readonly startedThreads?: () => number
   readonly clusterId?: string
   readonly port?: number
   readonly limits?: Partial<PeerLinksOptions['limits']>
@@ -150,6 +151,7 @@ export class Broker {
           },
           thread: thread as ThreadIndex,
           links: Array.from({ length: threads }, (_, i) => linksId(i)),
+          startedThreads: () => this.#options.startedThreads?.() ?? threads,
           isPacking: this.#options.isPacking ?? true,
           controller: controllerId,
           listen: reusePort || thread === 0 ? { host: '127.0.0.1', port: this.port, reusePort } : undefined,

@@ -6,6 +6,7 @@ import type { RandomSource } from '../../../src/base/prng.ts'
 import type { ThreadIndex } from '../../../src/base/ids.ts'
 import type { ReactorInit } from '../../../src/broker/actor-specs.ts'
 import type { MainRequest } from '../../../src/broker/main-request.ts'
+import { isPacking } from '../../../src/broker/main/first-threads.ts'
 import { ActorSystem } from '../../../src/runtime/actors/actor-system.ts'
 import { Placement } from '../../../src/runtime/actors/placement.ts'
 import { afterRunningFor, type Scheduler } from '../../../src/runtime/actors/scheduler.ts'
@@ -48,8 +49,10 @@ export async function startThreads (options: SimThreadsOptions): Promise<Supervi
   const wakeRung = (): void => {
     for (const thread of threads) thread.wakeIfRung()
   }
-  return await Supervisor.start({
+  const startsLate = isPacking(init) && !options.shape.isCalm
+  const supervisor = await Supervisor.start({
     threads: init.threads,
+    firstThreads: startsLate ? 1 : init.threads,
     loadingMax: init.threads,
     program: new URL(import.meta.url),
     init,
@@ -62,6 +65,8 @@ export async function startThreads (options: SimThreadsOptions): Promise<Supervi
     scheduler,
     spawn: (own, supervisor) => (threads[own.thread] = new SimThread(options, own, supervisor, wakeRung))
   })
+  scheduler.later(2000 * options.random.next(), () => supervisor.startThreads(init.threads, 2))
+  return supervisor
 }
 
 /** Returns a function that plans events after random delays, but in their order. */
@@ -79,7 +84,7 @@ function remoteOf<T extends object> (options: SimThreadsOptions, target: T): T {
   const [there, back] = [laneOf(options), laneOf(options)]
   const call = async (name: string, parameters: unknown[]): Promise<unknown> =>
     await new Promise((resolve, reject) => {
-      const copies = structuredClone(parameters)
+      const copies = name === 'connect' ? parameters : structuredClone(parameters)
       there(`call-${name}`, () => {
         ;(target as Record<string, (...copies: unknown[]) => Promise<unknown>>)[name]!(...copies).then(
           result => back(`done-${name}`, resolve.bind(undefined, structuredClone(result))),
@@ -107,6 +112,7 @@ class SimThread implements ThreadHandle {
   #onRing = (): void => {}
   #bell = 0
   #isDraining = false
+  #hasActors = false
 
   constructor (options: SimThreadsOptions, own: ThreadInit, supervisor: SupervisorControl, onTurnEnd: () => void) {
     const { program, scheduler, incarnation } = options
@@ -137,8 +143,14 @@ class SimThread implements ThreadHandle {
     })
     const placer = remoteOf(options, supervisor)
     const askMain = placer.askMain as NonNullable<ThreadContext['askMain']>
+    const actors = actorControl(system, () => running!)
     const control: Partial<ThreadControl> = {
-      ...actorControl(system, () => running!),
+      ...actors,
+      start: async (id, ...rest) => {
+        this.#hasActors ||= id >= threads
+        await actors.start(id, ...rest)
+      },
+      connect: async ends => system.connect(ends),
       stats: async () => ({ thread, system: system.stats(), program: undefined }),
       open: async init => {
         running = await program.open({ system, thread, threads, init: init as ReactorInit, placer, askMain })
@@ -169,10 +181,10 @@ class SimThread implements ThreadHandle {
     return await Promise.race([work(this.#control), late.promise]).finally(cancel)
   }
 
-  /** A thread ends only with its process, so the supervisor must have no other reason. */
+  /** A thread that has started ends only with its process, so the supervisor must have no other reason. */
   terminate (): void {
     const { world, incarnation } = this.#options
-    if (this.#isDraining) this.#exit.resolve({ code: 1, error: undefined })
+    if (this.#isDraining || !this.#hasActors) this.#exit.resolve({ code: 1, error: undefined })
     else world.violate('ThreadsStay', `broker ${incarnation.broker}: the supervisor ends thread ${this.thread}`)
   }
 

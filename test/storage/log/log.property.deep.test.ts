@@ -126,11 +126,11 @@ async function runSteps (steps: readonly Step[], firstFlush: FlushMode, seed: nu
     isCompacted: false
   }
   let host = await LogHost.open({ directory, disk, pool, config, bootId: 'boot1' })
-  let reader = new SegmentReader({ disk, filesMax: 3, bufferBytesMax: 65536 })
+  let reader = new SegmentReader({ disk, filesMax: 3, bufferBytesMax: () => 65536 })
 
   const reopen = async (lossy: boolean): Promise<void> => {
     const distrusted = host.log.failure !== undefined
-    reader = new SegmentReader({ disk, filesMax: 3, bufferBytesMax: 65536 })
+    reader = new SegmentReader({ disk, filesMax: 3, bufferBytesMax: () => 65536 })
     const replayed: number[] = []
     host = await LogHost.open({
       directory,

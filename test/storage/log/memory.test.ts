@@ -8,7 +8,7 @@ import { FaultyDisk } from '../disk/faulty-disk.ts'
 const kib = 1024
 
 t.test('a read buffer has the next of four sizes in each power of two, and is used again', async t => {
-  const buffers = new ReadBuffers(1 << 30)
+  const buffers = new ReadBuffers(() => 1 << 30)
   const wanted = [1, 16 * kib, 16 * kib + 1, 28 * kib, 32 * kib, 32 * kib + 1, 64 * kib, 100 * kib]
   const taken = wanted.map(bytes => buffers.take(bytes, false))
   t.same(taken.map(({ bytes }) => bytes.length / kib), [16, 16, 20, 28, 32, 40, 64, 112])
@@ -19,20 +19,20 @@ t.test('a read buffer has the next of four sizes in each power of two, and is us
 })
 
 t.test('at its limit the pool drops the largest free buffers that it must, and then lends small ones', async t => {
-  const buffers = new ReadBuffers(96 * kib)
+  const buffers = new ReadBuffers(() => 96 * kib)
   const take = (size: number, exactly = false) => buffers.take(size * kib, exactly)
   for (const buffer of [16, 16, 32, 32].map(size => take(size))) buffers.give(buffer)
   const totalAfter = (size: number): number[] => [take(size).bytes.length / kib, buffers.bytes / kib]
   t.same([20, 24, 20].map(totalAfter), [[20, 84], [24, 76], [20, 96]])
   t.same([totalAfter(40), take(40, true).bytes.length / kib], [[16, 64], 40])
-  const exact = new ReadBuffers(80 * kib)
+  const exact = new ReadBuffers(() => 80 * kib)
   for (const buffer of [16, 20, 20, 24].map(size => exact.take(size * kib, false))) exact.give(buffer)
   exact.take(64 * kib, false)
   t.equal(exact.bytes, 80 * kib, 'the smallest stays')
 })
 
 t.test('a reader copies bytes only if a buffer can hold them', async t => {
-  const reader = new SegmentReader({ disk: new FaultyDisk(), bufferBytesMax: 0 })
+  const reader = new SegmentReader({ disk: new FaultyDisk(), bufferBytesMax: () => 0 })
   t.same([16 * kib, 16 * kib + 1].map(bytes => reader.copy(new Uint8Array(bytes))?.bytes.length), [16 * kib, undefined])
 })
 

@@ -28,7 +28,7 @@ async function fileOf (count: number, batchBytes: number) {
     send: (_: number, __: number, position: number) => position,
     sendAhead: () => 0
   }
-  const ranges = new SegmentRanges({ cache, buffers: new ReadBuffers(1 << 20), filesMax: 1, unuse: () => {} })
+  const ranges = new SegmentRanges({ cache, buffers: new ReadBuffers(() => 1 << 20), filesMax: 1, unuse: () => {} })
   const open = { file } as unknown as OpenFile
   const end = count as Offset
   const whole = { position: 0, bytes: bytes.length, offset: 0, endOffset: end, highWatermark: end, indexed: true }

@@ -33,7 +33,7 @@ async function filled (
     if (i % 5 === 4) await host.flush()
   }
   await host.flush()
-  const reader = new SegmentReader({ disk, filesMax: 2, bufferBytesMax: 1 << 20 })
+  const reader = new SegmentReader({ disk, filesMax: 2, bufferBytesMax: () => 1 << 20 })
   return { disk, host, reader, all: await readAll(host, reader) }
 }
 
@@ -161,7 +161,7 @@ t.test('leases beyond the bound are small and never wait', async t => {
   const host = await LogHost.open({ directory, disk, pool: new BlockPool(4096, 1024) })
   for (let i = 0; i < 100; i++) host.append(batchOf(1, 2000))
   await host.flush()
-  const reader = new SegmentReader({ disk, bufferBytesMax: 300_000 })
+  const reader = new SegmentReader({ disk, bufferBytesMax: () => 300_000 })
   const plan = host.log.read(0 as Offset, 100_000, host.log.highWatermark)!
   const leases: ReadLease[] = []
   for (let i = 0; i < 10; i++) {

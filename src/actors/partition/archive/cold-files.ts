@@ -17,6 +17,8 @@ export interface ColdFilesOptions extends CacheIo {
   readonly bytesMax: number
   readonly thread: number
   readonly threads: number
+  /** Returns how many of them have started, and so share the limit. By default all have. */
+  readonly startedThreads?: () => number
   remove(path: string): Promise<void>
   /** Rejects if a file that it needs is gone. */
   search(plan: TimestampPlan): Promise<TimestampFound | undefined>
@@ -39,15 +41,21 @@ export class ColdFiles {
   readonly indexes: ColdCache<readonly ArchiveChunk[]>
   /** Resolves when all evicted files are gone. */
   removals = Promise.resolve()
-  readonly #bytesMax: number
   #count = 0
   #bytes = 0
 
   constructor (options: ColdFilesOptions) {
     this.options = options
-    this.#bytesMax = Math.floor(options.bytesMax / options.threads)
     this.chunks = new ColdCache(options, this.#bytesMax)
     this.indexes = new ColdCache(options, coldLimits.indexBytesMax)
+  }
+
+  get #sharers (): number {
+    return this.options.startedThreads?.() || this.options.threads
+  }
+
+  get #bytesMax (): number {
+    return Math.floor(this.options.bytesMax / this.#sharers)
   }
 
   async download (run: RunArchiveJob, folder: string, chunk: ArchiveChunk): Promise<DownloadedChunk | undefined> {
@@ -68,7 +76,7 @@ export class ColdFiles {
     this.options.onSize(this.#bytes)
     this.chunks.bytesMax = Math.min(
       this.#bytesMax,
-      this.#bytes + (result.freeBytes - coldLimits.freeBytesMin) / threads
+      this.#bytes + (result.freeBytes - coldLimits.freeBytesMin) / this.#sharers
     )
     return { number, segment, spans: new VisibleSpans(result.spans), aborted: AbortedRanges.from(result.aborted) }
   }

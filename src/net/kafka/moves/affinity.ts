@@ -49,8 +49,10 @@ export const scattered = -1
 
 /** A connection's history of moves between threads. It travels with the connection. */
 export interface Itinerary {
-  /** The thread that accepted the connection. */
+  /** The thread that accepted the connection, or that might have if all threads had been running. */
   readonly home: number
+  /** The number of threads from which `home` was chosen. */
+  readonly threads: number
   /** The monotonic time before which the connection does not move. */
   readonly stayUntil: number
   readonly nextStayMs: number
@@ -58,7 +60,12 @@ export interface Itinerary {
   readonly returnedBy?: number
 }
 
-export const itineraryFrom = (home: number): Itinerary => ({ home, stayUntil: 0, nextStayMs: firstStayMs })
+export const itineraryFrom = (home: number, threads = Infinity): Itinerary => ({
+  home,
+  threads,
+  stayUntil: 0,
+  nextStayMs: firstStayMs
+})
 
 export class Affinity implements RequestTally {
   itinerary: Itinerary

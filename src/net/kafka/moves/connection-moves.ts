@@ -21,13 +21,13 @@ import type { ClientSockets } from '../../client-socket.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import { handleOf, type RawHandle } from '../../socket-internals.ts'
 import type { Session } from '../session.ts'
-import { Affinity, type Itinerary, itineraryFrom } from './affinity.ts'
+import { Affinity, itineraryFrom } from './affinity.ts'
 import { type MovedSession, saveSession } from './moved-session.ts'
 import type { ThreadLoad } from '../../../runtime/threads/thread-load.ts'
-import { destinationOf, type OtherThreads } from './destination.ts'
+import { destinationOf, type OtherThreads, rehome } from './destination.ts'
 
 /** How long the source thread waits for the target thread to agree to a move. It keeps serving the client meanwhile. */
-const reserveMsMax = 1000
+export const reserveMsMax = 1000
 /** How long a move waits for running requests to finish. New requests are held meanwhile, so this caps their delay. */
 const settleMsMax = 250
 const departuresMax = 32
@@ -42,6 +42,7 @@ export interface MovePort {
 export interface MoveOptions extends OtherThreads {
   readonly load: ThreadLoad
   readonly listeners: readonly ListenerConfig[]
+  startedThreads(): number
   threadOf(actor: ActorId): number
   /** Opens a message channel to `thread`, where {@link ConnectionMoves.reserve} receives the other end. */
   openPort(thread: number): MovePort
@@ -55,6 +56,11 @@ export interface Parcel {
   /** The bytes that the source has read but not handled. */
   readonly unread: Uint8Array
   readonly session: MovedSession
+}
+
+export interface NewParcel {
+  readonly listener: string
+  readonly remote: string
 }
 
 export interface MoveDependencies {
@@ -72,6 +78,7 @@ export class ConnectionMoves {
   readonly #departures = new Map<Session, () => void>()
   readonly #reservations = new Set<MovePort>()
   #guests = 0
+  #rehomed = 0
   #isStopped = false
 
   constructor (options: MoveOptions, dependencies: MoveDependencies) {
@@ -85,14 +92,18 @@ export class ConnectionMoves {
   }
 
   /** Tracks a session's requests to find its best thread. Pass `itinerary` if the session has just moved here. */
-  watch (session: Session, itinerary: Itinerary = itineraryFrom(this.#options.thread)): void {
+  watch (session: Session, itinerary = itineraryFrom(this.#options.thread, this.#options.startedThreads())): void {
     session.affinity = new Affinity(itinerary, this.#options.threadOf, this.#dependencies.gateway.now)
-    if (itinerary.home !== this.#options.thread) this.#guests++
+    this.#countGuest(session, 1)
   }
 
   closed (session: Session): void {
     this.#departures.get(session)?.()
-    if (session.affinity !== undefined && session.affinity.itinerary.home !== this.#options.thread) this.#guests--
+    this.#countGuest(session, -1)
+  }
+
+  #countGuest ({ affinity }: Session, change: 1 | -1): void {
+    if (affinity !== undefined && affinity.itinerary.home !== this.#options.thread) this.#guests += change
   }
 
   /** Ends all moves, and begins no more. Connections that have not left stay here. */
@@ -107,6 +118,9 @@ export class ConnectionMoves {
   /** Moves the session to another thread if the load allows. `wanted` is the result of {@link Affinity.choose}. */
   consider (session: Session, wanted: number): void {
     if (this.#isStopped || this.#departures.size === departuresMax || this.#departures.has(session)) return
+    this.#countGuest(session, -1)
+    rehome(session.affinity!, this.#options.thread, this.#options.startedThreads(), () => this.#rehomed++)
+    this.#countGuest(session, 1)
     const to = destinationOf(
       this.#options.load,
       session.affinity!,
@@ -158,8 +172,11 @@ export class ConnectionMoves {
 
   // ---- the thread that receives a connection
 
-  /** Prepares to take over a client connection from another thread, or declines by closing the message port. */
-  reserve (port: MovePort): void {
+  /**
+   * Prepares to take over a client connection from another thread, or declines by closing the message port.
+   * @param acceptNew  takes a connection that the other thread has not begun to read; see new-connections.ts
+   */
+  reserve (port: MovePort, acceptNew?: (handle: RawHandle, parcel: NewParcel) => void): void {
     const { gateway } = this.#dependencies
     if (this.#isStopped || !gateway.isReady || gateway.logins?.isReady === false) return port.close()
     this.#reservations.add(port)
@@ -167,18 +184,19 @@ export class ConnectionMoves {
     port.once('message', (name: object) => {
       const fd = this.#options.copySocket(name)
       if (fd === undefined) port.close()
-      else this.#awaitParcel(port, handleOf(fd))
+      else this.#awaitParcel(port, handleOf(fd), acceptNew)
     })
   }
 
-  #awaitParcel (port: MovePort, handle: RawHandle): void {
+  #awaitParcel (port: MovePort, handle: RawHandle, acceptNew?: (handle: RawHandle, parcel: NewParcel) => void): void {
     let isAdopted = false
     port.once('close', () => {
       if (!isAdopted) handle.close()
     })
-    port.once('message', (parcel: Parcel) => {
+    port.once('message', (parcel: Parcel | NewParcel) => {
       isAdopted = true
       this.#reservations.delete(port)
+      if ('listener' in parcel) return acceptNew!(handle, parcel)
       this.#dependencies.metrics.add(metrics.connectionMoves)
       this.#dependencies.adopt(handle, parcel)
     })

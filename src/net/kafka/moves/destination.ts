@@ -15,6 +15,15 @@ export interface OtherThreads {
 }
 
 /**
+ * Chooses a connection's home anew if threads have started since, because only its home can relieve a busy thread.
+ * @param turn  counts the connections that this thread has given a new home
+ */
+export function rehome (affinity: Affinity, thread: number, threads: number, turn: () => number): void {
+  if (affinity.itinerary.threads >= threads) return
+  affinity.itinerary = { ...affinity.itinerary, home: (thread + turn()) % threads, threads }
+}
+
+/**
  * Returns the thread to which a busy connection should move, if any. It also limits how many connections return to
  * their original threads at a time.
  * @param wanted the thread that gets nearly all of the connection's requests, or `scattered` if none does

@@ -46,11 +46,11 @@ class Lease implements ReadLease {
 }
 
 export class ReadBuffers {
-  readonly #bytesMax: number
+  readonly #bytesMax: () => number
   readonly #free: ReadBuffer[][] = []
   #bytes = 0
 
-  constructor (bytesMax: number) {
+  constructor (bytesMax: () => number) {
     this.#bytesMax = bytesMax
   }
 
@@ -71,8 +71,9 @@ export class ReadBuffers {
     const size = power + quarters * power / 4
     const free = this.#free[sizeClass]?.pop()
     if (free !== undefined) return free
-    if (this.#bytes + size > this.#bytesMax) this.dropFree(this.#bytes + size - this.#bytesMax)
-    if (this.#bytes + size > this.#bytesMax) {
+    const bytesMax = this.#bytesMax()
+    if (this.#bytes + size > bytesMax) this.dropFree(this.#bytes + size - bytesMax)
+    if (this.#bytes + size > bytesMax) {
       return { bytes: new Uint8Array(exactly ? wanted : Math.min(wanted, smallBytes)), sizeClass: -1 }
     }
     this.#bytes += size

@@ -64,7 +64,7 @@ export interface SegmentReaderOptions {
    * The memory for read buffers: `performance.read_cache_size`. When it is exhausted, reads get smaller but never
    * block.
    */
-  readonly bufferBytesMax?: number
+  readonly bufferBytesMax?: () => number
   readonly clock?: Clock
   /** Enables zero-copy sends: {@link SegmentReader.readOrLend} may then return file ranges for `sendfile`. */
   readonly pageCache?: CachedFiles | undefined
@@ -86,7 +86,7 @@ export class SegmentReader {
   readonly #files: OpenFiles
   readonly #indexes: IndexCache
 
-  constructor (options: SegmentReaderOptions, buffers = new ReadBuffers(options.bufferBytesMax ?? 32 << 20)) {
+  constructor (options: SegmentReaderOptions, buffers = new ReadBuffers(options.bufferBytesMax ?? (() => 32 << 20))) {
     this.#options = options
     const limits = options.fileLimits ?? fixedFileLimits(options.filesMax ?? 128)
     this.#files = new OpenFiles(options.disk, limits)

@@ -53,6 +53,7 @@ export class TwoThreads {
       const moves = {
         thread,
         listeners: [listener],
+        startedThreads: () => 2,
         threadOf: () => 1,
         utilizationOf: () => 0,
         isOverloaded: () => false,

@@ -33,10 +33,11 @@ function askThreads<Reply> (
   exchange: Exchange,
   context: RequestContext,
   body: RequestBody<ClientsRequest>,
-  fieldsOf: (replies: readonly Reply[]) => object
+  fieldsOf: (replies: readonly Reply[], threads: readonly number[]) => object
 ): true {
   exchange.session.holdForLargeResponse()
-  const requests = threadsOf(context).map(target => ({ target, body: { ...body } }))
+  const threads = threadsOf(context)
+  const requests = threads.map(target => ({ target, body: { ...body } }))
   askSeveral(
     exchange,
     context,
@@ -45,7 +46,7 @@ function askThreads<Reply> (
     replies =>
       replies.some(({ kind }) => kind === 'undeliverable')
         ? noResponse
-        : { errorCode: ErrorCode.NONE, ...fieldsOf(replies as readonly Reply[]) }
+        : { errorCode: ErrorCode.NONE, ...fieldsOf(replies as readonly Reply[], threads) }
   )
   return true
 }
@@ -58,15 +59,17 @@ export const handleListConnections: Handler<'listConnections'> = (exchange, requ
   }
   const limit = bounded(request.limit, connectionsMax)
   const body = { kind: 'list-connections', search: request.search, limit } as const
-  return askThreads<ConnectionsListed>(exchange, context, body, replies => ({
+  return askThreads<ConnectionsListed>(exchange, context, body, (replies, threads) => ({
     total: replies.reduce((sum, { total }) => sum + total, 0),
-    connections: replies.flatMap(({ connections }, thread) => connections.map(entry => ({ ...entry, thread })))
+    connections: replies.flatMap(({ connections }, at) =>
+      connections.map(entry => ({ ...entry, thread: threads[at]! }))
+    )
       .sort(busiestFirst).slice(0, limit)
   }))
 }
 
 export const handleCloseConnection: Handler<'closeConnection'> = (exchange, { thread, id }, context) => {
-  const target = threadsOf(context)[thread]
+  const target = threadsOf(context).find(id => id === thread)
   if (target === undefined) {
     exchange.respond(notFound)
     return true
