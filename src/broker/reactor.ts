@@ -291,7 +291,7 @@ class Reactor {
     this.#moves = moveOptions(context, this.#load, startedThreads)
     this.#clientListeners = new ClientListeners(context, this.#moves, startedThreads, () => tls?.handshakes() ?? 0)
     this.#listeners.push(this.#clientListeners)
-    this.#balancer = openBalancer(context, io, this.#logger, () => this.#kafka?.connections.count ?? 0)
+    this.#balancer = openBalancer(context, io, this.#logger, () => this.#kafka?.connections)
     this.#bulk = new BulkDetector(io.openBatchPolicy)
     this.#archive = new ArchiveLoader({
       init,

@@ -51,8 +51,9 @@ export function openBalancer (
   { init, system, thread, threads, placer }: ThreadContext<ReactorInit>,
   { clock, sleep, watchStarvation }: BalancerIo,
   logger: Logger,
-  connections: () => number
+  clients: () => { readonly count: number, busyCount(nowMs: number): number } | undefined
 ): Balancer {
+  const connections = (): number => clients()?.count ?? 0
   const [board, now] = [new LoadBoard(init.loadBoard, threads), (): number => clock.monotonicMs()]
   const startThreads = async (count: number): Promise<void> => await placer.startThreads?.(count, count)
   const balancer = new Balancer({
@@ -60,6 +61,7 @@ export function openBalancer (
     board,
     demand: isPacking(init) ? new ThreadDemand({ threads, board, now, connections, startThreads }) : undefined,
     sizeMax: isPacking(init) ? packedSizeMax(heapBytesMax()) : undefined,
+    busyConnections: () => clients()?.busyCount(now()) ?? 0,
     now,
     backoff: watchStarvation && { starvedShare: watchStarvation(), sleep },
     onShed: (utilization, moves) =>

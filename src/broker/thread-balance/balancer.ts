@@ -21,6 +21,7 @@ import type { LoadBoard, ThreadFigures } from '../../runtime/threads/load-board.
 import type { ThreadDemand } from './demand.ts'
 import { type Backoff, runInLanes } from './lanes.ts'
 import { backoffAfterSpreading, calmMsOf, largeSizeMin, planPacking, planSpreading, threadsNeeded } from './packing.ts'
+import { SpreadTrial } from './spread-trial.ts'
 import { movesAtOnceMax, planShedding, targetLoadMax, workMin } from './shedding.ts'
 
 /** Partitions are moved only to threads whose utilization is below this fraction. */
@@ -32,6 +33,8 @@ const takerLoadMax = 0.5
 const promptMovesMax = 3
 const firstStayMs = 15_000
 const stayMsMax = 3_600_000
+/** The connections of a thread with less load than this are not counted, because none of them is busy. */
+const countedLoadMin = 0.1
 /** A thread counts as active for this long after one of its partitions has had work. */
 const activeMs = 60_000
 
@@ -65,6 +68,8 @@ export interface BalancerOptions {
   readonly backoff?: Backoff | undefined
   /** Undefined if all threads start at once. */
   readonly demand?: ThreadDemand | undefined
+  /** Returns how many connections have a large part of this thread's traffic; 2 stands for more too. */
+  readonly busyConnections?: () => number
   now(): number
   /** @param moves  the partitions that this overloaded thread gives away: each one's new thread, by name */
   onShed(utilization: number, moves: Record<string, number>): void
@@ -91,6 +96,7 @@ type Plan = ReadonlyMap<Resident, number>
 export class Balancer {
   readonly #options: BalancerOptions
   readonly #residents = new Map<ActorId, Resident>()
+  readonly #trial: SpreadTrial
   #lastUtilization = 0
   #measuredAt: number
   /** The last time at which the load needed this thread. */
@@ -102,6 +108,7 @@ export class Balancer {
 
   constructor (options: BalancerOptions) {
     this.#options = options
+    this.#trial = new SpreadTrial(options.board)
     this.#measuredAt = this.#neededAt = options.now()
     options.board.publish(options.thread, 0, this.#measuredAt)
   }
@@ -165,13 +172,15 @@ export class Balancer {
    * @param spareCores  how many more threads the machine could run, if this one is overloaded; otherwise 0
    */
   measure (utilization: number, shouldShed: boolean, spareCores = 0): void {
-    const { board, thread, sizeMax, demand } = this.#options
+    const { board, thread, sizeMax, demand, busyConnections } = this.#options
     const now = this.#options.now()
     // Use the higher of the last two samples, so that one quiet second does not make the thread look idle.
     const load = Math.max(utilization, this.#lastUtilization)
     this.#lastUtilization = utilization
     this.#takeHoldings(now)
     board.publish(thread, load, now)
+    board.publishBusyConnections(thread, load < countedLoadMin ? 0 : busyConnections?.() ?? 2)
+    const isPaused = this.#trial.measure(now)
     for (const one of this.#locked) board.renew(one)
     const returns = new Map<Resident, number>()
     for (const resident of this.#residents.values()) {
@@ -180,16 +189,20 @@ export class Balancer {
       resident.wanted = undefined
       // A partition that waits to follow its clients is not packed, which would end that wait.
       if (wanted !== undefined) resident.firstWorkAt = now
-      const isCalm = wanted !== undefined && load + board.loadOf(wanted, now) <= calmLoadMax
+      const isCalm = wanted !== undefined && (isPaused || load + board.loadOf(wanted, now) <= calmLoadMax)
       resident.calmSamples = isCalm ? resident.calmSamples + 1 : 0
       if (resident.calmSamples >= calmSecondsMin && resident.mayLeave) returns.set(resident, wanted!)
     }
     const busyCount = (): number => this.#residents.values().reduce((sum, { work }) => sum + +(work >= workMin), 0)
-    const extraThreads = demand === undefined ? spareCores : demand.measure(utilization, spareCores, busyCount)
+    const extraThreads = isPaused
+      ? 0
+      : demand === undefined
+      ? spareCores
+      : demand.measure(utilization, spareCores, busyCount)
     if (extraThreads === undefined) return
     if (sizeMax !== undefined && extraThreads > 0 && this.#unpack(board.activeThreads + extraThreads, now)) return
     // Once a rule has begun moves, its lock on this thread stops those that follow.
-    if (shouldShed) this.#shed(utilization, now)
+    if (shouldShed && !isPaused) this.#shed(utilization, now)
     else if (returns.size > 0) this.#reunite(returns, now)
     if (sizeMax === undefined) return
     this.#limitSize(sizeMax, now)
@@ -306,14 +319,15 @@ export class Balancer {
     if (reason === 'calm') board.backoff = { ...board.backoff, packedAt: now }
     else if (reason !== 'clients') board.backoff = backoffAfterSpreading(board.backoff, now)
     if (reason === 'load') {
-      const moves = Array.from(plan, ([{ partition }, to]) => [partition.name, to] as const)
-      this.#options.onShed(this.#lastUtilization, Object.fromEntries(moves))
+      const names = Array.from(plan, ([{ partition }, to]) => [partition.name, to] as const)
+      this.#options.onShed(this.#lastUtilization, Object.fromEntries(names))
     }
     this.#locked = changed
-    this.#carryOut(plan, reason).then(() => {
+    const moves = this.#carryOut(plan, reason).then(() => {
       for (const one of changed) board.release(one, true)
       changed.clear()
     })
+    if (reason === 'load' && this.#options.sizeMax !== undefined) this.#trial.begin(moves)
   }
 
   async #carryOut (plan: Plan, reason: MoveReason): Promise<void> {

@@ -34,6 +34,9 @@ const sharedReadBytes = 256 * 1024
 const joinedBytesMax = 16 * 1024
 /** A client that sends nothing for this long in the middle of a frame is disconnected. */
 const midFrameMsMax = 60_000
+const busyBytesPerSecondMin = 256 * 1024
+/** With more connections than this, comparing their traffic each second would cost too much. */
+const comparedMax = 1000
 
 /** All threads share `connectionsMax`. There is no per-thread limit, because all clients may need the same thread. */
 export interface ConnectionOptions extends ConnectionCapacity {
@@ -97,6 +100,18 @@ export class ClientConnections {
 
   get count (): number {
     return this.#sessions.size
+  }
+
+  /** Returns 1 if one connection has nearly all of the traffic, 0 if there is hardly any, and otherwise 2. */
+  busyCount (now: number): number {
+    if (this.#sessions.size > comparedMax) return 2
+    let [total, most] = [0, 0]
+    for (const { meter, connection } of this.#sessions) {
+      const { bytesInPerSecond, bytesOutPerSecond } = meter.describe(connection.latestTraffic, now)
+      total += bytesInPerSecond + bytesOutPerSecond
+      most = Math.max(most, bytesInPerSecond + bytesOutPerSecond)
+    }
+    return total < busyBytesPerSecondMin ? 0 : most >= 0.9 * total ? 1 : 2
   }
 
   get sessions (): Iterable<Session> {

@@ -4,10 +4,12 @@
  * ```
  *  for each thread   load, and the time of its measurement    written by that thread
  *  for each thread   its partitions' work and size            written by that thread
+ *  for each thread   its busy connections                     written by that thread
  *  for each thread   samples until that load is valid again   set by a thread that moves actors, counted down
  *  for each actor    how often it was given away              written by the thread that runs it
  *  for each actor    whether it has followed its clients      written by the thread that runs it
  *  once              the backoff of packing                   written by any thread; a race loses one step of it
+ *  once              the pause of spreading                   likewise
  *  once              the last long turn during a move         written by any thread; the latest report counts
  * ```
  * A move shows in the measured load only a second or two later. Without the countdown, all overloaded threads would
@@ -44,11 +46,18 @@ export interface Backoff {
   readonly packedAt: number
 }
 
-const backoffWords = 3
-const commonWords = backoffWords + 2
+/** Until when the load of a lone connection is not spread, for how long in all, and its rate of work. */
+export interface SpreadPause {
+  readonly untilMs: number
+  readonly lengthMs: number
+  readonly rate: number
+}
+
+const [backoffWords, heldMoveWords, pauseWords] = [3, 2, 3]
+const commonWords = backoffWords + heldMoveWords + pauseWords
 
 export function createLoadBoard (threads: number): SharedArrayBuffer {
-  const shared = new SharedArrayBuffer(8 * commonWords + 37 * threads + 2 * actorsMax)
+  const shared = new SharedArrayBuffer(8 * commonWords + 38 * threads + 2 * actorsMax)
   new Float64Array(shared, 8 * (commonWords + threads), threads).fill(-Infinity)
   new LoadBoard(shared, threads).backoff = { calmMs: 0, raisedAt: 0, packedAt: -Infinity }
   return shared
@@ -58,27 +67,31 @@ export class LoadBoard {
   readonly #backoff: Float64Array
   /** The time that the move had lost to long turns, and when that was reported. */
   readonly #heldMove: Float64Array
+  readonly #pause: Float64Array
   readonly #loads: Float64Array
   readonly #measuredAt: Float64Array
   readonly #works: Float64Array
   readonly #sizes: Float64Array
   readonly #countdowns: Int32Array
   readonly #isActive: Uint8Array
+  readonly #busyConnections: Uint8ClampedArray
   readonly #timesGiven: Uint8ClampedArray
   readonly #hasFollowed: Uint8Array
 
   constructor (shared: SharedArrayBuffer, threads: number) {
     const start = 8 * commonWords
     this.#backoff = new Float64Array(shared, 0, backoffWords)
-    this.#heldMove = new Float64Array(shared, 8 * backoffWords, commonWords - backoffWords)
+    this.#heldMove = new Float64Array(shared, 8 * backoffWords, heldMoveWords)
+    this.#pause = new Float64Array(shared, 8 * (backoffWords + heldMoveWords), pauseWords)
     this.#loads = new Float64Array(shared, start, threads)
     this.#measuredAt = new Float64Array(shared, start + 8 * threads, threads)
     this.#works = new Float64Array(shared, start + 16 * threads, threads)
     this.#sizes = new Float64Array(shared, start + 24 * threads, threads)
     this.#countdowns = new Int32Array(shared, start + 32 * threads, threads)
     this.#isActive = new Uint8Array(shared, start + 36 * threads, threads)
-    this.#timesGiven = new Uint8ClampedArray(shared, start + 37 * threads, actorsMax)
-    this.#hasFollowed = new Uint8Array(shared, start + 37 * threads + actorsMax, actorsMax)
+    this.#busyConnections = new Uint8ClampedArray(shared, start + 37 * threads, threads)
+    this.#timesGiven = new Uint8ClampedArray(shared, start + 38 * threads, actorsMax)
+    this.#hasFollowed = new Uint8Array(shared, start + 38 * threads + actorsMax, actorsMax)
   }
 
   get backoff (): Backoff {
@@ -87,6 +100,23 @@ export class LoadBoard {
 
   set backoff ({ calmMs, raisedAt, packedAt }: Backoff) {
     this.#backoff.set([calmMs, raisedAt, packedAt])
+  }
+
+  get spreadPause (): SpreadPause {
+    return { untilMs: this.#pause[0]!, lengthMs: this.#pause[1]!, rate: this.#pause[2]! }
+  }
+
+  set spreadPause ({ untilMs, lengthMs, rate }: SpreadPause) {
+    this.#pause.set([untilMs, lengthMs, rate])
+  }
+
+  get totals (): { readonly work: number, readonly busyConnections: number } {
+    const add = (sum: number, one: number): number => sum + one
+    return { work: this.#works.reduce(add), busyConnections: this.#busyConnections.reduce(add) }
+  }
+
+  publishBusyConnections (thread: number, count: number): void {
+    this.#busyConnections[thread] = count
   }
 
   /** Reports that a long turn holds up a move, which needs about twenty turns of its thread to close the log. */

@@ -17,8 +17,6 @@ const stepMs = 500
 /** Each step fills one window of a partition and of a connection. The size of the requests carries the load. */
 const [partitionRequests, clientRequests] = [128, 32]
 const bytesPerThreadStep = 1e10
-/** What a request costs each of its threads in addition, if they differ. */
-const crossingShare = 0.1
 export const sizeMax = 500
 
 export interface Thread {
@@ -82,6 +80,10 @@ export class Machine {
     this.partitions = scenario.partitions.map((traits, id) => this.#open(traits, id as ActorId, threadOf(id), true))
   }
 
+  get isSpreadingPaused (): boolean {
+    return this.now < this.#board.spreadPause.untilMs && this.#clients.length === 1
+  }
+
   get isFullyStarted (): boolean {
     return this.threads.length === this.#scenario.threads
   }
@@ -125,9 +127,10 @@ export class Machine {
     for (let thread = this.threads.length; thread < Math.min(count, threads); thread++) {
       const connections = (): number => this.#clients.filter(client => client.thread === thread).length
       const demand = new ThreadDemand({ threads, board, now, connections, startThreads })
+      const busyConnections = (): number => Math.min(2, connections())
       this.threads.push({
         load: new ThreadLoad(() => this.idleCores),
-        balancer: new Balancer({ thread, board, ...packing, demand, now, onShed: () => {} }),
+        balancer: new Balancer({ thread, board, ...packing, demand, busyConnections, now, onShed: () => {} }),
         busy: 0,
         reported: 0,
         busyMs: 0,
@@ -198,7 +201,7 @@ export class Machine {
 
   /** Sets the load of each thread and partition, and returns the total. */
   #addUp (clients: readonly Client[]): number {
-    const { socketShare } = this.#scenario
+    const { socketShare, crossingShare = 0.1 } = this.#scenario
     for (const thread of this.threads) thread.busy = 0
     for (const partition of this.partitions) partition.served = 0
     for (const { shares, rate, thread } of clients) {

@@ -97,6 +97,28 @@ t.test('a load that cannot be divided starts no thread, and a moment of load sta
   t.ok(machine.threads.length <= 2)
 })
 
+t.test("one connection's flood stays spread only if that raises its rate, and is tried ever more rarely", async t => {
+  for (const usesTls of [false, true]) {
+    const flood = async (crossingShare: number) => {
+      const opened = open({ threads: 2, partitions: 8, socketShare: 0.7, crossingShare, usesTls })
+      await opened.run(60, opened.clientsOf(8).slice(0, 1))
+      return opened
+    }
+    const paying = await flood(0.05)
+    t.ok(paying.used() === 2 && paying.machine.rate > 1.05)
+    t.same(await paying.run(600), [])
+
+    const { machine, run, used, clientsOf } = await flood(0.4)
+    t.ok(machine.moves.length > 0 && used() === 1 && machine.rate > 0.99)
+    await run(3540)
+    const times = machine.moves.filter(({ reason }) => reason === 'load').map(({ at }) => at)
+    t.equal(times.filter((at, index) => at - (times[index - 1] ?? -Infinity) > 60_000).length, 6)
+    t.equal(used(), 1)
+    await run(10, clientsOf(8))
+    t.equal(used(), 2, 'a second client ends the pause')
+  }
+})
+
 t.test('none of 1,000 equal partitions stands out: they spread over 16 threads within 15 s', async t => {
   const { run, used, counts } = open({ threads: 16, partitions: 1000 })
   await run(600, 0)

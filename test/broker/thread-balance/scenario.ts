@@ -36,6 +36,8 @@ export interface Scenario {
   readonly startMs?: number
   /** The share of a request's cost that falls on the thread of its connection. */
   readonly socketShare: number
+  /** What a request costs each of its threads in addition, if they differ. */
+  readonly crossingShare?: number
   /** The longest time that a move takes, and by which a sample is late. */
   readonly moveMsMax: number
   readonly lateMsMax: number
