@@ -4,6 +4,7 @@ import { formatBytes } from '../../base/text/units.ts'
 import type { LoadTarget, Work } from './load.ts'
 import { type BenchFlags, benchOptions, type BenchOptions } from './options.ts'
 import type { Measured, Round } from './round.ts'
+import { type RunLimit, runLimitOf, UsageObserver } from './scaling/limit.ts'
 import { figures, medianRound, rangeOf, type Ratio, type RatioRange, ratiosOf } from './summary.ts'
 import { brokerText, short, whole, workloadText } from './wording.ts'
 import type { Session } from '../client-session.ts'
@@ -18,7 +19,15 @@ import { Table } from '../terminal/table.ts'
 interface Subject {
   readonly name: string
   readonly target: LoadTarget
-  readonly rounds: Round[]
+  readonly rounds: Array<Round & { readonly limit: RunLimit }>
+}
+
+const limitTexts: Readonly<Record<RunLimit, string>> = {
+  thread: 'a thread of the broker was saturated, so the rate per core is its capacity for this load',
+  client: 'the client was saturated, so this is no capacity; raise --client-threads',
+  rate: 'the rate was set by --rate, so this is no capacity',
+  load: 'the broker waited for requests, its disk or its replicas, so this is no capacity; raise --connections',
+  unknown: 'the broker does not show how busy it was, so this may be no capacity'
 }
 
 export async function bench ({ config, credentials, cluster }: Session, work: Work, flags: BenchFlags): Promise<void> {
@@ -44,6 +53,7 @@ export async function bench ({ config, credentials, cluster }: Session, work: Wo
     brokerThreads: rounds[0]!.brokerThreads,
     flush: rounds[0]!.flush,
     ...rounds[median]!.measured,
+    limit: rounds[median]!.limit,
     rounds: measured[index]!
   }))
   const comparison = ratios && { ratio: ratios[median]!, ratioRange: rangeOf(ratios) }
@@ -54,6 +64,7 @@ export async function bench ({ config, credentials, cluster }: Session, work: Wo
   if (work !== 'jobs') {
     for (const result of results) printLine(`broker    ${result.broker}: ${brokerText(result)}`)
   }
+  for (const { broker, limit } of results) printLine(`limit     ${broker}: ${limitTexts[limit]}`)
   printResults(options, results, comparison)
   for (const { broker, messagesPerSecond } of results) {
     if (!missesRate(messagesPerSecond, options)) continue
@@ -112,14 +123,14 @@ async function measureAll (subjects: readonly Subject[], options: BenchOptions):
   try {
     for (let round = 0; round < options.rounds; round++) {
       for (const { name, target, rounds } of subjects) {
-        rounds.push(
-          await measure(
-            target,
-            options,
-            (share, rate) => progress?.update(Math.round(share * 100), { broker: name, rate: whole(rate) }),
-            stop.signal
-          )
+        const observer = new UsageObserver(target.credentials)
+        const measured = await measure(
+          target,
+          { ...options, observer },
+          (share, rate) => progress?.update(Math.round(share * 100), { broker: name, rate: whole(rate) }),
+          stop.signal
         )
+        rounds.push({ ...measured, limit: runLimitOf(observer.usage!, options.load) })
       }
     }
   } catch (error) {

@@ -66,7 +66,8 @@ export function addBenchCommands (program: Command): void {
     .addHelpText(
       'after',
       '\nPer core: messages per second for each core that the broker kept busy. ' +
-        'It is available for any broker on this machine, and for RingMQ anywhere.'
+        'It is available for any broker on this machine, and for RingMQ anywhere. ' +
+        'For the most that a core can do, see "ringmq bench capacity".'
     )
   addWithBatches('consume', 'write some messages, then read them repeatedly', ['consume --size 1KiB'])
   addWithTopic('latency', 'send single messages at an even rate, and measure their end-to-end latency', [
@@ -75,7 +76,23 @@ export function addBenchCommands (program: Command): void {
     .option('--compacted', compactedHelp)
   add('jobs', 'put, reserve and delete jobs over the beanstalkd protocol', ['jobs --connections 8'])
     .option('--jobs-port <port>', 'beanstalkd port on the host of the broker (default: 11300)')
+  addCapacity(bench)
   addScaling(bench)
+}
+
+const dirHelp = "where the brokers keep their temporary data (default: the system's temporary folder)"
+const diskSpaceHelp = 'end a run after this much data, or half of the free space (default: 16GiB)'
+
+function addCapacity (bench: Command): void {
+  bench.command('capacity')
+    .description('start a broker that syncs, and find what one core gives for small messages, batches and reads')
+    .option('--json', 'JSON instead of text')
+    .option('--dir <folder>', dirHelp)
+    .option('--disk-space <size>', diskSpaceHelp)
+    .option('--duration <duration>', 'how long to measure each round, at least 1s (default: 2s)')
+    .option('--rounds <n>', 'number of rounds, of which the one with the median rate per core is printed (default: 5)')
+    .addHelpText('after', examples('bench capacity', 'bench capacity --dir /var/lib/ringmq-test'))
+    .action(async (flags: ScalingFlags) => await (await import('./scaling/capacity-command.ts')).benchCapacity(flags))
 }
 
 /** This command starts its own brokers, so it has no connection flags and reads no profile. */
@@ -104,8 +121,8 @@ function addScaling (bench: Command): void {
     .option('--duration <duration>', 'how long to measure each broker, at least 1s (default: 5s)')
     .option('--warm-up <duration>', 'how long the load runs before that (default: 3s)')
     .option('--rounds <n>', 'number of rounds, of which the one with the median rate is printed (default: 1)')
-    .option('--dir <folder>', "where the brokers keep their temporary data (default: the system's temporary folder)")
-    .option('--disk-space <size>', 'end a run after this much data, or half of the free space (default: 16GiB)')
+    .option('--dir <folder>', dirHelp)
+    .option('--disk-space <size>', diskSpaceHelp)
     .addHelpText(
       'after',
       examples('bench scaling', 'bench scaling --threads 1,2 --size 1KiB --batch 16 --flush always')

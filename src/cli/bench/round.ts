@@ -50,8 +50,8 @@ export interface RoundOptions extends BenchOptions {
   readonly messagesMax?: number
   /** Skips deleting the topic after the round, for a temporary broker whose data is deleted anyway. */
   readonly keepsTopic?: boolean
-  /** Is notified when the measurement starts, after the warm-up, and when it ends. */
-  readonly observer?: { start(): void, end(): void }
+  /** Is notified when the measurement starts, after the warm-up, and when it ends. It learns the RingMQ brokers. */
+  readonly observer?: { start(brokers: readonly HostPort[]): void, end(): void }
 }
 
 /** Called periodically with the progress from 0 to 1 and the current rate. */
@@ -72,7 +72,9 @@ export async function measure (
   signal: AbortSignal
 ): Promise<Round> {
   const load: Load = { ...options.load, ...target, topic: `ringmq-bench-${uuidHex(cryptoRandom).slice(0, 8)}` }
-  if (load.work === 'jobs') return { ...unknownBroker, ...await run(load, load.brokers, options, onProgress, signal) }
+  if (load.work === 'jobs') {
+    return { ...unknownBroker, ...await run(load, load.brokers, [], options, onProgress, signal) }
+  }
   const cluster = openCluster(load)
   try {
     // Connect first, so that an unreachable broker does not also cause a failed attempt to delete the topic.
@@ -83,7 +85,8 @@ export async function measure (
       if (load.work === 'consume') await fill(load, signal)
       const { brokers } = await (await cluster.any()).request(describeCluster, 0, {})
       const facts = await brokerFacts(cluster, load, brokers)
-      return { ...facts, ...await run(load, brokers, options, onProgress, signal) }
+      const watched = facts.brokerThreads === null ? [] : brokers
+      return { ...facts, ...await run(load, brokers, watched, options, onProgress, signal) }
     } finally {
       if (options.keepsTopic !== true) {
         await cluster.deleteTopic(load.topic).catch((error: unknown) => warnTopicLeft(load, error))
@@ -139,6 +142,7 @@ async function firstMessage (counts: SharedArrayBuffer, signal: AbortSignal): Pr
 async function run (
   load: Load,
   brokers: readonly HostPort[],
+  watched: readonly HostPort[],
   { warmUpMs, durationMs, messagesMax = Infinity, observer }: RoundOptions,
   onProgress: OnProgress,
   signal: AbortSignal
@@ -159,7 +163,7 @@ async function run (
     if (load.rate === 0 || 1000 * load.batch / load.rate <= durationMs) await firstMessage(counts, signal)
     await pass(0, warmUpMs, messagesMax / 2)
     const cpuBefore = await cpu?.()
-    observer?.start()
+    observer?.start(watched)
     const [counted, measuredMs] = await pass(warmUpMs, durationMs, messagesMax).finally(() => observer?.end())
     const seconds = measuredMs / 1000
     const cpuSeconds = cpu === undefined ? NaN : await cpu() - cpuBefore!

@@ -17,7 +17,7 @@ export const otherCommands = listed(`
   group settings, delay query, delay list, delay stats, delay why, jobs wait, jobs stats, jobs peek, jobs search,
   schedule list, schedule show, dlq list, dlq show, transactions list, transactions describe, half list, ordered list,
   ordered describe, security status, whoami, user list, acl list, acl why, quota list, quota use, profile list,
-  bench produce, bench consume, bench latency, bench jobs, bench scaling, log inspect, completion`)
+  bench produce, bench consume, bench latency, bench jobs, bench capacity, bench scaling, log inspect, completion`)
 
 /** Flags that the lines leave out. Those of the connection are settings, and the others only encode or decode. */
 export const otherFlags = listed(`

@@ -54,5 +54,5 @@ export const workingCommands = listed(`
   dlq list, dlq show 0-0 --topic held, dlq redrive --topic held --all, dlq drop --topic held --all, bench produce,
   bench consume, bench latency, bench jobs --jobs-port PORT`)
 
-/** These talk to no other broker, and have tests of their own. That of `bench scaling` is in ../bench. */
-export const standaloneCommands = listed('broker, log inspect, bench scaling')
+/** These talk to no other broker, and have tests of their own. Those of `bench` are in ../bench. */
+export const standaloneCommands = listed('broker, log inspect, bench capacity, bench scaling')

@@ -36,7 +36,7 @@ t.test('every flag and argument', async t => {
   let turn = 0
   for (const [words, { options, registeredArguments }] of commandsIn(buildProgram())) {
     // These two would start brokers. The test of the settings tries the flags of the first, which `config` shares.
-    if (['broker', 'bench scaling'].includes(words.join(' '))) continue
+    if (['broker', 'bench capacity', 'bench scaling'].includes(words.join(' '))) continue
     const operands = registeredArguments.map(() => '1')
     const flags = options.flatMap(({ long, mandatory }) => mandatory || long === '--timeout' ? [`${long}=1ms`] : [])
     const run = async (place: string, args: (value: string) => string[]): Promise<void> => {

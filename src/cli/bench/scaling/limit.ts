@@ -3,7 +3,9 @@ import { readFileSync } from 'node:fs'
 import type { HostPort } from '../../../base/address.ts'
 import { systemClock } from '../../../base/clock.ts'
 import { IdleCores } from '../../../runtime/linux/idle-cores.ts'
+import type { Credentials } from '../../profiles/profile.ts'
 import { busyShares } from '../broker-facts.ts'
+import type { Load } from '../load.ts'
 
 export type Limit = 'broker' | 'cores' | 'client' | 'disk' | 'uneven' | 'load' | 'unknown'
 
@@ -49,26 +51,40 @@ export function limitOf (evidence: Evidence): Limit {
   return hadWork ? 'unknown' : 'load'
 }
 
+export type RunLimit = 'rate' | 'thread' | 'client' | 'load' | 'unknown'
+
+/** Like {@link limitOf}, for a running broker, whose machine and disk are out of sight. */
+export function runLimitOf ({ busyShares, clientCores }: Usage, load: Pick<Load, 'rate' | 'threads'>): RunLimit {
+  if (Math.max(...busyShares) >= saturated) return 'thread'
+  if (clientCores >= saturated * load.threads) return 'client'
+  return load.rate > 0 ? 'rate' : busyShares.length === 0 ? 'unknown' : 'load'
+}
+
 export class UsageObserver {
   /** The result of the measurement, which is undefined until {@link end} is called. */
   usage: Usage | undefined
-  readonly #broker: HostPort | undefined
+  readonly #credentials: Credentials | undefined
   readonly #idleCores = new IdleCores()
   #before = readSeconds()
   #busySums: number[] = []
   #samples = 0
   #timer: NodeJS.Timeout | undefined
 
-  /** @param broker  a RingMQ whose threads are to be watched */
-  constructor (broker?: HostPort) {
-    this.#broker = broker
+  /** @param credentials  for the brokers' metrics; without them, their threads are not watched */
+  constructor (credentials?: Credentials) {
+    this.#credentials = credentials
   }
 
-  start (): void {
+  /** @param brokers  those that are RingMQ */
+  start (brokers: readonly HostPort[]): void {
     this.#before = readSeconds()
     this.#idleCores.measure()
-    const broker = this.#broker
-    if (broker !== undefined) this.#timer = setInterval(async () => this.#add(await busyShares(broker, {})), sampleMs)
+    const credentials = this.#credentials
+    if (credentials === undefined || brokers.length === 0) return
+    this.#timer = setInterval(async () => {
+      const shares = await Promise.all(brokers.map(async broker => await busyShares(broker, credentials)))
+      if (shares.every(({ length }) => length > 0)) this.#add(shares.flat())
+    }, sampleMs)
   }
 
   end (): void {
@@ -84,7 +100,6 @@ export class UsageObserver {
   }
 
   #add (shares: readonly number[]): void {
-    if (shares.length === 0) return
     this.#busySums = shares.map((share, thread) => share + (this.#busySums[thread] ?? 0))
     this.#samples++
   }

@@ -42,35 +42,52 @@ const otherShareMax = 0.2
 
 const processor = (): string => cpus()[0]?.model.trim() ?? process.arch
 
-export function headingOf ({ steps, cores, flush, threadAddresses, dir, isDirInMemory, diskBytesMax }: Plan): string[] {
+export const machineOf = ({ cores }: Plan): object => ({
+  cores,
+  processor: processor(),
+  platform: process.platform,
+  node: process.versions.node
+})
+
+export const machineText = ({ cores }: Plan): string =>
+  `machine   ${plural(cores, 'core')}, ${processor()}, ${process.platform}, Node.js ${process.versions.node}`
+
+export const dataText = ({ diskBytesMax, dir, isDirInMemory }: Plan): string =>
+  `data      up to ${formatBytes(diskBytesMax)} in ${dir}${isDirInMemory ? ', which is in memory' : ''}`
+
+export function headingOf (plan: Plan): string[] {
+  const { steps, flush, threadAddresses } = plan
   const first = steps[0]!
-  const each = (noun: string, count: (step: Step) => number): string =>
-    new Set(steps.map(count)).size === 1 ? plural(count(first), noun) : `${steps.map(count).join('/')} ${noun}s`
+  const each = (noun: string, count: (step: Step) => number): string => {
+    const counts = steps.map(count)
+    if (new Set(counts).size === 1) return plural(count(first), noun)
+    return `${counts.slice(0, -1).join(', ')} and ${counts.at(-1)} ${noun}s`
+  }
   return [
-    `machine   ${plural(cores, 'core')}, ${processor()}, ${process.platform}, Node.js ${process.versions.node}`,
+    machineText(plan),
     `brokers   RingMQ ${version}, ${each('thread', step => step.brokerThreads)}` +
     `${threadAddresses ? ' with addresses' : ''}, ${flushText(flush)}`,
     `workload  ${workText(first)}`,
     `topic     ${each('partition', step => step.partitions)}, ${topicText(first)}`,
     `client    ${each('thread', step => step.load.threads)}, ${each('connection', step => step.load.connections)}, ` +
     `${plural(first.load.inFlight, 'request')} in flight on each`,
-    `data      up to ${formatBytes(diskBytesMax)} in ${dir}${isDirInMemory ? ', which is in memory' : ''}`,
+    dataText(plan),
     `time      ${timeText(first)}`
   ]
 }
 
-export function jsonOf ({ steps, cores, ...settings }: Plan, results: readonly Result[]): object {
+export function jsonOf (plan: Plan, results: readonly Result[]): object {
+  const { steps, cores, ...settings } = plan
   const { load, durationMs, warmUpMs, rounds, replicas } = steps[0]!
   const { valueBytes, batch, inFlight, compression, isCompacted } = load
-  const machine = { cores, processor: processor(), platform: process.platform, node: process.versions.node }
   const workload = { work: 'produce', valueBytes, batch, inFlight, acks: 'all', compression, replicas, isCompacted }
-  return { version, machine, ...workload, durationMs, warmUpMs, rounds, ...settings, results }
+  return { version, machine: machineOf(plan), ...workload, durationMs, warmUpMs, rounds, ...settings, results }
 }
 
 const labelOf = ({ isCompared, broker, brokerThreads }: Result): string =>
   isCompared ? broker : plural(brokerThreads!, 'thread')
 
-const known = (value: number | null, format: (value: number) => string): string =>
+export const known = (value: number | null, format: (value: number) => string): string =>
   value === null ? 'unknown' : format(value)
 
 export function tableOf (results: readonly Result[]): string {

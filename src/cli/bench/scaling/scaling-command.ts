@@ -104,18 +104,18 @@ async function warmCompared (plan: Plan, onProgress: OnProgress, signal: AbortSi
   }
 }
 
-async function measureRow (
-  { step, other }: Row,
+export async function measureRow (
+  { step, other }: Omit<Row, 'rounds'>,
   brokers: readonly HostPort[],
   plan: Plan,
   onProgress: OnProgress,
   signal: AbortSignal
 ): Promise<Result> {
   const isCompared = other !== undefined
-  const observer = new UsageObserver(isCompared ? undefined : brokers[0])
+  const observer = new UsageObserver(isCompared ? undefined : {})
   const round = await measure(
     targetOf(brokers),
-    { ...fitToDisk(step, plan), observer, keepsTopic: !isCompared },
+    { keepsTopic: !isCompared, ...fitToDisk(step, plan), observer },
     onProgress,
     signal
   )
@@ -145,7 +145,7 @@ async function measureRow (
       clientThreads,
       brokerThreads,
       brokerCores: measured.cores,
-      isSynced: flush === 'always'
+      isSynced: flush === 'always' && step.load.work !== 'consume'
     }),
     rounds: [measured]
   }

@@ -1,0 +1,124 @@
+/** `ringmq bench capacity` finds the loads that fill one thread of a syncing broker, and prints what a core gives. */
+import { brokerRuntimeProblem } from '../../../base/node-version.ts'
+import { version } from '../../../base/package-version.ts'
+import { formatBytes } from '../../../base/text/units.ts'
+import { usableCores } from '../../../runtime/linux/cpu-quotas.ts'
+import { CliError } from '../../failure.ts'
+import { printJson, printLine, printNote } from '../../terminal/output.ts'
+import { showProgress } from '../../terminal/progress.ts'
+import { StopSignal } from '../../terminal/stop-signal.ts'
+import { tableText } from '../../terminal/table.ts'
+import { medianRound } from '../summary.ts'
+import { flushText, timeText, whole } from '../wording.ts'
+import type { Limit } from './limit.ts'
+import { withOwnBroker } from './own-broker.ts'
+import { type Plan, planScaling, type ScalingFlags, type Step } from './plan.ts'
+import { dataText, known, machineOf, machineText, notesOf, type Result } from './report.ts'
+import { measureRow } from './scaling-command.ts'
+
+/** Each has the numbers of connections to try, in this order. */
+const workloads = [
+  { name: 'small messages', size: '100', batch: '1', isRead: false, connections: [16, 64, 256] },
+  { name: 'batches', size: '1KiB', batch: '16', isRead: false, connections: [4, 16, 64] },
+  { name: 'reads', size: '1KiB', batch: '16', isRead: true, connections: [2, 4, 8] }
+] as const
+type Workload = typeof workloads[number]
+
+/** More connections count as a heavier load only if they raise the rate by this factor. */
+const gainMin = 1.15
+const trialMs = 1000
+
+const explanations: Readonly<Record<Limit, string>> = {
+  broker: "The broker's thread was saturated, so this is its capacity.",
+  cores: 'The broker and its client used all cores. The rate per core still holds.',
+  client: 'The client could not fill the broker. The rate per core is an estimate of its capacity.',
+  disk: 'The disk could take no more. A core needs a faster disk for its rate; try one with --dir.',
+  uneven: 'The load was uneven, so this is no capacity.',
+  load: 'More connections did not raise the rate, although nothing was saturated. The rate per core is an estimate.',
+  unknown: 'The broker did not show what it waited for. The rate per core is an estimate.'
+}
+
+type Row = Result & { readonly workload: string, readonly valueBytes: number, readonly batch: number }
+
+export async function benchCapacity (flags: ScalingFlags): Promise<void> {
+  if (brokerRuntimeProblem !== undefined) throw new CliError(brokerRuntimeProblem)
+  const planOf = ({ size, batch, isRead }: Workload, connections: number): Plan => {
+    const fixed = { threads: '1', flush: 'always', size, batch, connections: String(connections) }
+    const plan = planScaling({ duration: '2s', warmUp: '500ms', rounds: '5', ...flags, ...fixed }, usableCores())
+    const step = plan.steps[0]!
+    // Reads use no disk space, however many there are.
+    const reading: Step = { ...step, messagesMax: Infinity, load: { ...step.load, work: 'consume' } }
+    return isRead ? { ...plan, steps: [reading] } : plan
+  }
+  const [first] = workloads.map(workload => planOf(workload, workload.connections.at(-1)!)) as [Plan]
+  if (flags.json !== true) {
+    printLine(machineText(first))
+    printLine(`broker    RingMQ ${version}, 1 thread, ${flushText(first.flush)}, 1 replica`)
+    printLine(dataText(first))
+    printLine(`time      ${timeText(first.steps[0]!)}`)
+  }
+  const stop = new StopSignal()
+  const progress = await showProgress('[{bar}] {percentage} %  {status}', workloads.length, { status: 'starting' })
+  const rows: Row[] = []
+  try {
+    await withOwnBroker(1, first, stop.signal, async address => {
+      for (const [index, workload] of workloads.entries()) {
+        const run = async (connections: number, durationMs?: number): Promise<Result> => {
+          const plan = planOf(workload, connections)
+          const step = { ...plan.steps[0]!, ...durationMs !== undefined && { durationMs }, keepsTopic: false }
+          const show = (_: number, rate: number): void =>
+            progress?.update(index, { status: `${workload.name}, ${connections} connections: ${whole(rate)}/s` })
+          return await measureRow({ step, other: undefined }, [address], plan, show, stop.signal)
+        }
+        const connections = await saturating(workload.connections, async count => await run(count, trialMs))
+        const { rounds: length, load } = planOf(workload, connections).steps[0]!
+        const rounds = await Array.fromAsync({ length }, async () => await run(connections))
+        const median = rounds[medianRound(rounds, { ...load, rate: Infinity })]!
+        const { valueBytes, batch } = load
+        rows.push({ workload: workload.name, valueBytes, batch, ...median, rounds: rounds.flatMap(one => one.rounds) })
+      }
+    })
+  } catch (error) {
+    throw stop.code === undefined ? error : new CliError('stopped', stop.code)
+  } finally {
+    progress?.stop()
+    stop.release()
+  }
+  print(rows, first, flags)
+}
+
+/** Returns the fewest connections beyond which the rate hardly rises. The first run only lets V8 compile. */
+export async function saturating (
+  counts: readonly number[],
+  run: (connections: number) => Promise<Pick<Result, 'messagesPerSecond'>>
+): Promise<number> {
+  await run(counts[0]!)
+  let best = { connections: counts[0]!, rate: 0 }
+  for (const connections of counts) {
+    const { messagesPerSecond: rate } = await run(connections)
+    if (rate < gainMin * best.rate) break
+    best = { connections, rate }
+  }
+  return best.connections
+}
+
+function print (results: readonly Row[], plan: Plan, { json }: ScalingFlags): void {
+  // The trials have warmed the broker up.
+  const notes = notesOf({ ...plan, steps: [{ ...plan.steps[0]!, warmUpMs: Infinity }] }, results)
+  if (json === true) {
+    printJson({ version, machine: machineOf(plan), flush: plan.flush, dir: plan.dir, results })
+    return notes.forEach(printNote)
+  }
+  const table = tableText(results, {
+    workload: ({ workload, batch, valueBytes }) => `${workload} (${batch} × ${formatBytes(valueBytes)})`,
+    'messages/s per core': row => known(row.messagesPerCore, whole),
+    'bytes/s per core': row => known(row.messagesPerCore, rate => formatBytes(Math.round(rate * row.valueBytes))),
+    'messages/s': row => whole(row.messagesPerSecond),
+    'cores busy': row => known(row.cores, cores => cores.toFixed(2)),
+    connections: row => String(row.connections),
+    limit: row => row.limit
+  })
+  console.log(`\n${table}\n`)
+  for (const limit of new Set(results.map(row => row.limit))) printLine(`Limit "${limit}": ${explanations[limit]}`)
+  notes.forEach(printLine)
+}
