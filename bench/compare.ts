@@ -128,7 +128,9 @@ const report = (text: string): void => console.error(`${process.uptime().toFixed
 
 async function warm (benchCase: BenchCase, works: readonly Work[], plan: WarmUp, secondsMax?: number): Promise<void> {
   const own = { min: benchCase.warmUpTurns ?? plan.min, secondsMax }
-  if (!options.smoke) await warmUp(works, { ...plan, ...own }, text => report(`${benchCase.name}, ${text}`))
+  if (!options.smoke && benchCase.isCold !== true) {
+    await warmUp(works, { ...plan, ...own }, text => report(`${benchCase.name}, ${text}`))
+  }
 }
 
 /** Long-lived clients open a case at the same time, because they wait for paced messages, groups and restarts. */

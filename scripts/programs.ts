@@ -446,6 +446,7 @@ const bench: Choices = {
   addresses: { about: 'the effect of an address for each thread', command: 'bench/addresses.ts' },
   growth: { about: 'the cost of each operation at ten times the usual size', command: 'bench/growth/run.ts' },
   'archive-growth': { about: 'what the extents of a tiered partition cost', command: 'bench/archive/growth.ts' },
+  mechanisms: { about: 'what io_uring, sendfile and the like gain', command: 'bench/mechanisms/run.ts' },
   startup: { about: "a broker's time to start, and its idle memory", command: 'bench/startup.ts' },
   backup: { about: 'a backup beside cp, and its restore', command: 'bench/backup.ts' },
   'import-speed': {

@@ -11,6 +11,7 @@ import { readEverything } from '../../test/system/cluster/raw-consumer.ts'
 import { RawProducer } from '../../test/system/cluster/raw-producer.ts'
 import { RealProducer, realClientNames } from '../../test/system/cluster/real-clients.ts'
 import { median } from '../harness.ts'
+import { recordRound } from '../published/rounds.ts'
 import type { Values } from './figures.ts'
 import type { ClusterSubject } from './subject.ts'
 import { eventually, leaderIndex, topicWithThree, wholeTopic } from '../../test/support/replicated-topics.ts'
@@ -64,6 +65,7 @@ export async function failOver (subject: ClusterSubject, failure: Failure, times
       await fail(subject, failure, leader)
       await moved(producer, successesAfter)
       gapsMs.push(producer.pulse.longestGap(faultAt, performance.now()))
+      recordRound(`failover-${failure}`, subject.name, { ms: gapsMs.at(-1) })
       if (failure === 'pause') subject.resume(leader)
       else if (failure === 'drop') await subject.heal()
       else await subject.start(leader)

@@ -16,7 +16,7 @@ export interface Target {
   /** Where Java clients connect with TLS and SCRAM, if they do, and their settings for that. */
   readonly tls?: { readonly addresses: readonly string[], readonly propertiesFile: string } | undefined
   readonly topicSettings?: Readonly<Record<string, string>> | undefined
-  /** Ends a single RingMQ broker and starts it again, which changes `pids`. */
+  /** Ends a single broker and starts it again, which changes `pids`. */
   readonly restart?: (signal: NodeJS.Signals) => Promise<void>
   /** Returns a single broker's counterpart with TLS and SCRAM, which the caller must stop. See {@link Group.hasTls}. */
   readonly secured?: () => Promise<Target>
@@ -50,6 +50,8 @@ export interface BenchCase {
   readonly bytes?: number
   /** The case counts messages, although its turns are those of bulk work. */
   readonly countsMessages?: boolean
+  /** The case measures servers that have just started, so it has no warm-up. */
+  readonly isCold?: boolean
   /** How many unmeasured turns every server gets, unless it is the usual number. */
   readonly warmUpTurns?: number
   open(target: Target): Work | Promise<Work>

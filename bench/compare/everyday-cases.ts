@@ -23,7 +23,8 @@ export function everydayGroup (smoke: boolean, share = 1): Group {
   const write = { partitions: 8, messages: turn(150_000) }
   const large = { partitions: 8, messages: size(200_000), passes: turn(3) }
   const small = { ...events, messages: size(600_000), passes: turn(3), producerSettings: { 'batch.size': 1024 } }
-  const wide = { ...events, partitions: size(300), messages: size(1_200_000), passes: turn(2) }
+  const lingering = { ...events, producerSettings: { 'linger.ms': 200 } }
+  const wide = { ...lingering, partitions: size(300), messages: size(1_200_000), passes: turn(2) }
   // Compilers count calls, not bytes, so small requests warm a server up much sooner.
   const requests = { ...events, producerSettings: { 'batch.size': 600, 'max.request.size': 1500 } }
   const warming = { ...requests, consumers: 1, messages: size(10_000) }
@@ -36,12 +37,16 @@ export function everydayGroup (smoke: boolean, share = 1): Group {
     ...['lz4', 'zstd'].map(codec => sendsCase(`changelog-${codec}`, packed(codec, changelog))),
     sendsCase('write', write),
     securedCase('tls-write', write, { ...requests, messages: size(100_000) }, restMs),
-    backlogCase('read-wide', { ...wide, producerSettings: { 'linger.ms': 200 } }),
+    backlogCase('read-wide', wide),
     // These cases come last, because a restart undoes the warm-up.
     ...restarts.flatMap(([name, signal]) => [
       backlogCase(name, { ...large, restart: { signal, restMs } }),
       { ...backlogCase(`${name}-small`, { ...small, restart: { signal, restMs } }), warmUpTurns }
-    ])
+    ]),
+    ...([['restart', 'SIGTERM', large], ['kill', 'SIGKILL', large], ['read-wide', 'SIGTERM', wide]] as const)
+      .map(([name, signal, backlog]) =>
+        backlogCase(`${name}-first`, { ...backlog, restart: { signal, restMs: restMs / 4 }, isFirstRead: true })
+      )
   ]
   const warmUp = mixedCase('warm-up', [warming, ...codecs.map(codec => packed(codec, warming))])
   return { kind: 'plain', flush: 'always', isBulk: true, hasTls: true, warmUp, cases }

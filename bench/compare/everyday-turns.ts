@@ -3,9 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type JavaClients, openJavaClients, type TopicLoad, valueBytesOf } from '../peers/topic-load.ts'
 import { untilIdle, watchUsage } from '../usage.ts'
 import { cpuOf } from './cpu.ts'
-import type { BenchCase, Target, Turn, Work } from './case.ts'
+import type { BenchCase, Target, Work } from './case.ts'
 import { withClient } from './saturated-turns.ts'
-import { costOf } from './table.ts'
 
 export interface EverydayLoad extends TopicLoad {
   readonly partitions: number
@@ -17,8 +16,10 @@ export interface EverydayLoad extends TopicLoad {
 export interface Backlog extends EverydayLoad {
   /** How often a turn reads the backlog. */
   readonly passes: number
-  /** Only RingMQ restarts. Kafka reads old and new segments in the same way, and would be cold for minutes. */
+  /** The server restarts after it has stored the backlog. */
   readonly restart?: { readonly signal: NodeJS.Signals, readonly restMs: number }
+  /** Each turn restarts the server, and reads the backlog once. The CPU of all compilers counts. */
+  readonly isFirstRead?: boolean
 }
 
 const counted = { countsMessages: true, warmUpTurns: 2 }
@@ -113,31 +114,29 @@ export function mixedCase (name: string, loads: readonly EverydayLoad[]): BenchC
   }
 }
 
-export function backlogCase (name: string, { passes, restart, ...load }: Backlog): BenchCase {
+export function backlogCase (name: string, { passes, restart, isFirstRead = false, ...load }: Backlog): BenchCase {
   return {
     name,
     ...counted,
+    isCold: isFirstRead,
     open: async target => {
       // A producer that waits for syncs may make larger batches. But what a kill leaves depends on the syncs.
       const isUnsynced = target.root !== undefined && restart?.signal !== 'SIGKILL'
       const clients = await openTopic(target, { ...load, topicSettings: isUnsynced ? { 'ringmq.flush': 'os' } : {} })
       await clients.run(load.messages)
-      if (restart !== undefined && target.restart !== undefined) {
-        await target.restart(restart.signal)
+      const restartServer = async (): Promise<void> => {
+        if (restart === undefined) return
+        await target.restart!(restart.signal)
         await sleep(restart.restMs)
       }
-      const read = async (count: number): Promise<Turn> => {
-        const used = watchUsage(target.pids)
-        const { seconds } = await clients.read(count)
-        return { count: count * load.messages, seconds, ...cpuOf(target, used()) }
-      }
-      // A broker may learn something from its first read, whose cost the warm-up would hide.
-      let first: Turn | undefined
+      if (!isFirstRead) await restartServer()
       return {
         turn: async () => {
-          first ??= await read(1)
-          const turn = await read(passes)
-          return { ...turn, details: { ...turn.details, 'CPU µs each in the very first pass': costOf(first) } }
+          if (isFirstRead) await restartServer()
+          const [count, used] = [isFirstRead ? 1 : passes, watchUsage(target.pids)]
+          const { seconds } = await clients.read(count)
+          const cpu = isFirstRead ? { ranSeconds: used().ranSeconds } : cpuOf(target, used())
+          return { count: count * load.messages, seconds, ...cpu }
         },
         close: clients.close
       }

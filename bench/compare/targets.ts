@@ -66,9 +66,23 @@ export async function startTarget (contestant: Contestant, group: Group): Promis
     if (!group.hasTls) return single(await startKafka(folder, { answers: answersKafka, settings }))
     const security = await securityIn(folder)
     // An authorizer would also cost the cases without TLS.
-    const kafka = await startSecuredKafka(folder, security, { settings: [...settings, 'authorizer.class.name='] })
-    const secured = { ...withLogin(single(kafka), security), stop: async () => {} }
-    return { ...single({ ...kafka, port: kafka.plainPort }), secured: async () => secured }
+    const member = { id: 1, port: await freePort(), controllerPort: await freePort() }
+    const own = { member, settings: [...settings, 'authorizer.class.name='] }
+    let kafka = await startSecuredKafka(folder, security, own)
+    const pids = [kafka.server.pid]
+    return {
+      ...single({ ...kafka, port: kafka.plainPort }),
+      pids,
+      restart: async signal => {
+        await kafka.server.stop(signal, stopMsMax)
+        // A killed node would otherwise wait for its old session to expire.
+        const brief = [...own.settings, 'broker.session.timeout.ms=3000', 'broker.heartbeat.interval.ms=500']
+        kafka = await startSecuredKafka(folder, security, { member, settings: brief })
+        pids[0] = kafka.server.pid
+      },
+      secured: async () => ({ ...withLogin(single(kafka), security), stop: async () => {} }),
+      stop: async () => await single(kafka).stop()
+    }
   }
   const options = { flush, root, node: [node], dataDir: `${folder}/data`, ...threads === undefined ? {} : { threads } }
   const common = [...flags, '--bind-addr', '127.0.0.1', '--log-internal-flush', flush]

@@ -12,7 +12,8 @@ export const roundsMin = 5
 export const everydayCases = [
   ...['lz4', 'snappy', 'zstd', 'gzip'].map(codec => `keyed-${codec}`),
   ...['changelog-lz4', 'changelog-zstd', 'write', 'tls-write'],
-  ...['read-wide', 'restart', 'restart-small', 'kill', 'kill-small']
+  ...['read-wide', 'restart', 'restart-small', 'kill', 'kill-small'],
+  ...['restart-first', 'kill-first', 'read-wide-first']
 ]
 
 interface Part {

@@ -18,11 +18,14 @@ const besideKafka = everydayCases.map(benchCase => `${benchCase}/this/kafka`).jo
 
 /** The arguments of `npm run bench` for each part. */
 const commands: Readonly<Record<string, string>> = {
-  requests: 'peers 1x1 64x1 --servers kafka,redis,ringmq --rows one-record,one-record-synced,latency --share 0.4',
+  requests:
+    'peers 1x1 64x1 --servers kafka,redis,nats,limit,ringmq --rows one-record,one-record-synced,latency --share 0.4',
   batches: 'compare --rows java-batches/this/kafka,java-fetches/this/kafka',
   replicas: 'compare --rows ordinary/this/kafka,flood/this/kafka --warm-up 100 --warm-up-seconds 240',
   everyday: `compare --rows ${besideKafka} --share 0.5 --warm-up-seconds 110 --row-warm-up-seconds 20`,
   production: 'compare --rows production/this/kafka --warm-up 100 --warm-up-seconds 600',
+  failover: 'cluster --rows failover-kill --failures 5',
+  mechanisms: 'mechanisms',
   start: 'startup --rows startup --servers ringmq,kafka',
   jobs: 'jobs --rows cycle --share 0.5',
   delayed: 'delayed --rows lateness-10k --share 0.5',
