@@ -9,15 +9,14 @@
 import type { LoadBoard } from '../../runtime/threads/load-board.ts'
 
 const gainMin = 1.05
-/** A rate that differs by more than this factor comes from another load, about which the trial says nothing. */
-const changeMax = 1.5
+/** A rate that falls below this share means that the load has ended, about which the trial says nothing. */
+const endedShare = 0.5
 const firstPauseMs = 120_000
 const pauseMsMax = 960_000
 /** The samples after a move that still show its interruption, and those that then count. */
 const [settlingSamples, judgedSamples] = [2, 3]
 
 const mean = (values: readonly number[]): number => values.reduce((sum, value) => sum + value) / values.length
-const isSimilar = (a: number, b: number): boolean => Math.max(a, b) <= changeMax * Math.min(a, b)
 
 export class SpreadTrial {
   readonly #board: LoadBoard
@@ -37,10 +36,9 @@ export class SpreadTrial {
     if (after?.push(rate) === settlingSamples + judgedSamples) {
       this.#trial = undefined
       const spread = mean(after.slice(settlingSamples))
-      if (spread < gainMin * before && isSimilar(spread, before)) this.#pause(before, now)
+      if (spread < gainMin * before && spread > endedShare * before) this.#pause(now)
     }
-    const pause = this.#board.spreadPause
-    return busyConnections === 1 && now < pause.untilMs && isSimilar(rate, pause.rate)
+    return busyConnections === 1 && now < this.#board.spreadPause.untilMs
   }
 
   /** @param moves  resolves when the partitions have moved */
@@ -54,11 +52,11 @@ export class SpreadTrial {
     moves.then(() => (trial.after = []))
   }
 
-  #pause (rate: number, now: number): void {
+  #pause (now: number): void {
     const { untilMs, lengthMs } = this.#board.spreadPause
     const nextMs = now - untilMs > pauseMsMax
       ? firstPauseMs
       : Math.min(pauseMsMax, Math.max(firstPauseMs, 4 * lengthMs))
-    this.#board.spreadPause = { untilMs: now + nextMs, lengthMs: nextMs, rate }
+    this.#board.spreadPause = { untilMs: now + nextMs, lengthMs: nextMs }
   }
 }

@@ -46,14 +46,13 @@ export interface Backoff {
   readonly packedAt: number
 }
 
-/** Until when the load of a lone connection is not spread, for how long in all, and its rate of work. */
+/** Until when the load of a lone connection is not spread, and for how long in all. */
 export interface SpreadPause {
   readonly untilMs: number
   readonly lengthMs: number
-  readonly rate: number
 }
 
-const [backoffWords, heldMoveWords, pauseWords] = [3, 2, 3]
+const [backoffWords, heldMoveWords, pauseWords] = [3, 2, 2]
 const commonWords = backoffWords + heldMoveWords + pauseWords
 
 export function createLoadBoard (threads: number): SharedArrayBuffer {
@@ -103,11 +102,11 @@ export class LoadBoard {
   }
 
   get spreadPause (): SpreadPause {
-    return { untilMs: this.#pause[0]!, lengthMs: this.#pause[1]!, rate: this.#pause[2]! }
+    return { untilMs: this.#pause[0]!, lengthMs: this.#pause[1]! }
   }
 
-  set spreadPause ({ untilMs, lengthMs, rate }: SpreadPause) {
-    this.#pause.set([untilMs, lengthMs, rate])
+  set spreadPause ({ untilMs, lengthMs }: SpreadPause) {
+    this.#pause.set([untilMs, lengthMs])
   }
 
   get totals (): { readonly work: number, readonly busyConnections: number } {

@@ -43,8 +43,7 @@ export async function runModel (seed: number, Board = LoadBoard): Promise<Outcom
     })
     settledMs.push(movedAt() - start)
     for (const own of Map.groupBy(moves.filter(({ at }) => at > start), ({ partition }) => partition).values()) {
-      // A phase may last long enough for a second attempt to spread a lone client's load.
-      assert.ok(own.length <= movesOfPartitionMax * (machine.isSpreadingPaused ? 2 : 1), 'a partition moves too often')
+      assert.ok(own.length <= movesOfPartitionMax, 'a partition moves too often')
     }
     if (phase.pauseMs === 0 && !machine.isSpreadingPaused) checkSpread(machine)
   }
