@@ -41,7 +41,9 @@ export function tuneJournals (world: World, counts: JournalCounts, isEager: bool
       recordBytes: pick(blockBytes, fileBytes),
       groupBytes: pick(512, 65_536, 65_536),
       crowdLogsMin: 2,
-      groupsBeforeLeaving: pick(0, 1, 8)
+      groupsBeforeLeaving: pick(0, 1, 8),
+      deferredGroupBytes: pick(16_384, 100),
+      reservedBytes: pick(1024, 8192)
     }),
     override(Journal.prototype, 'add', add =>
       function (this: Journal, ...group) {

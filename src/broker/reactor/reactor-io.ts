@@ -22,6 +22,7 @@ import { copiesOnWrite, diskQuotas, RealDisk } from '../../storage/disk/real-dis
 import { MemoryDisk } from '../../storage/disk/memory-disk.ts'
 import { reportingDisk } from '../../storage/disk/reporting-disk.ts'
 import { avoidedInterfaces } from '../../base/private-interfaces.ts'
+import { openAllocate } from '../../runtime/linux/allocate.ts'
 import { openBatchPolicy } from '../../runtime/linux/batch-policy.ts'
 import { fairShare } from '../../base/fair-share.ts'
 import { MemoryBoard } from '../../runtime/memory-board.ts'
@@ -157,7 +158,8 @@ export function nodeIo (context: ThreadContext<ReactorInit>, clock: Clock = syst
       : reportingDisk(
         new RealDisk(diskQuotas(init.poolSize, poolSharers), descriptors, {
           isPrivate: config.securityMode !== 'off',
-          allowsDirect: config.io === 'auto'
+          allowsDirect: config.io === 'auto',
+          allocate: config.io === 'auto' ? openAllocate() : undefined
         }),
         log.logger
       ),

@@ -47,6 +47,7 @@ export function borrowingDisk (disk: Disk, folder: string, borrow: Borrow): Disk
       ).then(() => done(undefined, bytes), (error: Error) => done(error, 0))
     },
     writeNow: (parts, position) => file.writeNow(parts, position),
+    reserveNow: (position, bytes) => file.reserveNow?.(position, bytes) === true,
     read: (into, position, done) => file.read(into, position, done),
     readNow: (into, position) => file.readNow(into, position),
     sync: done => file.sync(done),

@@ -29,6 +29,11 @@ export interface DiskFile {
   /** Writes all parts to the page cache, on this thread. @throws on any failure; some bytes may have been written */
   writeNow(parts: readonly Uint8Array[], position: number): void
   /**
+   * Extends the file, which ends at `position`, with zeros whose space is reserved but not written. It runs on this
+   * thread. Returns false if the disk is full or cannot do that.
+   */
+  reserveNow?(position: number, bytes: number): boolean
+  /**
    * Writes all parts. With `sync` they are durable on completion. A file allows only one write at a time. The parts'
    * bytes must not change until completion, but the array itself may. After an error some bytes may have been written.
    */

@@ -26,7 +26,7 @@ import {
 } from './disk.ts'
 import { IoQuota } from './io-quota.ts'
 import { OpenOperations } from './open-operations.ts'
-import { exact, type NodeDone, type Quotas, RealFile, statOf, underQuota } from './real-file.ts'
+import { type Allocate, exact, type NodeDone, type Quotas, RealFile, statOf, underQuota } from './real-file.ts'
 import { blockBytesOf, ifFoldersSync, isLinux, isUnsupported, isWindows } from './systems.ts'
 
 const usualModes = { file: 0o644, folder: 0o777 }
@@ -72,6 +72,7 @@ export class RealDisk implements Disk {
   readonly #briefFiles: IoQuota
   readonly #modes: typeof privateModes
   readonly #allowsDirect: boolean
+  readonly #allocate: Allocate | undefined
   /** For each folder that is being synced: that sync, and the next one if it is wanted. */
   readonly #folderSyncs = new Map<string, { readonly running: Promise<void>, next?: Promise<void> }>()
 
@@ -79,8 +80,9 @@ export class RealDisk implements Disk {
   constructor (
     quotas: DiskQuotas = diskQuotas(4, 1),
     descriptors = new Descriptors(Infinity),
-    { isPrivate = false, allowsDirect = false } = {}
+    { isPrivate = false, allowsDirect = false, allocate = undefined as Allocate | undefined } = {}
   ) {
+    this.#allocate = allocate
     this.#briefFiles = new IoQuota(descriptors.briefMax)
     this.#allowsDirect = allowsDirect
     this.#modes = isPrivate ? privateModes : usualModes
@@ -113,7 +115,7 @@ export class RealDisk implements Disk {
         ...options,
         isDirect,
         isSynced
-      })
+      }, this.#allocate)
       if (isBrief) file.onClosed = onClose
       else file.onClose = onClose
       return file

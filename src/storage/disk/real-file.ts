@@ -110,12 +110,16 @@ class ReadJob implements IoJob {
   }
 }
 
+/** Reserves a range of a file, and returns whether it could. */
+export type Allocate = (fd: number, position: number, bytes: number) => boolean
+
 export class RealFile implements DiskFile, IoJob, SpareHolder {
   readonly path: string
   readonly fd: number
   readonly quotas: Quotas
   readonly isUrgent: boolean
   readonly #descriptors: Descriptors
+  readonly #allocate: Allocate | undefined
   /** A second descriptor, opened with O_DSYNC, so that a write and its sync take one thread pool task, not two. */
   #syncFd = -1
   /**
@@ -145,8 +149,10 @@ export class RealFile implements DiskFile, IoJob, SpareHolder {
     fd: number,
     quotas: Quotas,
     descriptors: Descriptors,
-    { isDirect = false, isBrief = false, isSynced = false, isUrgent = false }
+    { isDirect = false, isBrief = false, isSynced = false, isUrgent = false },
+    allocate?: Allocate
   ) {
+    this.#allocate = allocate
     this.#isSynced = isSynced
     this.isUrgent = isUrgent
     this.#mayOpenSyncFd = isLinux && !isBrief
@@ -173,6 +179,21 @@ export class RealFile implements DiskFile, IoJob, SpareHolder {
     } finally {
       this.quotas.operations.onBlocking(false)
     }
+  }
+
+  reserveNow (position: number, bytes: number): boolean {
+    if (this.#allocate === undefined) return false
+    this.quotas.operations.onBlocking(true)
+    try {
+      if (this.#allocate(this.fd, position, bytes)) return true
+      // A call that fails may keep a part of the range, and with it the disk's last free space.
+      fs.ftruncateSync(this.fd, position)
+    } catch {
+      // The write that follows meets the same fault, and reports it.
+    } finally {
+      this.quotas.operations.onBlocking(false)
+    }
+    return false
   }
 
   write (parts: readonly Uint8Array[], position: number, sync: boolean, done: DiskDone): void {

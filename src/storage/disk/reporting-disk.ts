@@ -62,6 +62,10 @@ class ReportingFile implements DiskFile {
     }
   }
 
+  reserveNow (position: number, bytes: number): boolean {
+    return this.#file.reserveNow?.(position, bytes) === true
+  }
+
   write (parts: readonly Uint8Array[], position: number, sync: boolean, done: DiskDone): void {
     this.#file.write(parts, position, sync, this.#onWritten)
     this.#done = done

@@ -160,7 +160,9 @@ export async function walkJournals (walk: JournalWalk): Promise<{ problem: strin
     groupsBeforeMarker: 1,
     groupsBeforeLeaving: 1,
     idleTicks: draws.pick([2, 50]),
-    retryTicks: 1
+    retryTicks: 1,
+    deferredGroupBytes: walk.seed % 3 === 0 ? 100 : 16_384,
+    reservedBytes: 4096
   })
   const undoPadding = adjust(paddingTuning, { unitBytes: 2048 })
   const model = new JournalModel(walk.seed, draws)

@@ -412,6 +412,15 @@ export class OpenFaultyFile implements DiskFile {
     this.#disk.put(this.#file, this.path, parts, position)
   }
 
+  reserveNow (position: number, bytes: number): boolean {
+    try {
+      this.writeNow([new Uint8Array(bytes)], position)
+      return true
+    } catch {
+      return false
+    }
+  }
+
   write (parts: readonly Uint8Array[], position: number, sync: boolean, done: DiskDone): void {
     assert(!this.#writing, 'one write of a file at a time')
     if (this.#disk.dead) return

@@ -5,6 +5,8 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { cryptoRandom } from '../../../src/base/prng.ts'
 import type { Offset } from '../../../src/base/ids.ts'
+import { openAllocate } from '../../../src/runtime/linux/allocate.ts'
+import { ffiProblem } from '../../../src/runtime/linux/ffi.ts'
 import { DataDirectory } from '../../../src/storage/disk/data-directory.ts'
 import { Descriptors } from '../../../src/storage/disk/descriptors.ts'
 import { isMissing } from '../../../src/storage/disk/disk.ts'
@@ -35,6 +37,25 @@ function linkOf (fd: string): string {
     return ''
   }
 }
+
+t.test(
+  'reserved space reads as zeros, and a failed reservation leaves none behind',
+  { skip: ffiProblem() ?? false },
+  async t => {
+    const allocate = openAllocate()!
+    let hasSpace = true
+    const disk = new RealDisk(undefined, undefined, { allocate: (...range) => allocate(...range) && hasSpace })
+    const path = join(root, 'reserved')
+    const file = await disk.open(path, 'write')
+    file.writeNow([Uint8Array.of(7)], 0)
+    t.ok(file.reserveNow!(1, 99_999))
+    t.ok(fs.statSync(path).blocks * 512 >= 100_000)
+    hasSpace = false
+    t.notOk(file.reserveNow!(100_000, 100_000))
+    await file.close()
+    t.ok(fs.readFileSync(path).equals(Buffer.alloc(100_000).fill(7, 0, 1)))
+  }
+)
 
 t.test('files: write, read, cut, list, rename, remove', async t => {
   const disk = new RealDisk()

@@ -205,6 +205,40 @@ t.test('a busy journaled log writes to its segment twice for each padded unit', 
   t.equal(writes, 3 * 2)
 })
 
+/** Returns a folder whose logs reserve space for eight groups at a time, and are in the middle of such a piece. */
+async function floodedFolder (t: Test): Promise<Folder> {
+  const batchBytes = batchOf(1, busyBytes).length
+  const tuning = { fileBytes: 256 << 10, deferredGroupBytes: 1, reservedBytes: unitBatches * batchBytes }
+  const folder = await Folder.open(t, {}, tuning)
+  for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 3 * tuning.reservedBytes })
+  await folder.write(3 * unitBatches, busyBytes)
+  for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 1 << 20 })
+  await folder.write(busyRounds - 3 * unitBatches, busyBytes)
+  t.ok(folder.deferredBytes(0) > batchBytes, 'the file lacks several acknowledged batches')
+  return folder
+}
+
+for (const ending of ['kill', 'losePower'] as const) {
+  t.test(`large groups wait in reserved space, and survive: ${ending}`, async t => {
+    const folder = await floodedFolder(t)
+    folder[ending]()
+    t.equal((await stored(await folder.openLog(0), folder.disk)).length, busyRounds)
+  })
+}
+
+t.test('a full disk has no space to reserve: it rejects that large group, and keeps the earlier ones', async t => {
+  const folder = await floodedFolder(t)
+  const host = folder.hosts[0]!
+  folder.disk.capacity = folder.disk.usedBytes
+  let accepted = busyRounds
+  for (; host.log.rejection === undefined; accepted++) {
+    host.append(batchOf(1, busyBytes))
+    host.log.flush(host)
+    await host.rest()
+  }
+  t.same([host.log.rejection, (await stored(host, folder.disk)).length], ['full', accepted - 1])
+})
+
 const needsOfFile: Readonly<Record<string, (host: LogHost, folder: Folder) => unknown>> = {
   'a read, even from memory': ({ log }) => log.read(busyRounds - 1 as Offset, 1, log.logEndOffset),
   'a search by time': ({ log }) => log.timestampPlan(0, log.logEndOffset),

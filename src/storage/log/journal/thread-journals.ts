@@ -24,6 +24,8 @@ export const journalTuning = {
   burstRecordsMax: 256,
   /** A group up to this size shares its write to the segment with others; see {@link DeferredWrite}. */
   deferredGroupBytes: 16 << 10,
+  /** Larger groups share one only if their space can be reserved, this much at a time. */
+  reservedBytes: 1 << 20,
   /** A journaled group is written twice, so one above `groupBytes` gains only if this many logs sync at a time. */
   crowdLogsMin: 16,
   /** The journal is used once this many logs sync at the same time. With fewer, separate syncs are faster. */

@@ -12,9 +12,8 @@
  *
  * On btrfs and ZFS, replacing zeros needs new space, so only ext4, XFS and tmpfs have deferred groups.
  *
- * Deferring groups of more than 16 KiB saved no CPU, whether their space was padded or reserved with `fallocate`.
- * Deferring them without either saved up to a tenth, but is unsafe on a full disk. Keeping writes deferred while a
- * fetch's records cross threads gave no clear gain.
+ * Small groups get their zeros by padding. For groups of more than 16 KiB that saves no CPU, so their space is reserved
+ * with `fallocate`. Keeping writes deferred while a fetch's records cross threads gave no clear gain.
  */
 import { assert } from '../../../base/assert.ts'
 import type { LogFiles } from '../log-files.ts'

@@ -133,8 +133,10 @@ export class GroupWriter {
     this.#dirtyMarker = isSharable ? dirtyMarker : undefined
     this.needsSync = sync && dirtyMarker !== undefined && (isSharable || !canWriteSynced)
     this.synced = sync && !this.needsSync
-    const mayDefer = this.#dirtyMarker !== undefined && !isSlow && this.bytes <= this.#journals!.deferredBytesMax
-    if (mayDefer && groupEndPosition <= segment.preallocatedEnd) {
+    const deferredBytesMax = this.#dirtyMarker === undefined || isSlow ? 0 : this.#journals!.deferredBytesMax
+    const mayDefer = deferredBytesMax > 0 && this.bytes <= deferredBytesMax
+    const hasSpace = groupEndPosition <= segment.preallocatedEnd
+    if (deferredBytesMax > 0 && (hasSpace || (!mayDefer && this.#reserve(segment, position, config)))) {
       this.#deferred.add(position, groupEndPosition)
       if (!this.#addToJournal(parts, undefined)) this.#complete()
       return
@@ -163,6 +165,18 @@ export class GroupWriter {
     if (!this.#addToJournal(parts, this.#writeNow(padded, position, startMs))) this.#complete()
   }
 
+  /** Reserves space for the current group and those that follow, so that they reach the file in one write. */
+  #reserve (segment: Segment, position: number, { segmentBytesMax }: LogConfig): boolean {
+    const end = Math.min(position + journalTuning.reservedBytes, segmentBytesMax)
+    if (end < position + 2 * this.bytes) return false
+    this.#deferred.flush()
+    const [from, startMs] = [Math.max(position, segment.preallocatedEnd), this.#clock.monotonicMs()]
+    if (segment.file!.reserveNow?.(from, end - from) !== true) return false
+    segment.preallocatedEnd = end
+    this.#noteTime(startMs)
+    return true
+  }
+
   /** Writes to the newest file on this thread, and returns the error, if any. */
   #writeNow (parts: readonly Uint8Array[], position: number, startMs: number): unknown {
     let error: unknown
@@ -171,8 +185,7 @@ export class GroupWriter {
     } catch (thrown) {
       error = thrown
     }
-    const endMs = this.#clock.monotonicMs()
-    if (endMs - startMs > slowWriteMs) this.#noteSlow(endMs, endMs - startMs)
+    this.#noteTime(startMs)
     return error
   }
 
@@ -247,7 +260,10 @@ export class GroupWriter {
     this.#settled?.()
   }
 
-  #noteSlow (nowMs: number, tookMs: number): void {
+  #noteTime (startMs: number): void {
+    const nowMs = this.#clock.monotonicMs()
+    const tookMs = nowMs - startMs
+    if (tookMs <= slowWriteMs) return
     if (nowMs - this.#slowSinceMs > slowWindowMs) {
       this.#slowSinceMs = nowMs
       this.#slowTotalMs = 0
