@@ -20,6 +20,7 @@ const table = (heads: readonly string[], ...lines: Line[][]) => (): string => {
 }
 
 const besideRedis = linesOf('ringmq', 'kafka', 'redis')
+const besideQueues = linesOf('ringmq', 'kafka', 'redis', 'nats')
 const besideKafka = linesOf('ringmq', 'kafka')
 const compared = linesOf('this', 'kafka')
 const queues = linesOf('ringmq', 'beanstalkd', 'bullmq')
@@ -35,13 +36,13 @@ const shareGroup = linesOf('RingMQ', 'Kafka')('reads by a share group', 'share 1
 
 export const performanceTables: Tables = {
   requests: table(
-    ['RingMQ', 'Kafka', 'Redis'],
-    besideRedis('1 connection, unsynced', 'one-record 1x1', requests),
-    besideRedis('64 connections, unsynced', 'one-record 64x1', requests),
-    besideRedis('1 connection, synced', 'one-record-synced 1x1', { rate: requests.rate }),
-    besideRedis('64 connections, synced', 'one-record-synced 64x1', { rate: requests.rate }),
-    besideRedis('producer to consumer', 'latency', latency)
+    ['RingMQ', 'Kafka', 'Redis', 'NATS'],
+    besideQueues('1 connection, unsynced', 'one-record 1x1', requests),
+    besideQueues('64 connections, unsynced', 'one-record 64x1', requests),
+    besideQueues('1 connection, synced', 'one-record-synced 1x1', { rate: requests.rate }),
+    besideQueues('64 connections, synced', 'one-record-synced 64x1', { rate: requests.rate })
   ),
+  latency: table(['RingMQ', 'Kafka', 'Redis'], besideRedis('producer to consumer', 'latency', latency)),
   batches: table(
     ['RingMQ', 'Kafka'],
     compared('batches', 'java-batches', bytes),
@@ -52,7 +53,8 @@ export const performanceTables: Tables = {
   replicas: table(
     ['RingMQ', 'Kafka'],
     compared('1,000 messages a second', 'ordinary', { cpu: messages.cpu, ...latency }),
-    compared('as fast as possible', 'flood', messages)
+    compared('as fast as possible', 'flood', messages),
+    besideKafka('a leader is killed', 'failover-kill', { ms: 'ms without an acknowledgement' })
   ),
   everyday: table(
     ['RingMQ', 'Kafka'],
@@ -74,6 +76,17 @@ export const performanceTables: Tables = {
     clients('synced', 'keyed-16 always', messages),
     clients('unsynced', 'keyed-16 os', messages)
   ),
+  mechanisms: table(
+    ['local client', 'remote client'],
+    ...Object.entries({
+      io_uring: 'io_uring, for small requests',
+      SCHED_BATCH: '`SCHED_BATCH`, for batches',
+      Reno: 'Reno, for fetches',
+      moves: 'moving connections, for small requests',
+      sendfile: '`sendfile`, for fetches',
+      control: 'no difference, as a control'
+    }).map(([row, work]) => linesOf('local', 'remote')(work, row, { cpu: 'CPU with ÷ without' }))
+  ),
   costs: table(
     ['result'],
     linesOf('local')('reading local segments', 'cold-reads', reads),
@@ -91,7 +104,7 @@ export const readmeFigures = table(
   besideKafka('one message per request, 64 connections', 'one-record 64x1', { rate: requests.rate }),
   besideKafka('the same, synced', 'one-record-synced 64x1', { rate: requests.rate }),
   compared('batches from the Java client', 'java-batches', { cpu: bytes.cpu }),
-  compared('fetches by a local Java client; remote ones gain less', 'java-fetches', { cpu: bytes.cpu }),
+  compared('fetches by a local Java client; remote ones gain less', 'java-fetches', bytes),
   compared('three replicas, 100 partitions, 1,000 messages a second', 'ordinary', { cpu: messages.cpu }),
   compared('the same, as fast as possible', 'flood', messages),
   compared('production: three replicas, TLS, logins, zstd, 10,000 small events a second', 'production', {

@@ -58,6 +58,8 @@ export type ReactorSpec =
     /** Set for only one of the threads that share the port, so that warnings and metrics are not duplicated. */
     readonly isFirst?: boolean
     readonly ofThread?: boolean
+    /** Set on a thread that starts on demand. If it cannot listen, the first threads still do. */
+    readonly isExtra?: boolean
   } |
   { readonly type: 'partition' } & PartitionSpec
 

@@ -197,7 +197,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const onEvent: OnRuntimeEvent = event => {
     logEvent(event)
     if (event.kind === 'thread-exited' || event.kind === 'thread-not-started') memoryBoard.clear(event.thread)
-    if (event.kind === 'thread-started') showThreads(Math.max(memoryBoard.fact('threads'), event.thread + 1))
+    if (event.kind === 'thread-started') showThreads(event.thread + 1)
     if (
       event.kind === 'thread-silent' && new ThreadCounters(words, 1 + event.thread).at(metrics.diskBlockedThreads) > 0
     ) {

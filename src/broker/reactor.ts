@@ -287,9 +287,8 @@ class Reactor {
       logger: this.#logger
     })
     this.#load = new ThreadLoad(io.idleCores, io.watchStarvation?.(), io.usableCores)
-    const startedThreads = (): number => io.memory.threads
-    this.#moves = moveOptions(context, this.#load, startedThreads)
-    this.#clientListeners = new ClientListeners(context, this.#moves, startedThreads, () => tls?.handshakes() ?? 0)
+    this.#moves = moveOptions(context, this.#load, () => io.memory.threads)
+    this.#clientListeners = new ClientListeners(context, this.#moves, io, () => tls?.handshakes() ?? 0)
     this.#listeners.push(this.#clientListeners)
     this.#balancer = openBalancer(context, io, this.#logger, () => this.#kafka?.connections)
     this.#bulk = new BulkDetector(io.openBatchPolicy)

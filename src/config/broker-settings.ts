@@ -104,8 +104,8 @@ export const settings = {
     'thread_placement',
     'packed',
     oneOf('packed', 'spread'),
-    '`packed` runs busy partitions on as few threads as the load needs; `spread` divides them among all threads. ' +
-      '`thread_addresses` implies `spread`'
+    '`packed` runs busy partitions on as few threads as the load needs; `spread` starts all threads, and places ' +
+      'partitions on all of them. `thread_addresses` implies `spread`'
   ),
   io: setting(
     'io',

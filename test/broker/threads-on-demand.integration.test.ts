@@ -61,8 +61,11 @@ t.test('many partitions fill a thread, and a restart opens them on many threads'
   await createTopic(await openClient(t, first), 'orders', 650)
   t.equal((await metric(first, 'thread_partitions')).filter(Boolean).length, 2)
   await first.close()
-  const counts = await metric(await open(t, options), 'thread_partitions')
-  t.equal(counts.filter(count => count > 50).length, 7, String(counts))
+  for (const [memoryLimitBytes, expected] of [[2 ** 31, 7], [2 ** 29, 2]] as const) {
+    await using broker = await open(t, { ...options, memoryLimitBytes })
+    const counts = await metric(broker, 'thread_partitions')
+    t.equal(counts.filter(count => count > 50).length, expected, String(counts))
+  }
 })
 
 t.test('64 TLS clients connect together while it is idle: they are not all on one thread', needsFfi, async t => {

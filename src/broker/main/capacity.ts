@@ -14,7 +14,7 @@ import { processBytes, threadBytes } from '../reactor/thread-budgets.ts'
 const replicaBytes = 100 * 1024
 /** The descriptors of the process itself, and those of each thread: event loops, listeners, journals and links. */
 const processFiles = 24
-const threadFiles = 12
+export const threadFiles = 12
 /** More partitions than this gain little from sharing a thread, and would take long to spread or to restart. */
 const packedReplicasMax = 500
 

@@ -11,16 +11,23 @@ const sampledMax = 128
 /** If sockets cannot pass between threads, clients that connect together stay on the threads that listen then. */
 const fixedSocketsThreads = 4
 
+/** The partitions that are about to open may need the memory, so few threads start for them in a small broker. */
+export const openingThreadsMax = (memoryBytes = Infinity): number => Math.max(1, Math.floor(memoryBytes / 2 ** 28))
+
 /** Whether the broker packs its partitions. Clients of thread addresses expect every thread to have some. */
 export const isPacking = ({ config, threads }: Pick<ReactorInit, 'config' | 'threads'>): boolean =>
   threads > 1 && config.threadPlacement === 'packed' && !config.threadAddresses
 
-export async function firstThreadsOf (init: Pick<ReactorInit, 'config' | 'threads'>, movesConnections: boolean) {
+export async function firstThreadsOf (
+  init: Pick<ReactorInit, 'config' | 'threads' | 'memoryBytes'>,
+  movesConnections: boolean
+) {
   const { config: { dataDir, threadsMin }, threads } = init
   const least = isPacking(init) ? Math.max(threadsMin, movesConnections ? 1 : fixedSocketsThreads) : threads
   if (least >= threads) return threads
   // If this fails, the folder is new, or the start itself reports what is wrong with it.
-  return Math.min(threads, Math.max(least, await threadsToOpen(dataDir).catch(() => 1)))
+  const toOpen = await threadsToOpen(dataDir).catch(() => 1)
+  return Math.max(least, Math.min(threads, toOpen, openingThreadsMax(init.memoryBytes)))
 }
 
 /** Returns how many threads the stored partitions keep busy while they open. */

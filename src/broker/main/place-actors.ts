@@ -48,7 +48,9 @@ export async function placeActors (
       },
       thread
     ]),
-    ...listeners.flatMap(listener => listenerActors(listener, listeningThreads(listener, threads, first), bindHost))
+    ...listeners.flatMap(listener =>
+      listenerActors(listener, listeningThreads(listener, threads, first), first, bindHost)
+    )
   ]
   await Promise.all(others.map(place))
 }
@@ -63,6 +65,7 @@ function listeningThreads ({ config, isExclusive }: ReservedListener, threads: n
 function listenerActors (
   { config, port, threadPorts, isOptional }: ReservedListener,
   sharing: number[],
+  first: number,
   bindHost: BindHost
 ): Placed[] {
   const { name, bind: { host } } = config
@@ -70,7 +73,14 @@ function listenerActors (
   return [
     ...sharing.map((thread, index): Placed => [
       listenerName(name, thread),
-      { ...spec, port, reusePort: sharing.length > 1, optional: isOptional, isFirst: index === 0 },
+      {
+        ...spec,
+        port,
+        reusePort: sharing.length > 1,
+        optional: isOptional,
+        isFirst: index === 0,
+        isExtra: thread >= first
+      },
       thread
     ]),
     ...threadPorts.map((port, thread): Placed => [

@@ -8,6 +8,7 @@ import { formatBytes } from '../../base/text/units.ts'
 import { usableCores } from '../../runtime/linux/cpu-quotas.ts'
 import { isSoftMemoryLimit, memoryLimit } from '../../runtime/linux/memory-limits.ts'
 import { threadsMax } from '../../runtime/actors/placement.ts'
+import { isPacking } from './first-threads.ts'
 import { processBytes, threadBytes, usualHeapBytes, usualRequestBytes } from '../reactor/thread-budgets.ts'
 
 const mib = 2 ** 20
@@ -82,7 +83,7 @@ export function sizeBroker (wanted: BrokerConfig, isGiven: (name: SettingName) =
     memoryBytes,
     reserveOf: bytes => (isGiven('memoryReserveBytes') ? config : fitCaches(usual, threads, bytes)).memoryReserveBytes!,
     resourceLimits: { maxOldGenerationSizeMb: Math.floor(heapBytes / mib), maxYoungGenerationSizeMb },
-    explanation: `using ${counted(threads, 'thread')}, ${reason}`,
+    explanation: `using ${isPacking({ config, threads }) ? 'up to ' : ''}${counted(threads, 'thread')}, ${reason}`,
     warning: shortage(config, threads, isGiven, machine) ?? oddReserve(config, machine)
   }
 }

@@ -12,7 +12,7 @@ import type { Backoff } from '../thread-balance/lanes.ts'
 import { LoadBoard } from '../../runtime/threads/load-board.ts'
 import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
 import { packedSizeMax } from '../main/capacity.ts'
-import { isPacking, openedPerThread } from '../main/first-threads.ts'
+import { isPacking, openedPerThread, openingThreadsMax } from '../main/first-threads.ts'
 
 /** Returns what the placer of partitions needs to pack them, or undefined if they go to all threads. */
 export function packingOf ({ init, placer }: ThreadContext<ReactorInit>, total: (metric: Metric) => number) {
@@ -23,8 +23,11 @@ export function packingOf ({ init, placer }: ThreadContext<ReactorInit>, total: 
     where: (): ActorSpec['packing'] => ({ threads: board.activeThreads, actorsMax }),
     startThreads: async (isNew: boolean): Promise<void> => {
       const opening = total(metrics.openingPartitions)
-      const count = Math.max((total(metrics.partitions) + opening) / actorsMax, isNew ? 0 : opening / openedPerThread)
-      if (board.startedThreads < Math.min(count, init.threads)) await placer.startThreads?.(Math.ceil(count), 4)
+      const toOpen = isNew ? 0 : Math.min(opening / openedPerThread, openingThreadsMax(init.memoryBytes))
+      const count = Math.max((total(metrics.partitions) + opening) / actorsMax, toOpen)
+      if (total(metrics.startedThreads) < Math.min(count, init.threads)) {
+        await placer.startThreads?.(Math.ceil(count), 4)
+      }
     }
   }
 }
@@ -44,22 +47,26 @@ export function reportActiveThreads (
 
 interface BalancerIo extends Pick<Backoff, 'sleep'> {
   readonly clock: Clock
+  readonly memory: { readonly threads: number }
   readonly watchStarvation?: () => Backoff['starvedShare']
 }
 
 export function openBalancer (
   { init, system, thread, threads, placer }: ThreadContext<ReactorInit>,
-  { clock, sleep, watchStarvation }: BalancerIo,
+  { clock, memory, sleep, watchStarvation }: BalancerIo,
   logger: Logger,
   clients: () => { readonly count: number, busyCount(nowMs: number): number } | undefined
 ): Balancer {
+  const startedThreads = (): number => memory.threads
   const connections = (): number => clients()?.count ?? 0
   const [board, now] = [new LoadBoard(init.loadBoard, threads), (): number => clock.monotonicMs()]
   const startThreads = async (count: number): Promise<void> => await placer.startThreads?.(count, count)
   const balancer = new Balancer({
     thread,
     board,
-    demand: isPacking(init) ? new ThreadDemand({ threads, board, now, connections, startThreads }) : undefined,
+    demand: isPacking(init)
+      ? new ThreadDemand({ threads, board, now, connections, startedThreads, startThreads })
+      : undefined,
     sizeMax: isPacking(init) ? packedSizeMax(heapBytesMax()) : undefined,
     busyConnections: () => clients()?.busyCount(now()) ?? 0,
     now,

@@ -6,6 +6,7 @@ import type { RawHandle } from '../../net/socket-internals.ts'
 import { countersByThread, metrics } from '../../runtime/metrics/metrics.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import { jobsThread, type ReactorInit } from '../actor-specs.ts'
+import type { ReactorIo } from './reactor-io.ts'
 
 type Accept = (handle: unknown, remote: string) => void
 
@@ -20,7 +21,7 @@ export class ClientListeners {
   constructor (
     context: ThreadContext<ReactorInit>,
     moves: MoveOptions | undefined,
-    startedThreads: () => number,
+    { memory, descriptors }: Pick<ReactorIo, 'memory' | 'descriptors'>,
     handshakes: () => number
   ) {
     const { init, thread, threads, system: { scheduler }, placer } = this.#context = context
@@ -30,8 +31,9 @@ export class ClientListeners {
       threads,
       moves,
       scheduler,
+      isScarce: descriptor => descriptors?.shortageAt(descriptor) !== undefined,
       connectionsByThread: () =>
-        allCounters.slice(0, startedThreads()).map((counters, other) =>
+        allCounters.slice(0, memory.threads).map((counters, other) =>
           counters.at(metrics.connections) + counters.at(metrics.jobConnections) + (other === thread ? handshakes() : 0)
         ),
       startThreads: async count => await placer.startThreads?.(count, startsAtOnce)

@@ -23,7 +23,7 @@ export interface ListenerDependencies {
  * @throws Unstartable  if a thread's own port is taken at the start
  */
 export async function openListener (
-  { host, port, reusePort, optional, isFirst, ofThread }: Extract<ReactorSpec, { type: 'listener' }>,
+  { host, port, reusePort, optional, isFirst, ofThread, isExtra }: Extract<ReactorSpec, { type: 'listener' }>,
   dependencies: ListenerDependencies
 ): Promise<{ close(): void } | undefined> {
   const { config, io, logger, accept, isStart } = dependencies
@@ -43,6 +43,10 @@ export async function openListener (
       }
     }
   } catch (error) {
+    if (isExtra === true) {
+      logger.warn({ port, reason: (error as Error).message }, 'a further thread cannot listen; the first ones still do')
+      return undefined
+    }
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     if (optional === true) {
       if (isFirst === true) logger.warn({ port }, jobsPortTaken)

@@ -292,7 +292,7 @@ export class Balancer {
 
   #figures (now: number): ThreadFigures[] {
     const { board } = this.#options
-    return Array.from({ length: board.startedThreads }, (_, thread) => board.figuresOf(thread, now))
+    return Array.from({ length: board.knownThreads }, (_, thread) => board.figuresOf(thread, now))
   }
 
   #movable (isChosen: (resident: Resident) => boolean): Resident[] {

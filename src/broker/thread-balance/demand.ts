@@ -12,7 +12,8 @@ const askAgainMs = 10_000
 
 export interface DemandOptions {
   readonly threads: number
-  readonly board: Pick<LoadBoard, 'activeThreads' | 'startedThreads'>
+  readonly board: Pick<LoadBoard, 'activeThreads'>
+  startedThreads(): number
   now(): number
   /** Returns the number of this thread's connections. */
   connections(): number
@@ -34,17 +35,17 @@ export class ThreadDemand {
    * @param busyCount  returns the number of this thread's partitions that are worth moving
    */
   measure (utilization: number, spareCores: number, busyCount: () => number): number | undefined {
-    const { threads, board, now, connections, startThreads } = this.#options
+    const { threads, board, now, connections, startedThreads, startThreads } = this.#options
     const awaited = this.#awaited
     if (awaited !== undefined && now() < awaited.untilMs) return undefined
     this.#awaited = undefined
     if (utilization <= busyMin) return spareCores
     // The starts have kept the spare cores busy in the last sample.
     if (awaited !== undefined) return Math.max(spareCores, awaited.spareCores)
-    if (board.startedThreads === threads) return spareCores
+    if (startedThreads() === threads) return spareCores
     const usable = Math.max(busyCount(), connections()) - 1
     const count = Math.min(threads, board.activeThreads + Math.min(usable, Math.max(1, spareCores)))
-    if (count <= board.startedThreads || now() < this.#askAtMs) return spareCores
+    if (count <= startedThreads() || now() < this.#askAtMs) return spareCores
     const started = startThreads(count)
     if (spareCores === 0) return 0
     this.#askAtMs = now() + askAgainMs
@@ -55,9 +56,9 @@ export class ThreadDemand {
 
   /** Asks for further threads, without waiting for them. */
   add (count: number): void {
-    const { threads, board: { startedThreads }, now, startThreads } = this.#options
-    if (count === 0 || startedThreads === threads || now() < this.#askAtMs) return
+    const { threads, startedThreads, now, startThreads } = this.#options
+    if (count === 0 || startedThreads() === threads || now() < this.#askAtMs) return
     this.#askAtMs = now() + askAgainMs
-    startThreads(startedThreads + count)
+    startThreads(startedThreads() + count)
   }
 }

@@ -25,6 +25,7 @@ interface Subject {
 const limitTexts: Readonly<Record<RunLimit, string>> = {
   thread: 'a thread of the broker was saturated, so the rate per core is its capacity for this load',
   client: 'the client was saturated, so this is no capacity; raise --client-threads',
+  cores: "the client's machine had no idle core, so the rate may be no capacity",
   rate: 'the rate was set by --rate, so this is no capacity',
   load: 'the broker waited for requests, its disk or its replicas, so this is no capacity; raise --connections',
   unknown: 'the broker does not show how busy it was, so this may be no capacity'

@@ -129,7 +129,7 @@ export class LoadBoard {
   }
 
   /** The threads up to the highest one that has ever published its load. */
-  get startedThreads (): number {
+  get knownThreads (): number {
     return this.#measuredAt.findLastIndex(at => at !== -Infinity) + 1
   }
 

@@ -134,6 +134,8 @@ interface Slot {
   hasRun: boolean
   /** The start on demand that is under way. */
   starting: Promise<void> | undefined
+  /** Resolves when the latest such start has led to a running thread, or has failed. */
+  decided: PromiseWithResolvers<void>
   attempt: number
   runningSince: number
   givenUp: boolean
@@ -349,6 +351,7 @@ export class Supervisor implements SupervisorControl {
         connected: index < firstThreads,
         hasRun: index < firstThreads,
         starting: undefined,
+        decided: Promise.withResolvers(),
         attempt: 0,
         runningSince: Infinity,
         givenUp: false
@@ -414,6 +417,7 @@ export class Supervisor implements SupervisorControl {
 
   #becomeRunning (slot: Slot): void {
     slot.running = slot.hasRun = true
+    slot.decided.resolve()
     slot.runningSince = systemClock.monotonicMs()
   }
 
@@ -496,10 +500,12 @@ export class Supervisor implements SupervisorControl {
   }
 
   async #startOnDemand (slot: Slot): Promise<void> {
+    slot.decided = Promise.withResolvers()
     try {
       await this.#startThread(slot)
       this.#demandPause.failures = 0
     } catch (error) {
+      slot.decided.resolve()
       const nowMs = this.#scheduler.clock.monotonicMs()
       if (!this.#closing && nowMs >= this.#demandPause.untilMs) {
         const failures = this.#demandPause.failures + 1
@@ -516,21 +522,24 @@ export class Supervisor implements SupervisorControl {
   /** Starts a worker beside running ones, and then the actors that were placed on it. */
   async #startThread (slot: Slot): Promise<void> {
     const { index, hasRun: isReplacement } = slot
-    const check = (): void => {
+    const check = (others: number): void => {
       if (this.#closing) throw new ThreadGone('the threads are stopping')
-      const others = this.#slots.filter(other => other !== slot && other.starting !== undefined && !other.hasRun)
-      this.#options.checkStart?.(isReplacement ? 0 : 1 + others.length)
+      this.#options.checkStart?.(isReplacement ? 0 : 1 + others)
     }
-    check()
+    check(this.#slots.filter(other => other !== slot && other.starting !== undefined && !other.hasRun).length)
     this.#mesh.renew(index)
     await this.#load(slot, [])
-    check()
+    check(0)
     await this.#open(slot)
     const { thread } = slot
     // A move waits for every connected thread, so one that is still loading its code must not be among them.
     await this.#connect(slot)
     await this.#startGateway(slot)
-    if (slot.thread !== thread || this.#closing) return
+    // The threads that have run are always the first ones, so their number says which they are.
+    const previous = this.#slots[index - 1]
+    if (previous?.hasRun === false && previous.starting !== undefined) await previous.decided.promise
+    if (previous?.hasRun === false) throw new ThreadGone(`thread ${previous.index} has not started`)
+    if (slot.thread !== thread || this.#closing) throw new ThreadGone(`thread ${index} has ended`)
     // Actors placed on this thread from now on are started by `place`. Those placed earlier are started below.
     this.#becomeRunning(slot)
     const actors = [...this.#placed.values()].filter(placed =>

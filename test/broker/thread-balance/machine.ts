@@ -126,7 +126,14 @@ export class Machine {
       await new Promise(resolve => this.#starts.push({ count, at: this.now + startMs!, done: resolve }))
     for (let thread = this.threads.length; thread < Math.min(count, threads); thread++) {
       const connections = (): number => this.#clients.filter(client => client.thread === thread).length
-      const demand = new ThreadDemand({ threads, board, now, connections, startThreads })
+      const demand = new ThreadDemand({
+        threads,
+        board,
+        now,
+        connections,
+        startedThreads: () => this.threads.length,
+        startThreads
+      })
       const busyConnections = (): number => Math.min(2, connections())
       this.threads.push({
         load: new ThreadLoad(() => this.idleCores),

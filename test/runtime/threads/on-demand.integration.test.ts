@@ -77,6 +77,20 @@ t.test('a thread is slow to start: nothing is placed on it, and no move or calle
   t.equal(await move(2), 2)
 })
 
+t.test('a later thread is quicker than an earlier one: it runs only after that, and not if that fails', async t => {
+  const { supervisor, board, running, events } = await start(t, { demandMs: 1000 })
+  board[gate] = 1
+  await supervisor.startThreads(4, 2)
+  await reached(board, arrivals, 1)
+  t.same(await running(), [0, 1])
+  post(board, gate, 1)
+  await until(() => events.length > 0)
+  t.same(await running(), [0, 1])
+  board[gate] = 0
+  await until(async () => await supervisor.startThreads(4, 2).then(running).then(({ length }) => length === 4))
+  t.match(events.filter(({ kind }) => kind === 'thread-started'), [{ thread: 2 }, { thread: 3 }])
+})
+
 t.test('a thread fails to start: no other is replaced, and a later demand starts it', async t => {
   const { supervisor, board, move, running, events } = await start(t)
   board[gate] = 2

@@ -104,7 +104,7 @@ export async function saturating (
 
 function print (results: readonly Row[], plan: Plan, { json }: ScalingFlags): void {
   // The trials have warmed the broker up.
-  const notes = notesOf({ ...plan, steps: [{ ...plan.steps[0]!, warmUpMs: Infinity }] }, results)
+  const notes = notesOf({ ...plan, steps: [{ ...plan.steps[0]!, warmUpMs: Infinity }] }, results, row => row.workload)
   if (json === true) {
     printJson({ version, machine: machineOf(plan), flush: plan.flush, dir: plan.dir, results })
     return notes.forEach(printNote)

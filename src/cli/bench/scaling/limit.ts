@@ -51,13 +51,17 @@ export function limitOf (evidence: Evidence): Limit {
   return hadWork ? 'unknown' : 'load'
 }
 
-export type RunLimit = 'rate' | 'thread' | 'client' | 'load' | 'unknown'
+export type RunLimit = 'rate' | 'thread' | 'client' | 'cores' | 'load' | 'unknown'
 
-/** Like {@link limitOf}, for a running broker, whose machine and disk are out of sight. */
-export function runLimitOf ({ busyShares, clientCores }: Usage, load: Pick<Load, 'rate' | 'threads'>): RunLimit {
+/** Like {@link limitOf}, for a running broker, whose machine and disk may be out of sight. */
+export function runLimitOf (
+  { busyShares, clientCores, idleCores }: Usage,
+  load: Pick<Load, 'rate' | 'threads'>
+): RunLimit {
   if (Math.max(...busyShares) >= saturated) return 'thread'
   if (clientCores >= saturated * load.threads) return 'client'
-  return load.rate > 0 ? 'rate' : busyShares.length === 0 ? 'unknown' : 'load'
+  if (load.rate > 0) return 'rate'
+  return idleCores < 1 - saturated ? 'cores' : busyShares.length === 0 ? 'unknown' : 'load'
 }
 
 export class UsageObserver {

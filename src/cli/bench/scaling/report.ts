@@ -135,9 +135,13 @@ export const legendOf = (results: readonly Result[]): string[] =>
   Array.from(new Set(results.map(({ limit }) => limit)), limit => `Limit "${limit}": ${explanations[limit]}`)
 
 /** Returns the caveats that are printed with the results, such as a shortened run or a busy machine. */
-export function notesOf ({ steps, cores, flush, isDirInMemory }: Plan, results: readonly Result[]): string[] {
+export function notesOf<Row extends Result> (
+  { steps, cores, flush, isDirInMemory }: Plan,
+  results: readonly Row[],
+  nameOf: (row: Row) => string = labelOf
+): string[] {
   const notes = results.filter(({ measuredMs }) => measuredMs < steps[0]!.durationMs).map(result =>
-    `The run with ${labelOf(result)} used up its --disk-space, and was measured for only ${
+    `The run with ${nameOf(result)} used up its --disk-space, and was measured for only ${
       short(result.measuredMs / 1000)
     } s.`
   )

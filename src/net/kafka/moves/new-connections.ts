@@ -24,6 +24,8 @@ export interface NewConnectionsOptions {
   /** Returns the number of connections on each thread that has started. */
   connectionsByThread(): number[]
   startThreads(count: number): Promise<void>
+  /** Whether this descriptor shows that they are running out. The protocol must then see the connection at once. */
+  isScarce(descriptor: number): boolean
 }
 
 export interface NewConnection extends NewParcel {
@@ -47,6 +49,7 @@ export class NewConnections {
 
   accept (connection: NewConnection): void {
     const { threads, moves, connectionsByThread, startThreads } = this.#options
+    if (this.#options.isScarce(connection.handle.fd)) return connection.serve()
     const counts = connectionsByThread()
     const heldCount = this.#waiting.length + this.#passing.size
     const total = counts.reduce((sum, count) => sum + count, heldCount + 1)

@@ -167,7 +167,9 @@ export class GroupWriter {
 
   /** Reserves space for the current group and those that follow, so that they reach the file in one write. */
   #reserve (segment: Segment, position: number, { segmentBytesMax }: LogConfig): boolean {
-    const end = Math.min(position + journalTuning.reservedBytes, segmentBytesMax)
+    // The space stays reserved when the log falls idle, so a small log gets little.
+    const bytes = Math.min(journalTuning.reservedBytes, Math.max(2 * this.bytes, Math.floor(position / 2)))
+    const end = Math.min(position + bytes, segmentBytesMax)
     if (end < position + 2 * this.bytes) return false
     this.#deferred.flush()
     const [from, startMs] = [Math.max(position, segment.preallocatedEnd), this.#clock.monotonicMs()]
