@@ -29,7 +29,7 @@ t.test('the defaults follow cores and memory', async t => {
   t.same(size(machine(2, 2048)).config, brokerConfig())
   t.same(cachesOf(size(machine(32, 256))), [16, 32, 32])
   t.same(cachesOf(size(machine(64, 65_536))), [256, 1024, 128])
-  t.equal(size(machine(2, 4096, 'none')).explanation, 'using 2 threads, one for each core, with 4 GiB of memory')
+  t.equal(size(machine(2, 4096, 'none')).explanation, 'using up to 2 threads, one for each core, with 4 GiB of memory')
   const limits = Array.from({ length: 64 }, (_, step) => 256 + 64 * step)
   t.same(limits.filter(limit => size(machine(64, limit)).warning !== undefined), [], 'and always fit')
 })

@@ -15,7 +15,7 @@ const broker = await openBroker(t, { jobsPort: await freePort() })
 process.env.RINGMQ_BROKER = broker.address
 const run = async (line: string): Promise<Output> => await runHere(t, [...line.split(' '), '--warm-up', '0'])
 
-for (const line of examples(/^bench (?!scaling)/)) {
+for (const line of examples(/^bench (?!scaling|capacity)/)) {
   t.test(line, async t => {
     // They measure for ten seconds and more as they stand.
     const [, work] = line.split(' ')

@@ -59,7 +59,7 @@ export async function loadWithinLimit (mib: number, say: Say): Promise<void> {
     while (sent < mib) await producers[sent++ % producers.length]!.sendBatch(messages)
   }))
   const peak = await peakMib(broker)
-  const choice = /using 3 threads, [^"]*memory limit of 512 MiB \(32 cores\)/.exec(broker.output)
+  const choice = /using up to 3 threads, [^"]*memory limit of 512 MiB \(32 cores\)/.exec(broker.output)
   if (choice === null) throw new Error(`the log does not explain the threads: ${broker.output.slice(0, 2000)}`)
   if (peak >= limitMib) throw new Error(`the broker took ${peak} MiB`)
   say(`${choice[0]}: at most ${peak} MiB while ${mib} MiB were written`)
