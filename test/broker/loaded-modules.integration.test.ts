@@ -37,7 +37,7 @@ t.test('a standalone broker with security off', async t => {
     flush: 'os',
     threads: 2,
     dataDir: join(folder, 'data'),
-    flags: ['--jobs-port', String(await freePort())],
+    flags: ['--min-threads', '2', '--jobs-port', String(await freePort())],
     env: { NODE_OPTIONS: `-r ${JSON.stringify(join(import.meta.dirname, 'module-probe.cjs'))}`, MODULE_PROBE: folder }
   })
   await using stack = new AsyncDisposableStack()
