@@ -45,14 +45,14 @@ export class Budget {
   readonly undecided = new Usage()
   readonly #saved: SavedState
   readonly #gate: MemoryGate
-  readonly #quotas: ReplicaMemory['quotas']
+  readonly #memory: ReplicaMemory | undefined
 
   /** @param saved The groups' committed state, whose usage also counts against the limits. */
   constructor (config: GroupConfig, saved: SavedState, memory?: ReplicaMemory) {
     this.config = config
     this.#saved = saved
     this.#gate = new MemoryGate('groups', memory)
-    this.#quotas = memory?.quotas
+    this.#memory = memory
   }
 
   get groups (): number {
@@ -63,6 +63,9 @@ export class Budget {
   }
   get committedPartitions (): number {
     return this.#saved.usage.committedPartitions + this.undecided.committedPartitions
+  }
+  get isMemoryShort (): boolean {
+    return this.#memory?.isShortAnywhere?.() === true
   }
 
   /** Whether memory use may grow by `bytes`. Always true without growth, so groups can rebalance at the limit. */
@@ -80,12 +83,12 @@ export class Budget {
     const exists = groups.has(groupId)
     const overQuota = exists
       ? undefined
-      : this.#quotas?.().refusal(groupId, 'groups', quota => this.#countUnder(quota), 1)
+      : this.#memory?.quotas?.().refusal(groupId, 'groups', quota => this.#countUnder(quota), 1)
     return overQuota ?? this.#gate.refusal(this.bytes + shares.bytes, bytes, bytes <= routineMax && exists, groupId)
   }
 
   measureQuotas (): QuotaUse[] {
-    const quotas = this.#quotas?.().quotas.filter(({ limits }) => limits.groups !== undefined) ?? []
+    const quotas = this.#memory?.quotas?.().quotas.filter(({ limits }) => limits.groups !== undefined) ?? []
     return quotas.map(quota => [quota.name, 'groups', this.#countUnder(quota)])
   }
 

@@ -384,7 +384,7 @@ export class AssignedGroups {
   }
 
   #runSlices (now: number): void {
-    if (this.#index.isMatching) this.#index.matchSlice()
+    if (this.#index.isMatching) this.#index.matchSlice(this.#options.budget.isMemoryShort)
     const [target] = this.#computing
     if (target === undefined) return
     this.#computing.delete(target)

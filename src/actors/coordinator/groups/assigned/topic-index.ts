@@ -126,10 +126,13 @@ export class TopicIndex {
     this.#due.delete(source)
   }
 
-  /** Does a bounded amount of matching. Patterns take turns, so an expensive one does not hold up the others. */
-  matchSlice (): void {
+  /**
+   * Does a bounded amount of matching. Patterns take turns, so an expensive one does not hold up the others. But while
+   * memory is short, a search begins only after the others have ended.
+   */
+  matchSlice (isMemoryShort = false): void {
     const started = [...this.#due].filter(source => this.#patterns.get(source)!.search !== undefined)
-    const [source] = started.length < searchesMax ? this.#due : started
+    const [source] = started.length < (isMemoryShort ? 1 : searchesMax) ? this.#due : started
     if (source === undefined) return
     const matches = this.#patterns.get(source)!
     matches.search ??= search(source, matches, this.#topics)

@@ -39,3 +39,21 @@ t.test('a pattern is kept until its last user has gone', async t => {
   })
   t.same(kept, [true, true, true, false])
 })
+
+t.test('while memory is short, one compiled pattern is held at a time, and every search still ends', async t => {
+  const topics = ['a', 'b', 'c'].map(letter => topic(letter.repeat(249)))
+  const [large, small] = ['[a-z]{900}', 'a+']
+  const endings = (isMemoryShort: boolean): string[] => {
+    const index = new TopicIndex({ ...noCatalog, revision: () => topics, topics: () => topics })
+    const ended = new Set<string>()
+    index.refresh()
+    for (const source of [large, small]) index.countUser(source, 1)
+    while (index.isMatching) {
+      index.matchSlice(isMemoryShort)
+      for (const source of [large, small]) if (!index.isDue(source)) ended.add(source)
+    }
+    return [...ended]
+  }
+  t.same(endings(false), [small, large])
+  t.same(endings(true), [large, small])
+})
