@@ -300,6 +300,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     const { SharedScans } = await import('../storage/maintenance/shared-scans.ts')
     return await (scans ??= new SharedScans(config.dataDir, threads, flags)).run(request)
   }
+  showThreads(1)
   const endMemory = hooks.ownsProcess === true
     ? watchMemory(memoryBoard, { allCounters: countersByThread(words), logger: log.logger, readBounds, consoleProcess })
     : shareHostMemory(memoryBoard, mainMetrics)

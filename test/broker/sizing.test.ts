@@ -37,6 +37,11 @@ t.test('the defaults follow cores and memory', async t => {
 t.test('a small container keeps a larger share in reserve', async t => {
   const reserveOf = (limit: number): number => size(machine(2, limit)).config.memoryReserveBytes / 2 ** 20
   t.same([256, 512, 768, 1024, 4096].map(reserveOf), [48, 96, 96, 128, 256])
+  const withThreads = (limit: number): number[] =>
+    [1, 2, 3, 7].map(started => size(machine(8, limit)).reserveOf(limit * 2 ** 20, started) / 2 ** 20)
+  t.same(withThreads(1024), [128, 128, 128, 256], 'the reserve follows the threads that have started')
+  t.same(withThreads(512).slice(0, 3), [96, 96, 128])
+  t.same(withThreads(4096), [256, 256, 256, 256])
 })
 
 t.test('a reserve without a unit or above half the memory causes a warning', async t => {

@@ -29,18 +29,20 @@ export interface MemoryBounds {
   readonly uncountedSwapBytes: number
 }
 
+export type ReadBounds = (startedThreads?: number) => MemoryBounds
+
 /** Returns a function that reads the current bounds, or repeats the last ones if no file descriptor is free. */
-export function watchBounds ({ config, reserveOf }: Sizing, machine: Machine, read = readOrThrow): () => MemoryBounds {
+export function watchBounds ({ config, reserveOf }: Sizing, machine: Machine, read = readOrThrow): ReadBounds {
   const totalBytes = totalmem() || Number.MAX_SAFE_INTEGER
   // Node.js may have found a limit that is in none of the cgroups' files.
   const isElsewhere = machine.limit === 'hard' && machine.memoryBytes < hardMemoryLimit(readText)
   const givenBytes = config.memoryLimitBytes > 0 ? config.memoryLimitBytes : Infinity
   const fixedBytes = Math.min(totalBytes, givenBytes, isElsewhere ? machine.memoryBytes : Infinity)
 
-  function boundsOf (read: typeof readText): MemoryBounds {
+  function boundsOf (read: typeof readText, startedThreads = 1): MemoryBounds {
     const limitBytes = Math.min(fixedBytes, hardMemoryLimit(read))
     const plannedBytes = Math.min(limitBytes, machine.limit === 'soft' ? softMemoryLimit(read) : Infinity)
-    const reserveBytes = reserveOf(plannedBytes)
+    const reserveBytes = reserveOf(plannedBytes, startedThreads)
     const { highBytes, swapBytes } = throttlingLimit(read)
     const ceilingBytes = reserveBytes === 0 ? limitBytes : Math.min(limitBytes, highBytes + swapBytes)
     const marginBytes = Math.min(reserveBytes, marginOf(ceilingBytes))
@@ -53,9 +55,9 @@ export function watchBounds ({ config, reserveOf }: Sizing, machine: Machine, re
   }
 
   let last = boundsOf(readText)
-  return () => {
+  return startedThreads => {
     try {
-      last = boundsOf(read)
+      last = boundsOf(read, startedThreads)
     } catch {
       // A limit that cannot be read has not been lifted.
     }

@@ -12,7 +12,7 @@ import { MemoryBoard } from '../../runtime/memory-board.ts'
 import { judgeLimits, MemoryJudge } from '../../runtime/memory-judge.ts'
 import { favourMemory, limitGarbage, restrainEngine } from '../../runtime/threads/start-garbage.ts'
 import { smallMemoryBytes } from '../reactor/thread-budgets.ts'
-import type { MemoryBounds } from './memory-bounds.ts'
+import type { MemoryBounds, ReadBounds } from './memory-bounds.ts'
 
 const periodMsMin = 50
 /** Heaps have their own limit, and the process's may be lowered at any time, so pauses are long only at rest. */
@@ -73,7 +73,7 @@ interface WatchdogDependencies {
   /** The main thread's counters come first. */
   readonly allCounters: readonly ThreadCounters[]
   readonly logger: Logger
-  readonly readBounds: () => MemoryBounds
+  readonly readBounds: ReadBounds
   readonly consoleProcess: Pick<ConsoleProcess, 'pid' | 'evict'> | undefined
 }
 
@@ -117,11 +117,13 @@ export function watchMemory (
     if (nowMs - boundsRead.atMs < dueShare * periodMsMax[isResting() ? 'resting' : 'active']) return
     boundsRead = { atMs: nowMs, usedBytes: judge.reading.usedBytes }
     const before = bounds
-    bounds = readBounds()
+    bounds = readBounds(board.fact('threads'))
     if (isDeepStrictEqual(bounds, before)) return
     // With more memory, the waiting clients need not be held back any longer.
     if (bounds.ceilingBytes > before.ceilingBytes) brinkMs = -Infinity
     applyBounds()
+    // The budget alone changes when a thread has started.
+    if (isDeepStrictEqual({ ...bounds, budgetBytes: before.budgetBytes }, before)) return
     logger.info(
       boundsFields(),
       'the memory limit has changed; the budget follows it, but threads, caches and heaps only at a restart'

@@ -40,8 +40,8 @@ export interface Sizing {
   readonly defaults: BrokerConfig
   readonly threads: number
   readonly memoryBytes: number
-  /** Returns the reserve for a size of memory. Unlike the other defaults, it follows a limit that changes. */
-  readonly reserveOf: (memoryBytes: number) => number
+  /** Returns the reserve. Unlike the other defaults, it follows a limit that changes, and the threads that start. */
+  readonly reserveOf: (memoryBytes: number, startedThreads: number) => number
   readonly resourceLimits: { readonly maxOldGenerationSizeMb: number, readonly maxYoungGenerationSizeMb: number }
   /** Says how the number of threads was chosen. */
   readonly explanation: string
@@ -81,7 +81,7 @@ export function sizeBroker (wanted: BrokerConfig, isGiven: (name: SettingName) =
     defaults: { ...usual, ...fitted },
     threads,
     memoryBytes,
-    reserveOf: bytes => (isGiven('memoryReserveBytes') ? config : fitCaches(usual, threads, bytes)).memoryReserveBytes!,
+    reserveOf: (...of) => isGiven('memoryReserveBytes') ? config.memoryReserveBytes : fitReserve(usual, ...of),
     resourceLimits: { maxOldGenerationSizeMb: Math.floor(heapBytes / mib), maxYoungGenerationSizeMb },
     explanation: `using ${isPacking({ config, threads }) ? 'up to ' : ''}${counted(threads, 'thread')}, ${reason}`,
     warning: shortage(config, threads, isGiven, machine) ?? oddReserve(config, machine)
@@ -99,16 +99,24 @@ function chooseThreads ({ dataDir, threads }: BrokerConfig, machine: Machine): [
 }
 
 function fitCaches (usual: BrokerConfig, threads: number, memoryBytes: number): Partial<BrokerConfig> {
-  const part = (divisor: number): number => Math.ceil(memoryBytes / divisor / mib) * mib
+  const part = (divisor: number): number => partOf(memoryBytes, divisor)
   const writeBytes = Math.max(usual.performanceWriteCacheBytes, threads * threadWriteCacheBytes)
   const readBytes = Math.max(usual.performanceReadCacheBytes, threads * threadReadCacheBytes)
   return {
     performanceWriteCacheBytes: Math.min(writeBytes, part(16)),
     performanceReadCacheBytes: Math.min(readBytes, part(8)),
-    // Garbage and the least room for requests add some 70 MiB to a full broker under load, whatever its limit.
-    memoryReserveBytes: Math.min(usual.memoryReserveBytes, Math.max(part(8), Math.min(96 * mib, 3 * part(16)))),
+    memoryReserveBytes: fitReserve(usual, memoryBytes, 1),
     logCleanerMemoryBytes: Math.min(usual.logCleanerMemoryBytes, Math.max(cleanerBytesMin, part(8)))
   }
+}
+
+/**
+ * Garbage and the least room for requests add some 70 MiB to a full broker with two threads under load, whatever its
+ * limit. Each further thread loads code and makes garbage of its own.
+ */
+function fitReserve (usual: BrokerConfig, memoryBytes: number, startedThreads: number): number {
+  const leastBytes = Math.min(96 * mib, 3 * partOf(memoryBytes, 16)) + 32 * mib * Math.max(0, startedThreads - 2)
+  return Math.min(usual.memoryReserveBytes, Math.max(partOf(memoryBytes, 8), leastBytes))
 }
 
 /** With its copies and garbage, a request takes five to nine times its size, and each thread may receive one. */
@@ -146,6 +154,8 @@ function shortage (
     `but has ${memoryText(machine)}, so the system may kill it; give it more memory` +
     (keys.length === 0 ? '' : `, or lower ${keys.join(' or ')}`)
 }
+
+const partOf = (bytes: number, divisor: number): number => Math.ceil(bytes / divisor / mib) * mib
 
 const memoryText = ({ memoryBytes, limit }: Machine): string =>
   limit === 'none' ? `${formatBytes(memoryBytes)} of memory` : `a memory limit of ${formatBytes(memoryBytes)}`

@@ -1,6 +1,6 @@
-/** Two parts of `npm run trial growth`. The failover is left out, because a busy machine causes elections. */
+/** Three parts of `npm run trial growth`. The failover is left out, because a busy machine causes elections. */
 import t from 'tap'
-import { drain } from './backlogs.ts'
+import { backlogs, drain } from './backlogs.ts'
 import type { Load } from './grow.ts'
 import { round } from './rounds.ts'
 import { stateLoads } from './state-loads.ts'
@@ -16,4 +16,7 @@ for (const threads of [1, 3]) {
   const together = { ...options, threads, share: 1 / 8 }
   t.test(`together, threads: ${threads}`, { timeout, skip }, async t => await round(t, together, Object.values(loads)))
 }
+t.test('full, threads: 3', { timeout, skip }, async t => {
+  await round(t, { ...options, threads: 3, share: 1 / 8 }, backlogs, Object.values(loads))
+})
 t.test('drain', { timeout, skip }, async t => await drain(t, options))
