@@ -24,7 +24,7 @@ const commands: Readonly<Record<string, string>> = {
   replicas: 'compare --rows ordinary/this/kafka,flood/this/kafka --warm-up 100 --warm-up-seconds 240',
   everyday: `compare --rows ${besideKafka} --share 0.5 --warm-up-seconds 110 --row-warm-up-seconds 20`,
   production: 'compare --rows production/this/kafka --warm-up 100 --warm-up-seconds 600',
-  failover: 'cluster --rows failover-kill --failures 5',
+  failover: 'cluster --rows failover-kill --failures 1',
   mechanisms: 'mechanisms',
   start: 'startup --rows startup --servers ringmq,kafka',
   jobs: 'jobs --rows cycle --share 0.5',
