@@ -97,7 +97,7 @@ export function watchMemory (
   /** Whether the warning of a throttling limit is still to come. */
   let willWarn = false
   let bounds = readBounds()
-  let boundsRead = { atMs: -Infinity, usedBytes: 0 }
+  let boundsRead = { atMs: -Infinity, usedBytes: 0, threads: 0 }
   let swapBytes = 0
   let readKernel: ReturnType<typeof watchKernelMemory>
 
@@ -114,10 +114,12 @@ export function watchMemory (
   }
 
   function followBounds (nowMs: number): void {
-    if (nowMs - boundsRead.atMs < dueShare * periodMsMax[isResting() ? 'resting' : 'active']) return
-    boundsRead = { atMs: nowMs, usedBytes: judge.reading.usedBytes }
+    const threads = board.fact('threads')
+    const isDue = nowMs - boundsRead.atMs >= dueShare * periodMsMax[isResting() ? 'resting' : 'active']
+    if (!isDue && threads === boundsRead.threads) return
+    boundsRead = { atMs: nowMs, usedBytes: judge.reading.usedBytes, threads }
     const before = bounds
-    bounds = readBounds(board.fact('threads'))
+    bounds = readBounds(threads)
     if (isDeepStrictEqual(bounds, before)) return
     // With more memory, the waiting clients need not be held back any longer.
     if (bounds.ceilingBytes > before.ceilingBytes) brinkMs = -Infinity

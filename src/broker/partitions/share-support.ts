@@ -2,10 +2,11 @@
 import { Partition } from '../../actors/partition/partition.ts'
 import type { LoadShareGroups } from '../../actors/partition/reading/share-loader.ts'
 import { ShareMemory } from '../../actors/partition/share/memory.ts'
-import type { ShareClock, ShareEvents } from '../../actors/partition/share/io.ts'
+import type { ShareClock, ShareEvents, ShareServices } from '../../actors/partition/share/io.ts'
 import type { ShareGroups } from '../../actors/partition/share/share-groups.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { AcknowledgeType } from '../../protocol/record/acknowledge-type.ts'
 import type { SegmentReader } from '../../storage/log/reading/segment-reader.ts'
@@ -33,6 +34,7 @@ const skipTexts = {
 export class ShareSupport {
   readonly #options: ShareSupportOptions
   readonly #memory = new ShareMemory(() => this.#options.memory.fullness)
+  readonly #reads = new Semaphore(shareLimits.openReadsMax)
   readonly #warnings: RateLimitedLogger
 
   constructor (options: ShareSupportOptions) {
@@ -42,7 +44,7 @@ export class ShareSupport {
 
   loaderOf (topic: string, directory: string): LoadShareGroups {
     return async io => {
-      const { shareGroups, reader, clock } = this.#options
+      const { shareGroups, clock } = this.#options
       try {
         const Groups = await shareGroups()
         return new Groups({
@@ -50,12 +52,24 @@ export class ShareSupport {
           clock,
           memory: this.#memory,
           events: this.#eventsOf(topic, io.partition),
-          read: (plan, bytesMax, done) => reader.read(directory, plan, bytesMax, true, done)
+          read: this.readerOf(directory)
         })
       } catch (error) {
         this.#warnings.warn('load', clock.monotonicMs(), { error }, 'cannot load the code that serves share groups')
         return undefined
       }
+    }
+  }
+
+  readerOf (directory: string): ShareServices['read'] {
+    return (plan, bytesMax, done) => {
+      const start = (): void =>
+        this.#options.reader.read(directory, plan, bytesMax, true, (error, lease, position) => {
+          this.#reads.release()
+          done(error, lease, position)
+        })
+      if (this.#reads.tryAcquire()) start()
+      else this.#reads.acquire().then(start)
     }
   }
 

@@ -16,12 +16,12 @@ for (const benchCase of [group.warmUp!, ...group.cases]) {
   t.test(benchCase.name, async t => {
     const [pidBefore] = broker.pids
     const work = await benchCase.open(broker)
-    const { ranSeconds, seconds, details } = await work.turn()
+    const { ranSeconds, seconds, details = {} } = await work.turn()
     await work.close!()
-    t.ok([ranSeconds, seconds, ...Object.values(details!)].every(Number.isFinite), 'it gives figures', { details })
+    t.ok([ranSeconds, seconds, ...Object.values(details)].every(Number.isFinite), 'it gives figures', { details })
     t.equal(
       broker.pids[0] !== pidBefore,
-      /^(restart|kill)/.test(benchCase.name),
+      /^(restart|kill)|-first$/.test(benchCase.name),
       'the broker restarts if the name says so'
     )
   })

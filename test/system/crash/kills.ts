@@ -96,6 +96,9 @@ async function runCampaign (
       flush,
       '--threads',
       String(threads[starts++ % threads.length]),
+      // Threads that wrote journals in one run may start late in the next, or not at all.
+      '--min-threads',
+      below(2) === 0 ? '1' : '256',
       '--log-segment-bytes',
       segmentBytes,
       '--logging-level',

@@ -22,7 +22,8 @@ export async function startAgainAndAgain (
   await using folder = await mkdtempDisposable(join(tmpdir(), 'ringmq-starts-'))
   for (let start = 1; start <= starts; start++) {
     const startMs = performance.now()
-    const broker = await BrokerProcess.start({ dataDir: folder.path, flags: ['--threads', String(threads)] })
+    const flags = ['--threads', String(threads), '--min-threads', String(threads)]
+    const broker = await BrokerProcess.start({ dataDir: folder.path, flags })
     try {
       const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
       say(`start ${start} with ${threads} threads: ${seconds} s, ${await peakMib(broker)} MiB`)

@@ -35,6 +35,8 @@ export const shareLimits = {
   /** The size of a read of new records, and of a read of records in the window, which may lie far apart. */
   scanBytes: 256 * 1024,
   rereadBytes: 32 * 1024,
+  /** The reads of a thread that wait for the disk. Each holds at least a whole batch, and every state may have one. */
+  openReadsMax: 8,
   /** After this many reads, an acquisition takes the records that it has found. */
   readsMax: 8,
   saveBytesPerSecond: 4 * mib,
