@@ -5,8 +5,9 @@ import { shareLimits } from '../../src/actors/partition/share/limits.ts'
 import { ShareSupport } from '../../src/broker/partitions/share-support.ts'
 
 t.test("a thread's share states take turns at the disk, also after reads that have failed", async t => {
-  const open: Array<(error?: Error) => void> = []
-  const reader = { read: (_directory, _plan, _bytesMax, _minOneBatch, done) => open.push(done) }
+  type Done = (error?: Error) => void
+  const open: Done[] = []
+  const reader = { read: (...args: unknown[]) => open.push(args.at(-1) as Done) }
   const support = new ShareSupport({ reader } as never)
   const states = Array.from({ length: 100 }, (_, index) => index)
   const ended: number[] = []
