@@ -89,8 +89,8 @@ function addCapacity (bench: Command): void {
     .option('--json', 'JSON instead of text')
     .option('--dir <folder>', dirHelp)
     .option('--disk-space <size>', diskSpaceHelp)
-    .option('--duration <duration>', 'how long to measure each round, at least 1s (default: 2s)')
-    .option('--rounds <n>', 'number of rounds, of which the one with the median rate per core is printed (default: 5)')
+    .option('--duration <duration>', 'how long to measure each round, at least 1s (default: 1200ms)')
+    .option('--rounds <n>', 'number of rounds, of which the one with the median rate per core is printed (default: 7)')
     .addHelpText('after', examples('bench capacity', 'bench capacity --dir /var/lib/ringmq-test'))
     .action(async (flags: ScalingFlags) => await (await import('./scaling/capacity-command.ts')).benchCapacity(flags))
 }

@@ -23,10 +23,11 @@ t.test('it prints three workloads, each per core and with its limit, and leaves 
   t.same(readdirSync(dir), [])
 })
 
-t.test('connections are added only while the rate rises', async t => {
+t.test('the fewest connections with nearly the highest rate are chosen, also after a disturbed trial', async t => {
   const chosen = async (...rates: number[]): Promise<number> =>
     await saturating([0, 1, 2], async index => ({ messagesPerSecond: rates[index]! }))
-  t.same([await chosen(10, 11, 30), await chosen(10, 20, 21), await chosen(10, 20, 40)], [0, 1, 2])
+  t.same([await chosen(10, 11, 9), await chosen(10, 20, 21), await chosen(10, 20, 40)], [0, 1, 2])
+  t.equal(await chosen(10, 8, 30), 2)
 })
 
 t.test('a run against a running broker is a capacity only if one of its threads was saturated', async t => {

@@ -16,7 +16,7 @@ import { type Plan, planScaling, type ScalingFlags, type Step } from './plan.ts'
 import { dataText, known, machineOf, machineText, notesOf, type Result } from './report.ts'
 import { measureRow } from './scaling-command.ts'
 
-/** Each has the numbers of connections to try, in this order. */
+/** Each has the numbers of connections to try, in ascending order. */
 const workloads = [
   { name: 'small messages', size: '100', batch: '1', isRead: false, connections: [16, 64, 256] },
   { name: 'batches', size: '1KiB', batch: '16', isRead: false, connections: [4, 16, 64] },
@@ -26,7 +26,11 @@ type Workload = typeof workloads[number]
 
 /** More connections count as a heavier load only if they raise the rate by this factor. */
 const gainMin = 1.15
-const trialMs = 1000
+/**
+ * Rounds are short, so that each reuses the page cache that the previous one has freed: in a virtual machine, new memory
+ * can triple the cost of a write. But the broker measures its threads once a second, and must do so under this load.
+ */
+const timing = { duration: '1200ms', warmUp: '1s', rounds: '7' }
 
 const explanations: Readonly<Record<Limit, string>> = {
   broker: "The broker's thread was saturated, so this is its capacity.",
@@ -44,7 +48,7 @@ export async function benchCapacity (flags: ScalingFlags): Promise<void> {
   if (brokerRuntimeProblem !== undefined) throw new CliError(brokerRuntimeProblem)
   const planOf = ({ size, batch, isRead }: Workload, connections: number): Plan => {
     const fixed = { threads: '1', flush: 'always', size, batch, connections: String(connections) }
-    const plan = planScaling({ duration: '2s', warmUp: '500ms', rounds: '5', ...flags, ...fixed }, usableCores())
+    const plan = planScaling({ ...timing, ...flags, ...fixed }, usableCores())
     const step = plan.steps[0]!
     // Reads use no disk space, however many there are.
     const reading: Step = { ...step, messagesMax: Infinity, load: { ...step.load, work: 'consume' } }
@@ -63,14 +67,14 @@ export async function benchCapacity (flags: ScalingFlags): Promise<void> {
   try {
     await withOwnBroker(1, first, stop.signal, async address => {
       for (const [index, workload] of workloads.entries()) {
-        const run = async (connections: number, durationMs?: number): Promise<Result> => {
+        const run = async (connections: number): Promise<Result> => {
           const plan = planOf(workload, connections)
-          const step = { ...plan.steps[0]!, ...durationMs !== undefined && { durationMs }, keepsTopic: false }
+          const step = { ...plan.steps[0]!, keepsTopic: false }
           const show = (_: number, rate: number): void =>
             progress?.update(index, { status: `${workload.name}, ${connections} connections: ${whole(rate)}/s` })
           return await measureRow({ step, other: undefined }, [address], plan, show, stop.signal)
         }
-        const connections = await saturating(workload.connections, async count => await run(count, trialMs))
+        const connections = await saturating(workload.connections, run)
         const { rounds: length, load } = planOf(workload, connections).steps[0]!
         const rounds = await Array.fromAsync({ length }, async () => await run(connections))
         const median = rounds[medianRound(rounds, { ...load, rate: Infinity })]!
@@ -87,19 +91,18 @@ export async function benchCapacity (flags: ScalingFlags): Promise<void> {
   print(rows, first, flags)
 }
 
-/** Returns the fewest connections beyond which the rate hardly rises. The first run only lets V8 compile. */
+/**
+ * Returns the fewest connections that come close to the highest rate. All counts are tried, so that one disturbed trial
+ * cannot end the search. The first run is not counted: it lets V8 compile, and takes the memory of the heaviest load.
+ */
 export async function saturating (
   counts: readonly number[],
   run: (connections: number) => Promise<Pick<Result, 'messagesPerSecond'>>
 ): Promise<number> {
-  await run(counts[0]!)
-  let best = { connections: counts[0]!, rate: 0 }
-  for (const connections of counts) {
-    const { messagesPerSecond: rate } = await run(connections)
-    if (rate < gainMin * best.rate) break
-    best = { connections, rate }
-  }
-  return best.connections
+  await run(counts.at(-1)!)
+  const rates: number[] = []
+  for (const connections of counts) rates.push((await run(connections)).messagesPerSecond)
+  return counts[rates.findIndex(rate => gainMin * rate >= Math.max(...rates))]!
 }
 
 function print (results: readonly Row[], plan: Plan, { json }: ScalingFlags): void {
