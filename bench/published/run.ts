@@ -14,6 +14,7 @@ import { benchOptions, currentCommit, machine, settleDisk } from '../harness.ts'
 import { everydayCases, resultsFile, roundsMin, savePart } from './results.ts'
 import { readRounds, roundsVariable } from './rounds.ts'
 
+const { names, rounds, smoke, out = join(projectRoot, 'bench/out') } = benchOptions()
 const besideKafka = everydayCases.map(benchCase => `${benchCase}/this/kafka`).join()
 
 /** The arguments of `npm run bench` for each part. */
@@ -24,7 +25,7 @@ const commands: Readonly<Record<string, string>> = {
   replicas: 'compare --rows ordinary/this/kafka,flood/this/kafka --warm-up 100 --warm-up-seconds 240',
   everyday: `compare --rows ${besideKafka} --share 0.5 --warm-up-seconds 110 --row-warm-up-seconds 20`,
   production: 'compare --rows production/this/kafka --warm-up 100 --warm-up-seconds 600',
-  failover: 'cluster --rows failover-kill --failures 1',
+  failover: `cluster --rows failover-kill --failures ${rounds}`,
   mechanisms: 'mechanisms',
   start: 'startup --rows startup --servers ringmq,kafka',
   jobs: 'jobs --rows cycle --share 0.5',
@@ -36,7 +37,6 @@ const commands: Readonly<Record<string, string>> = {
   backup: 'backup'
 }
 
-const { names, rounds, smoke, out = join(projectRoot, 'bench/out') } = benchOptions()
 const all = Object.keys(commands)
 for (const name of names) if (!all.includes(name)) throw new Error(`${name} is none of ${all.join(', ')}`)
 const file = smoke || rounds < roundsMin ? join(out, basename(resultsFile)) : resultsFile
