@@ -233,8 +233,8 @@ export const settings = {
     '256MiB',
     size(0, 2 ** 40),
     'Memory that the broker keeps free by refusing new jobs, delayed messages and producers; 0 turns these refusals ' +
-      'off. With less than 2 GiB of memory, the default is lower, and follows the threads. At most half the memory is ' +
-      'kept free'
+      'off. With less than 2 GiB of memory, the default is lower, and follows the threads. At most half the memory ' +
+      'is kept free'
   ),
   connectionIdleTimeoutMs: setting(
     'performance.connection_idle_timeout',

@@ -27,8 +27,8 @@ type Workload = typeof workloads[number]
 /** More connections count as a heavier load only if they raise the rate by this factor. */
 const gainMin = 1.15
 /**
- * Rounds are short, so that each reuses the page cache that the previous one has freed: in a virtual machine, new memory
- * can triple the cost of a write. But the broker measures its threads once a second, and must do so under this load.
+ * Rounds are short, so that each reuses the page cache that the previous one has freed: in a virtual machine, new
+ * memory can triple the cost of a write. They exceed a second, because the broker samples its threads that often.
  */
 const timing = { duration: '1200ms', warmUp: '1s', rounds: '7' }
 
