@@ -104,12 +104,11 @@ export const readmeFigures = table(
   besideKafka('one message per request, 64 connections', 'one-record 64x1', { rate: requests.rate }),
   besideKafka('the same, synced', 'one-record-synced 64x1', { rate: requests.rate }),
   compared('batches from the Java client', 'java-batches', { cpu: bytes.cpu }),
-  compared('a tie: fetches by a local Java client; remote ones may favour Kafka', 'java-fetches', bytes),
+  compared('a tie: fetches by a local Java client; remote ones may favour Kafka', 'java-fetches', { cpu: bytes.cpu }),
   compared('three replicas, 100 partitions, 1,000 messages a second', 'ordinary', { cpu: messages.cpu }),
   compared('the same, as fast as possible', 'flood', messages),
   compared('production: three replicas, TLS, logins, zstd, 10,000 small events a second', 'production', {
     cpu: messages.cpu
   }),
-  compared('a tie: one broker, TLS, as fast as possible', 'tls-write', messages),
   compared('the worst loss: one broker, small events with LZ4, as fast as possible', 'changelog-lz4', messages)
 )

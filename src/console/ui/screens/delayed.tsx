@@ -1,6 +1,6 @@
 /** Delayed messages: the topics that have some, their due times, and the history of one message. */
 import type { VNode } from 'preact'
-import { useRef } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import type { DelayedMessage, DelayedTotals, ListedMessage } from '../../api/schemas/pending.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'
 import { Badge, Card, Empty, Facts, Time, type Tone } from '../components/basics.tsx'
@@ -137,10 +137,11 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
 
 function DelayedDrawer ({ topic, id }: { topic: string, id: string }): VNode {
   // A name finds a message only while it waits, so the drawer follows the message by its id.
-  const found = useRef(/^([0-9a-f]{8}-\d+-\d+$|own:|name:)/.test(id) ? id : `name:${id}`)
-  const path = { topic, id: found.current }
+  const [found, setFound] = useState(/^([0-9a-f]{8}-\d+-\d+$|own:|name:)/.test(id) ? id : `name:${id}`)
+  const path = { topic, id: found }
   const details = usePolled(api('GET /topics/:topic/delayed/:id', { ...path, query: { truncate: shownMax } }))
-  found.current = details.data?.id ?? found.current
+  const foundId = details.data?.id
+  useLayoutEffect(() => setFound(before => foundId ?? before), [foundId])
   const footer = details.data && isPending(details.data) && <Actions topic={topic} message={details.data} />
   return <Drawer title={`Delayed message ${id}`} parameter='id' footer={footer}>
     <Loaded from={details}>

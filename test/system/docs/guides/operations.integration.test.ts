@@ -91,7 +91,8 @@ t.test('short benchmarks, with RingMQ in the place of Kafka', async t => {
   const replace = {
     'scaling\n': 'scaling --threads 1,2\n',
     '--compare': '--threads 1 --compare',
-    scaling: short
+    scaling: short,
+    'bench capacity': 'bench capacity --duration 1s --rounds 1 --disk-space 256MiB'
   }
   await followGuide(t, 'docs/operations/cores.md', { isRepeatable: false, replace, follows: cores.top })
 })
