@@ -13,13 +13,6 @@ export class Semaphore {
     if (--this.#free < 0) await new Promise<void>(resolve => this.#waiting.push(resolve))
   }
 
-  /** Acquires only if that needs no wait. */
-  tryAcquire (): boolean {
-    if (this.#free <= 0) return false
-    this.#free--
-    return true
-  }
-
   release (): void {
     this.#free++
     this.#waiting.shift()?.()

@@ -6,7 +6,6 @@ import type { ShareClock, ShareEvents, ShareServices } from '../../actors/partit
 import type { ShareGroups } from '../../actors/partition/share/share-groups.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { Semaphore } from '../../base/semaphore.ts'
 import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { AcknowledgeType } from '../../protocol/record/acknowledge-type.ts'
 import type { SegmentReader } from '../../storage/log/reading/segment-reader.ts'
@@ -15,6 +14,7 @@ import type { Actor } from '../../runtime/actor.ts'
 import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 import type { Holders, ReportLimit } from '../../runtime/metrics/shared-limits.ts'
 import { shareLimits } from '../../actors/partition/share/limits.ts'
+import { ShareReads } from './share-reads.ts'
 
 export interface ShareSupportOptions {
   readonly shareGroups: () => Promise<typeof ShareGroups>
@@ -34,12 +34,13 @@ const skipTexts = {
 export class ShareSupport {
   readonly #options: ShareSupportOptions
   readonly #memory = new ShareMemory(() => this.#options.memory.fullness)
-  readonly #reads = new Semaphore(shareLimits.openReadsMax)
+  readonly #reads = new ShareReads(shareLimits.openReadsMax)
   readonly #warnings: RateLimitedLogger
 
   constructor (options: ShareSupportOptions) {
     this.#options = options
     this.#warnings = new RateLimitedLogger(options.logger)
+    options.memory.report('groups', () => this.#memory.windowBytes + this.#memory.cacheBytes)
   }
 
   loaderOf (topic: string, directory: string): LoadShareGroups {
@@ -52,7 +53,7 @@ export class ShareSupport {
           clock,
           memory: this.#memory,
           events: this.#eventsOf(topic, io.partition),
-          read: this.readerOf(directory)
+          read: this.readerOf(topic, directory)
         })
       } catch (error) {
         this.#warnings.warn('load', clock.monotonicMs(), { error }, 'cannot load the code that serves share groups')
@@ -61,16 +62,16 @@ export class ShareSupport {
     }
   }
 
-  readerOf (directory: string): ShareServices['read'] {
-    return (plan, bytesMax, done) => {
-      const start = (): void =>
-        this.#options.reader.read(directory, plan, bytesMax, true, (error, lease, position) => {
-          this.#reads.release()
-          done(error, lease, position)
-        })
-      if (this.#reads.tryAcquire()) start()
-      else this.#reads.acquire().then(start)
-    }
+  readerOf (topic: string, directory: string): ShareServices['read'] {
+    return (plan, bytesMax, done) =>
+      this.#reads.begin(
+        topic,
+        () =>
+          this.#options.reader.read(directory, plan, bytesMax, true, (error, lease, position) => {
+            this.#reads.end()
+            done(error, lease, position)
+          })
+      )
   }
 
   /** Updates the gauges. @param actors  the actors of all partitions of the thread */
