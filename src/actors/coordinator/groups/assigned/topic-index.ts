@@ -64,6 +64,7 @@ export class TopicIndex {
   #topics: ReadonlyMap<string, KnownTopic> = new Map()
   #revision: object | undefined
   #aclVersion = -1
+  #isShortestNext = false
 
   constructor (catalog: TopicCatalog) {
     this.catalog = catalog
@@ -132,7 +133,11 @@ export class TopicIndex {
    */
   matchSlice (isMemoryShort = false): void {
     const started = [...this.#due].filter(source => this.#patterns.get(source)!.search !== undefined)
-    const [source] = started.length < (isMemoryShort ? 1 : searchesMax) ? this.#due : started
+    const source = isMemoryShort
+      ? started[0] ?? this.#nextSingleSearch()
+      : started.length < searchesMax
+      ? this.#due.values().next().value
+      : started[0]
     if (source === undefined) return
     const matches = this.#patterns.get(source)!
     matches.search ??= search(source, matches, this.#topics)
@@ -149,6 +154,13 @@ export class TopicIndex {
       assert(matches.users === users.get(source)?.length, 'the users of a pattern are counted')
       assert(this.#due.has(source) === (matches.tried !== this.#topics), 'a pattern is due until it is up to date')
     }
+  }
+
+  /** The oldest and the shortest pattern alternate, so that a simple one does not wait for all the expensive ones. */
+  #nextSingleSearch (): string | undefined {
+    const due = [...this.#due]
+    this.#isShortestNext = !this.#isShortestNext
+    return this.#isShortestNext ? due[0] : due.sort((a, b) => a.length - b.length)[0]
   }
 
   #setTopics (topics: readonly KnownTopic[]): void {

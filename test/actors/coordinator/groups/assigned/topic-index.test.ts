@@ -40,20 +40,27 @@ t.test('a pattern is kept until its last user has gone', async t => {
   t.same(kept, [true, true, true, false])
 })
 
-t.test('while memory is short, one compiled pattern is held at a time, and every search still ends', async t => {
+/** Returns the patterns in the order in which their searches end. */
+function endings (sources: readonly string[], isMemoryShort: boolean): string[] {
   const topics = ['a', 'b', 'c'].map(letter => topic(letter.repeat(249)))
-  const [large, small] = ['[a-z]{900}', 'a+']
-  const endings = (isMemoryShort: boolean): string[] => {
-    const index = new TopicIndex({ ...noCatalog, revision: () => topics, topics: () => topics })
-    const ended = new Set<string>()
-    index.refresh()
-    for (const source of [large, small]) index.countUser(source, 1)
-    while (index.isMatching) {
-      index.matchSlice(isMemoryShort)
-      for (const source of [large, small]) if (!index.isDue(source)) ended.add(source)
-    }
-    return [...ended]
+  const index = new TopicIndex({ ...noCatalog, revision: () => topics, topics: () => topics })
+  const ended = new Set<string>()
+  index.refresh()
+  for (const source of sources) index.countUser(source, 1)
+  while (index.isMatching) {
+    index.matchSlice(isMemoryShort)
+    for (const source of sources) if (!index.isDue(source)) ended.add(source)
   }
-  t.same(endings(false), [small, large])
-  t.same(endings(true), [large, small])
+  return [...ended]
+}
+
+t.test('while memory is short, one compiled pattern is held at a time, and every search still ends', async t => {
+  const [large, small] = ['[a-z]{900}', 'a+']
+  t.same(endings([large, small], false), [small, large])
+  t.same(endings([large, small], true), [large, small])
+})
+
+t.test('while memory is short, neither simple nor expensive patterns wait for all the others', async t => {
+  const [first, second, third] = ['[a-z]{900}', '[a-z]{901}', '[a-z]{902}']
+  t.same(endings([first, second, third, 'a+', 'b+'], true), [first, 'a+', second, 'b+', third])
 })
