@@ -124,11 +124,11 @@ export function watchMemory (
     // With more memory, the waiting clients need not be held back any longer.
     if (bounds.ceilingBytes > before.ceilingBytes) brinkMs = -Infinity
     applyBounds()
-    // The budget alone changes when a thread has started.
-    if (isDeepStrictEqual({ ...bounds, budgetBytes: before.budgetBytes }, before)) return
     logger.info(
       boundsFields(),
-      'the memory limit has changed; the budget follows it, but threads, caches and heaps only at a restart'
+      isDeepStrictEqual({ ...bounds, budgetBytes: before.budgetBytes }, before)
+        ? 'the memory budget has changed, because the reserve grows with the threads that have started'
+        : 'the memory limit has changed; the budget follows it, but threads, caches and heaps only at a restart'
     )
   }
 
@@ -191,7 +191,7 @@ export function watchMemory (
 
   function logChange (): void {
     const { fullness, reading: { usedBytes, heapPercent } } = judge
-    const fields = { used: formatBytes(usedBytes), limit: formatBytes(bounds.ceilingBytes), heapPercent }
+    const fields = { used: formatBytes(usedBytes), ...boundsFields(), heapPercent }
     if (fullness === 'room') return logger.info(fields, 'the broker has enough memory again')
     logger.warn(
       { ...fields, largest: largestUses(bytesOf) },

@@ -60,7 +60,12 @@ export class LimitWatchdog {
     const now = this.#dependencies.clock.monotonicMs()
     if (now - (this.#loggedAt.get(text) ?? -Infinity) < repeatMs) return
     this.#loggedAt.set(text, now)
-    const all = Iterator.from(holders?.() ?? []).take(holdersMax).toArray()
+    // A topic is listed once for each of its partitions.
+    const totals = new Map<string, number>()
+    for (const [name, amount] of Iterator.from(holders?.() ?? []).take(holdersMax)) {
+      totals.set(name, (totals.get(name) ?? 0) + amount)
+    }
+    const all = [...totals]
     const prefix = majorityPrefix(all)
     const largest = all.toSorted((a, b) => b[1] - a[1]).slice(0, largestMax).map(([name]) =>
       name.slice(0, prefixLengthMax)

@@ -33,3 +33,14 @@ t.test('the fullest coordinator counts, and the log names the prefix of most of 
   watchdog.measure(() => {})
   t.equal(ratio(), 0, 'the coordinators have moved away')
 })
+
+t.test('the amounts of one name add up, and it is listed once', async t => {
+  const lines: unknown[] = []
+  const watchdog = new LimitWatchdog({
+    metrics: new ThreadCounters(createMetrics(1), 0),
+    logger: { warn: ({ largest }) => lines.push(largest) },
+    clock: { monotonicMs: () => 0 }
+  })
+  watchdog.measure(report => report('share_windows', 9, 10, () => [['audit', 3], ['orders', 2], ['orders', 2]]))
+  t.same(lines, [['orders', 'audit']])
+})
