@@ -60,5 +60,6 @@ function load (path: string | undefined, flags: BrokerFlags): Loaded {
 
 /** Fills in the defaults that a broker would derive from its thread count and this machine's memory. */
 function fitted (loaded: ReturnType<typeof loadBrokerConfig>): typeof loaded {
-  return { ...loaded, config: sizeBroker(loaded.config, name => loaded.given.has(name), thisMachine()).config }
+  const machine = thisMachine(undefined, loaded.config.memoryLimitBytes)
+  return { ...loaded, config: sizeBroker(loaded.config, name => loaded.given.has(name), machine).config }
 }

@@ -192,3 +192,8 @@ t.test('show gives the default caches that a broker with these threads would use
     (await show(t, '--threads', threads)).get('performance.write_cache_size')!.value
   t.same([await cacheOf('2'), await cacheOf('8')], [16 << 20, 32 << 20])
 })
+
+t.test('show gives the defaults that follow from memory_limit', async t => {
+  const shown = await show(t, '--memory-limit', '512MiB')
+  t.same(['memory_reserve', 'log.cleaner_memory'].map(key => shown.get(key)!.value), [96 << 20, 64 << 20])
+})
