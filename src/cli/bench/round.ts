@@ -48,6 +48,8 @@ export interface Round extends BrokerFacts {
 export interface RoundOptions extends BenchOptions {
   /** The round ends early after about this many messages, of which the warm-up gets at most half. */
   readonly messagesMax?: number
+  /** The consume workload first writes at most about this many messages. */
+  readonly filledMax?: number
   /** Skips deleting the topic after the round, for a temporary broker whose data is deleted anyway. */
   readonly keepsTopic?: boolean
   /** Is notified when the measurement starts, after the warm-up, and when it ends. It learns the RingMQ brokers. */
@@ -82,7 +84,7 @@ export async function measure (
     try {
       await createBenchTopic(cluster, load.topic, options)
       await cluster.topic(load.topic)
-      if (load.work === 'consume') await fill(load, signal)
+      if (load.work === 'consume') await fill(load, options, signal)
       const { brokers } = await (await cluster.any()).request(describeCluster, 0, {})
       const facts = await brokerFacts(cluster, load, brokers)
       const watched = facts.brokerThreads === null ? [] : brokers
@@ -121,8 +123,8 @@ function warnTopicLeft ({ topic, targetFlags }: Load, error: unknown): void {
   )
 }
 
-async function fill (load: Load, signal: AbortSignal): Promise<void> {
-  const messages = Math.min(filledMessages, Math.ceil(filledBytesMax / load.valueBytes))
+async function fill (load: Load, { filledMax = Infinity }: RoundOptions, signal: AbortSignal): Promise<void> {
+  const messages = Math.min(filledMessages, filledMax, Math.ceil(filledBytesMax / load.valueBytes))
   await withThreads({ ...load, work: 'produce', rate: 0 }, signal, async (counts, signal) => {
     await firstMessage(counts, signal)
     for (

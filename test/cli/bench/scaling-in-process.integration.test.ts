@@ -3,11 +3,13 @@ import t from 'tap'
 import { parseBroker } from '../../../src/base/address.ts'
 import { Counted, sharedCounts, stopThreads, ThreadCounts } from '../../../src/cli/bench/counts.ts'
 import { openCluster } from '../../../src/cli/bench/open-cluster.ts'
+import { measure } from '../../../src/cli/bench/round.ts'
 import { saturate } from '../../../src/cli/bench/saturate-load.ts'
 import { svgChart, textChart } from '../../../src/cli/bench/scaling/chart.ts'
 import { type Evidence, limitOf } from '../../../src/cli/bench/scaling/limit.ts'
 import { planScaling } from '../../../src/cli/bench/scaling/plan.ts'
 import { notesOf, panelsOf, type Result } from '../../../src/cli/bench/scaling/report.ts'
+import { RingMQ } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 
@@ -102,4 +104,23 @@ t.test('the load counts the messages that the broker has stored', async t => {
     t.ok(uncounted >= 0 && uncounted <= 2 * 5 * 3, `${uncounted} were in flight`)
   }
   await t.rejects(start('10000', sharedCounts(1)), { code: 'MESSAGE_TOO_LARGE' })
+})
+
+t.test('a round of reads writes no more beforehand than its disk space allows', async t => {
+  const broker = await openBroker(t)
+  const step = planScaling({ threads: '1', connections: '2', size: '1KiB', batch: '16' }, 2).steps[0]!
+  const options = {
+    ...step,
+    load: { ...step.load, work: 'consume' as const },
+    warmUpMs: 0,
+    durationMs: 50,
+    keepsTopic: true
+  }
+  const target = { brokers: [parseBroker(broker.address)], credentials: {}, targetFlags: '' }
+  await measure(target, { ...options, filledMax: 16 }, () => {}, AbortSignal.timeout(60_000))
+  await using sdk = new RingMQ({ brokers: broker.address })
+  const [topic] = await sdk.admin().listTopics()
+  const { partitions } = await sdk.admin().getTopicInfo(topic!.name)
+  const written = partitions.reduce((sum, { end }) => sum + end, 0)
+  t.ok(written >= 16 && written < 200_000, `${written} messages; without the limit, there would be 262,144`)
 })

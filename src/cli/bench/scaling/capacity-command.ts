@@ -46,12 +46,13 @@ type Row = Result & { readonly workload: string, readonly valueBytes: number, re
 
 export async function benchCapacity (flags: ScalingFlags): Promise<void> {
   if (brokerRuntimeProblem !== undefined) throw new CliError(brokerRuntimeProblem)
-  const planOf = ({ size, batch, isRead }: Workload, connections: number): Plan => {
+  const planOf = ({ size, batch, isRead }: Workload, connections: number, isTrial = false): Plan => {
     const fixed = { threads: '1', flush: 'always', size, batch, connections: String(connections) }
-    const plan = planScaling({ ...timing, ...flags, ...fixed }, usableCores())
+    const plan = planScaling({ ...timing, ...flags, ...isTrial && timing, ...fixed }, usableCores())
     const step = plan.steps[0]!
-    // Reads use no disk space, however many there are.
-    const reading: Step = { ...step, messagesMax: Infinity, load: { ...step.load, work: 'consume' } }
+    // Only what is written beforehand uses disk space, however often it is read.
+    const space = { filledMax: step.messagesMax! / 2, messagesMax: Infinity }
+    const reading: Step = { ...step, ...space, load: { ...step.load, work: 'consume' } }
     return isRead ? { ...plan, steps: [reading] } : plan
   }
   const [first] = workloads.map(workload => planOf(workload, workload.connections.at(-1)!)) as [Plan]
@@ -67,14 +68,14 @@ export async function benchCapacity (flags: ScalingFlags): Promise<void> {
   try {
     await withOwnBroker(1, first, stop.signal, async address => {
       for (const [index, workload] of workloads.entries()) {
-        const run = async (connections: number): Promise<Result> => {
-          const plan = planOf(workload, connections)
+        const run = async (connections: number, isTrial = false): Promise<Result> => {
+          const plan = planOf(workload, connections, isTrial)
           const step = { ...plan.steps[0]!, keepsTopic: false }
           const show = (_: number, rate: number): void =>
             progress?.update(index, { status: `${workload.name}, ${connections} connections: ${whole(rate)}/s` })
           return await measureRow({ step, other: undefined }, [address], plan, show, stop.signal)
         }
-        const connections = await saturating(workload.connections, run)
+        const connections = await saturating(workload.connections, async count => await run(count, true))
         const { rounds: length, load } = planOf(workload, connections).steps[0]!
         const rounds = await Array.fromAsync({ length }, async () => await run(connections))
         const median = rounds[medianRound(rounds, { ...load, rate: Infinity })]!

@@ -68,7 +68,7 @@ export function planScaling (flags: ScalingFlags, cores: number): Plan {
       `this load needs at least ${formatBytes(3 * inFlightBytes)} in ${dir}, but may use ${
         formatBytes(diskBytesMax)
       }; ` +
-        'raise --disk-space, choose another --dir, or lower --connections'
+        (diskBytesMax < usableBytes(dir) ? 'raise --disk-space' : 'choose a --dir with twice that much free space')
     )
   }
   const messagesMax = Math.floor((diskBytesMax - inFlightBytes) / batchBytes) * load.batch
