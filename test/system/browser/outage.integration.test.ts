@@ -48,9 +48,12 @@ t.test('three brokers, then two, then one', needsChromium, async t => {
   await sdk.admin().createTopic({ name: 'single', partitions: 3, replicas: 1 })
   for (const partition of [0, 1]) await sdk.producer().send({ topic: 'orders', partition, value: 'x' })
   await sdk.close()
-  const lastBackup = { id: 'nightly', createdMs: Date.now() - 3 * 3_600_000, bytes: 5 * 2 ** 30 }
+  const lastBackup = { id: 'nightly', createdMs: Date.now() - 3.5 * 3_600_000, bytes: 5 * 2 ** 30 }
   const other = await openClient(t, brokers.running.get(1)!)
   await until(async () => (await other.call(noteBackup, 0, lastBackup)).errorCode === 0)
+
+  // Ages are measured by the broker's clock, however wrong the browser's is.
+  await page.clock.setSystemTime(Date.now() + 2 * 3_600_000)
 
   const commit = async (partition: number) =>
     await run(`group reset-offsets billing --topic orders:${partition} --to-earliest --execute --timeout 1m`)

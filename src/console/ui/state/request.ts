@@ -1,5 +1,6 @@
 /** Sends requests to the HTTP API, and turns every failure into a problem that the page can show. */
 import { type Call, urlOf } from '../text/command.ts'
+import { followClock } from './clock.ts'
 import { Store } from './store.ts'
 
 /** The login methods that the broker offers, or undefined if no login is needed. Setting this shows the login form. */
@@ -55,6 +56,7 @@ export async function send<Result> (
       cache: 'no-store',
       signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...signal ? [signal] : []])
     })
+    followClock(response.headers.get('date'))
     text = await response.text()
   } catch {
     const outcome = call.method === 'GET' ? '' : ' The request may or may not have taken effect.'
