@@ -18,6 +18,7 @@ import { RingMQ } from '../../../src/client/index.ts'
 import { Cluster } from '../../support/cluster.ts'
 import { enterNamespaces, isInside } from '../../support/namespaces.ts'
 import { openNetwork } from '../../support/network.ts'
+import { poll, until } from '../../support/until.ts'
 import { serveNames } from './name-servers.ts'
 
 const { values: { dns, seconds } } = parseArgs({
@@ -64,7 +65,8 @@ async function disturb (): Promise<void> {
   setServers('silent', 'responds')
   say('the pauses are over, and lookups take 5 s')
   await awaitSync()
-  assert.match(cluster.nodes[0]!.process!.output, /a DNS lookup was slow|a DNS lookup failed/)
+  // With its saved addresses the broker is in sync before its first lookup ends, which takes 20 s on silent servers.
+  await until(() => /a DNS lookup (was slow|failed)/.test(cluster.nodes[0]!.process!.output), 'the log names a lookup')
 }
 
 async function restart (): Promise<void> {
@@ -98,7 +100,9 @@ async function writeAndRead (partition: number): Promise<void> {
   }
   const reader = client.reader({ topic })
   const read: string[] = []
-  for (let offset = 0, end = await cluster.endOf(topic, partition); offset < end;) {
+  // The leadership may be on its way back to a broker that was paused.
+  const end = await poll(async () => await cluster.endOf(topic, partition).catch(() => -1), offset => offset >= 0)
+  for (let offset = 0; offset < end;) {
     const { messages, nextOffset } = await reader.fetch({ partition, offset })
     read.push(...messages.map(({ value }) => String(value)))
     offset = nextOffset
