@@ -37,6 +37,10 @@ t.test('in a cluster', async t => {
   await t.test('a reader gets past damage in all replicas, and the alert fires and resolves', async t => {
     const id = await create(client, 'orders', 3)
     const leader = await leaderOf('orders')
+    // A majority acknowledges, so one follower may still be behind.
+    await until(() =>
+      dataDirs.every(dir => segmentPaths(dir, id).some(path => readFileSync(path).includes(textOf(700))))
+    )
     for (const step of [0, 1, 2]) flipText(dataDirs[(leader + step) % 3]!, id, textOf(100 + 300 * step))
     t.same(await readNumbers(client, 'orders', count), numbers(count))
     await heals(id)
