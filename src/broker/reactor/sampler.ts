@@ -150,7 +150,7 @@ export class Sampler {
     const isDue = isReady && this.#ageMs(before.offsets) >= offsetsEveryMs
     const [usage, read, quotas] = await Promise.all([
       inTime(this.#diskUsage()),
-      isDue ? inTime(this.#offsets(gateway, counters)) : undefined,
+      isDue ? inTime(this.#offsets(gateway, counters, base)) : undefined,
       isReady ? inTime(readQuotaUse(gateway, 'own')) : undefined
     ])
     const [offsetsBefore, offsets] = isDue ? [base, read] : [before.offsetsBefore, before.offsets]
@@ -241,7 +241,7 @@ export class Sampler {
     return listed && followedTubes(listed, new Set(alerted), waitMs)
   }
 
-  async #offsets (gateway: Gateway, counters: Counters): Promise<ReadOffsets> {
+  async #offsets (gateway: Gateway, counters: Counters, base: ReadOffsets | undefined): Promise<ReadOffsets> {
     const { init: { config }, clock } = this.#dependencies
     const reader = this.#lagReaders.get(gateway) ?? new GroupLagReader(gateway, config.metricsGroupPartitions)
     this.#lagReaders.set(gateway, reader)
@@ -250,7 +250,7 @@ export class Sampler {
     const [lags, ranges, deadLetterEnds] = await Promise.all([
       config.metricsGroupPartitions === 0 ? { groups: [], isPartial: false } : reader.read(this.#watchedGroups),
       partitionRanges(gateway, wanted),
-      readDeadLetterEnds(gateway, counters)
+      readDeadLetterEnds(gateway, counters, base?.deadLetterEnds)
     ])
     const monotonicMs = clock.monotonicMs()
     const orderedEnds = new Map(
