@@ -4,7 +4,7 @@
  * what they were.
  */
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -33,7 +33,6 @@ const mebibyte = 2 ** 20
 const rssMarginBytes = 64 * mebibyte
 const filesMargin = 16
 const target = 'target'
-const collectFile = join(tmpdir(), `ringmq-hostile-collect-${process.pid}`)
 
 /** @throws with the seed, what to run, and what is wrong */
 export async function beHostile (options: HostileOptions): Promise<void> {
@@ -41,10 +40,6 @@ export async function beHostile (options: HostileOptions): Promise<void> {
   const dataDir = await mkdtemp(join(tmpdir(), 'ringmq-hostile-'))
   const broker = await BrokerProcess.start({
     dataDir,
-    env: {
-      NODE_OPTIONS: `-r ${JSON.stringify(join(import.meta.dirname, 'collect-probe.cjs'))}`,
-      COLLECT_PROBE: collectFile
-    },
     flags: [
       '--threads',
       '2',
@@ -133,7 +128,7 @@ async function malformed (broker: BrokerProcess, frames: number, seed: number): 
   const before = { rss: broker.rssBytes, files: broker.openFiles }
   await all(frames)
   await settles('open files', () => broker.openFiles, before.files + filesMargin)
-  const rss = await memorySettles(broker, before.rss * 1.2 + rssMarginBytes)
+  const rss = await settles('resident bytes', () => broker.rssBytes, before.rss * 1.2 + rssMarginBytes)
   const lines = broker.logLines - logLines
   if (lines > connections) throw new Error(`${lines} log lines for ${connections} connections`)
   return `${sent} frames on ${connections} connections, ${responded} of them answered, ${lines} log lines, RSS ${
@@ -176,12 +171,6 @@ async function settles (what: string, measure: () => number, max: number): Promi
     await new Promise(resolve => setTimeout(resolve, 500))
   }
   throw new Error(`${measure()} ${what} after a minute, at most ${Math.round(max)} expected`)
-}
-
-/** With gigabytes free, V8 may keep 150 MiB of garbage for minutes. A leak is what stays after a collection. */
-async function memorySettles (broker: BrokerProcess, bytesMax: number): Promise<number> {
-  await writeFile(collectFile, '')
-  return await settles('resident bytes', () => broker.rssBytes, bytesMax).finally(async () => await rm(collectFile))
 }
 
 /** A byte at a time, and frames that begin and do not end. */
@@ -236,7 +225,7 @@ async function deaf (broker: BrokerProcess): Promise<string> {
   await Promise.all(clients.map(async client => await client.closed))
   writer.close()
   if (peak - before > 600 * mebibyte) throw new Error(`20 clients that read nothing took ${inMiB(peak - before)} MiB`)
-  const after = await memorySettles(broker, before * 1.2 + 2 * rssMarginBytes)
+  const after = await settles('resident bytes', () => broker.rssBytes, before * 1.2 + 2 * rssMarginBytes)
   noneDied(broker)
   return `20 clients with 200 requests of 8 MB each, RSS ${inMiB(before)} -> ${inMiB(peak)} -> ${inMiB(after)} MiB`
 }
@@ -258,7 +247,7 @@ async function idle (broker: BrokerProcess, count: number, bystander: Bystander)
   if (sockets.some(socket => socket.destroyed)) throw new Error('an idle connection was closed')
   for (const socket of sockets) socket.destroy()
   await settles('open files', () => broker.openFiles, before.files + filesMargin)
-  const after = await memorySettles(broker, Math.max(before.rss * 1.2 + rssMarginBytes, rss))
+  const after = await settles('resident bytes', () => broker.rssBytes, Math.max(before.rss * 1.2 + rssMarginBytes, rss))
   noneDied(broker)
   return `${count} connections, RSS ${inMiB(before.rss)} -> ${inMiB(rss)} -> ${inMiB(after)} MiB`
 }
