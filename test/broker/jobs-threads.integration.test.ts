@@ -25,7 +25,8 @@ t.test('clients on two threads', { skip }, async t => {
     flush: 'os',
     threads: 3,
     dataDir: join(folder, 'data'),
-    flags: ['--jobs-port', String(port), '--max-connections', String(clientCount)],
+    // On demand, the clients would not wait for a third thread that is slow to start.
+    flags: ['--min-threads', '3', '--jobs-port', String(port), '--max-connections', String(clientCount)],
     env: { NODE_OPTIONS: `-r ${JSON.stringify(join(import.meta.dirname, 'thread-exit.cjs'))}`, THREAD_EXIT: exitFile }
   })
   await using stack = new AsyncDisposableStack()
