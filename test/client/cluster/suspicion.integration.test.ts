@@ -20,9 +20,15 @@ import { valuesIn } from '../transaction-kit.ts'
 
 t.setTimeout(600_000)
 
-const timeoutMs = 8000
+/**
+ * The default. The client measures round trips, and under a shorter timeout the pauses of a busy machine look like a
+ * slow link or a frozen broker, or hide a slow link.
+ */
+const timeoutMs = 30_000
 /** Longer than a dead connection is kept, and too long for a retry after that. */
-const lateMs = 5200
+const lateMs = 0.65 * timeoutMs
+/** Separates events that must keep their order. */
+const stepMs = timeoutMs / 16
 const site = await openSite(t)
 const folder = await securityFolder(t)
 let clientCount = 0
@@ -72,7 +78,7 @@ t.test('both connections respond late: batches are stored once and in order, and
   const { gateway, link, send, delaySends, stored } = await open(t)
   const { accepted } = gateway
   delaySends()
-  await Promise.all([send('a'), sleep(lateMs - 1000).then(() => (link.lateMs = () => 0) && send('b'))])
+  await Promise.all([send('a'), sleep(lateMs - 2 * stepMs).then(() => (link.lateMs = () => 0) && send('b'))])
   t.same(await stored(), ['first', 'a', 'b'])
   t.ok(gateway.accepted > accepted)
   await until(() => link.count === 1)
@@ -144,7 +150,7 @@ t.test('a connection that seems dead still serves a call that cannot be repeated
   await send('second', 'leader')
   gateway.delay('responses', lateMs)
   const once = send('once', 'leader')
-  await sleep(1000)
+  await sleep(2 * stepMs)
   gateway.recover()
   await Promise.all([once, send('repeated')])
   t.same(await stored(), ['first', 'second', 'once', 'repeated'])
@@ -189,6 +195,8 @@ t.test('requests that keep coming do not put off the end of a silent connection'
 })
 
 t.test('a slow TLS handshake and a slow source of passwords each get the whole timeout', async t => {
+  // The broker allows ten seconds for a login.
+  const [timeoutMs, lateMs] = [8000, 5200]
   const { proxy } = await openProxiedBroker(t, folder.brokerOptions())
   const { tls, sasl } = folder.login()
   const listTopics = async (options: object): Promise<void> => {
@@ -209,9 +217,6 @@ t.test('a slow TLS handshake and a slow source of passwords each get the whole t
 t.test('over TLS, a send and a put that need 60% of the timeout are uploaded once', async t => {
   const { tls, sasl } = folder.login()
   const value = 'x'.repeat(300_000)
-  // The proxy pauses after it has passed a sample on. With a shorter timeout that pause is no longer than a round trip
-  // on a busy machine, which hides it from the client.
-  const timeoutMs = 30_000
   const calls = [
     (client: RingMQ, text: string) => client.producer().send({ topic: 'readings', value: text }),
     (client: RingMQ, text: string) => client.jobs().put('readings', text)
@@ -243,7 +248,7 @@ t.test('a late broker is left only if it responds to nothing, and another one le
       )
     )
     // Longer than the test may take, so that no timeout can rescue it.
-    const limits = { timeoutMs: 700_000, patienceMs: 700_000, responseTimeoutMs: 1000 }
+    const limits = { timeoutMs: 700_000, patienceMs: 700_000, responseTimeoutMs: timeoutMs / 3 }
     const cluster = new Cluster({ brokers: addresses.slice(1), ...limits })
     t.teardown(() => cluster.close())
     await cluster.brokers()
