@@ -32,7 +32,16 @@ const facts = {
   threads: 13
 } as const
 /** `live` is the size of a thread's heap and buffers, and `collections` the latest request that it has fulfilled. */
-const cells = { allocated: 0, expected: 1, ticket: 2, live: 3, heapPercent: 4, collections: 5, writing: 6 } as const
+const cells = {
+  allocated: 0,
+  expected: 1,
+  ticket: 2,
+  live: 3,
+  heapPercent: 4,
+  collections: 5,
+  writing: 6,
+  heap: 7
+} as const
 /** One thread's words fill a cache line. */
 const threadWords = 16
 /** Sizes are stored in KiB, so that they fit into the words on which atomic operations need no allocation. */
@@ -94,6 +103,11 @@ export class MemoryBoard {
   /** Returns the cells of the threads that have started. */
   column (name: keyof typeof cells): number[] {
     return Array.from({ length: this.fact('threads') }, (_, thread) => this.cell(thread, name))
+  }
+
+  /** Whether every thread has ended the latest collection that was asked for. */
+  get haveAllCollected (): boolean {
+    return this.column('collections').every(done => done === this.fact('collections'))
   }
 
   totalBytes (name: keyof typeof cells): number {

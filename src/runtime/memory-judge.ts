@@ -107,9 +107,7 @@ export class MemoryJudge {
   }
 
   #awaitCollection (nowMs: number): void {
-    const waitedMs = nowMs - this.#collectedMs
-    const asked = this.#board.fact('collections')
-    if (waitedMs >= judgeLimits.collectionMsMax || this.#board.column('collections').every(done => done === asked)) {
+    if (nowMs - this.#collectedMs >= judgeLimits.collectionMsMax || this.#board.haveAllCollected) {
       this.isCollecting = false
       this.#collectedMs = nowMs
       this.fullness = this.#levelOf(this.#least)

@@ -8,6 +8,7 @@ import { type ThreadCounters, metrics, totalOf } from '../../runtime/metrics/met
 import { formatBytes } from '../../base/text/units.ts'
 import { anonymousBytes, swappedBytes, watchKernelMemory, watchOwnMemory } from '../../runtime/linux/process-memory.ts'
 import type { ConsoleProcess } from '../../net/http/console/console-process.ts'
+import { BurstCollector } from '../../runtime/burst-collector.ts'
 import { MemoryBoard } from '../../runtime/memory-board.ts'
 import { judgeLimits, MemoryJudge } from '../../runtime/memory-judge.ts'
 import { favourMemory, limitGarbage, restrainEngine } from '../../runtime/threads/start-garbage.ts'
@@ -85,6 +86,8 @@ export function watchMemory (
   const counters = allCounters[0]!
   const ownBytes = watchOwnMemory()
   const judge = new MemoryJudge(board)
+  const bursts = new BurstCollector(board)
+  const isCollecting = (): boolean => judge.isCollecting || bursts.isCollecting
   const bytesOf = (use: MemoryUse): number => totalOf(allCounters, metrics.memoryUseBytes, memoryUses.indexOf(use))
   const setUse = (use: MemoryUse, bytes: number): void =>
     counters.set(metrics.memoryUseBytes, bytes, memoryUses.indexOf(use))
@@ -142,9 +145,11 @@ export function watchMemory (
     const countedSwapBytes = Math.max(0, swapBytes - bounds.uncountedSwapBytes)
     board.publishBytes('outside', consoleBytes + kernel.sockets + kernel.other + countedSwapBytes)
     const usedBytes = ownBytes() + board.bytes('outside')
-    const { fullness, isCollecting } = judge
+    const [{ fullness }, wasCollecting] = [judge, isCollecting()]
+    const { user, system } = process.cpuUsage()
     judge.observe(nowMs, usedBytes, kernel.sockets)
-    if (judge.isCollecting !== isCollecting) favourMemory(judge.isCollecting)
+    bursts.observe(nowMs, usedBytes, (user + system) / 1000)
+    if (isCollecting() !== wasCollecting) favourMemory(isCollecting())
     if (judge.isCollecting) limitGarbage()
     if (board.leftBytes < board.bytes('brink') && judge.fullness !== 'room') brinkMs = nowMs
     const isRecovering = nowMs - brinkMs < recoveryMs
@@ -157,7 +162,7 @@ export function watchMemory (
     if (willWarn && usedBytes > judgeLimits.nearShare * bounds.budgetBytes) warnOfThrottling()
     if (judge.fullness !== fullness) logChange()
 
-    const isBusy = judge.isCollecting || judge.fullness !== fullness || usedBytes > board.bytes('early') ||
+    const isBusy = isCollecting() || judge.fullness !== fullness || usedBytes > board.bytes('early') ||
       judge.reading.heapPercent > judgeLimits.heap.watched
     if (isBusy) board.ring()
     const calmMs = isBusy ? 0 : (Math.min(board.bytes('early'), bounds.budgetBytes) - usedBytes) / growthBytesPerMs

@@ -24,7 +24,7 @@ export class MemoryPressure {
   #liveBytes = 0
   #liveHeapBytes = 0
   /** The number of the latest collection that the main thread has asked for and this thread has ended. */
-  #ended = 0
+  #ended: number
   #hasCollected = false
 
   /**
@@ -35,6 +35,8 @@ export class MemoryPressure {
     this.#board = board
     this.#thread = thread
     this.#trim = trim
+    // A thread that starts late has none of the garbage that earlier collections were meant for.
+    this.#ended = board.fact('collections')
   }
 
   /** Takes this thread's own measurement of the process, in the middle of a turn. */
@@ -90,6 +92,7 @@ export class MemoryPressure {
     if (this.#thread === undefined) return
     const heapBytesMax = Math.min(limit, (resourceLimits.maxOldGenerationSizeMb ?? Infinity) * 2 ** 20)
     this.#board.set(this.#thread, 'heapPercent', Math.ceil(100 * heap / heapBytesMax))
+    this.#board.setBytes(this.#thread, 'heap', heap)
     this.#board.setBytes(this.#thread, 'live', this.bytes)
   }
 }

@@ -66,7 +66,7 @@ for (const { name, skip, flags = [], node = [process.execPath], problems } of ca
       flush: 'os',
       threads: 2,
       dataDir,
-      flags: ['--jobs-port', String(jobsPort), ...flags],
+      flags: ['--min-threads', '2', '--jobs-port', String(jobsPort), ...flags],
       node
     })
     await using stack = new AsyncDisposableStack()
