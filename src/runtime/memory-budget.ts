@@ -42,6 +42,8 @@ export const allocationRetryMs = 10
 export const allocationOverdueMs = 1000
 /** The most waiting allocations that one turn grants, because their work must not keep the thread from its sockets. */
 const grantsMax = 64
+/** At the brink, background work pauses this long after each step, which handles up to a MiB. */
+export const brinkPauseMs = 50
 
 /** The party that takes turns with others: a user's name or, without security, the connection. */
 export type AllocationOwner = string | number | object
@@ -217,6 +219,21 @@ export class MemoryBudget {
     }
     allocation.resize(bytes)
     return allocation
+  }
+
+  /**
+   * Returns how long background work should pause after a step. At full speed it leaves 200 MiB of garbage a second,
+   * none of which is freed while a collection is under way. The input gate slows clients down for the same reason.
+   */
+  stepPauseMs (): number {
+    this.measure()
+    return this.leftBytes < this.brinkBytes ? brinkPauseMs : 0
+  }
+
+  /** Waits for {@link stepPauseMs}, in work that runs outside an actor. */
+  async pauseAfterStep (): Promise<void> {
+    const pauseMs = this.stepPauseMs()
+    if (pauseMs > 0) await new Promise<void>(resolve => this.#scheduler.later(pauseMs, resolve))
   }
 
   /** Counts a coming step of growth as if it had been measured. A negative number takes it back. */

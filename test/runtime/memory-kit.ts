@@ -32,6 +32,12 @@ export class MemoryKit {
     this.board.publishBytes('used', usedBytes)
   }
 
+  /** Measures so much that less than the brink is left. {@link measure} undoes it. */
+  reachBrink (): void {
+    this.board.publishBytes('brink', 32 * 2 ** 20)
+    this.measure(this.memory.limitBytes - 16 * 2 ** 20)
+  }
+
   /** Allocates all the room but `leftBytes` for another owner. */
   exhaust (leftBytes = 0): Allocation {
     return this.memory.forceAllocate(

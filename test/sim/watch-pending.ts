@@ -52,8 +52,8 @@ export function watchPending ({ folded, storeSaved }: PendingEvents): () => void
       storeSaved(log, part.offset, parts)
       return part
     }
-    const following = (): StorePart | undefined => {
-      const next = part.following!()
+    const following = async (): Promise<StorePart | undefined> => {
+      const next = await part.following!()
       return next && watched(log, next, parts)
     }
     return { ...part, following }

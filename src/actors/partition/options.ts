@@ -29,7 +29,7 @@ import type { PartitionState } from './partition-state.ts'
 import type { LoadShareGroups, MovedShares, ShareLoaded } from './reading/share-loader.ts'
 import type { Traffic } from './traffic.ts'
 import type { MaintenanceMessage, MovedMaintenance } from './maintenance.ts'
-import type { UnpackMemory } from './writing/unpack-queue.ts'
+import type { MemoryBudget } from '../../runtime/memory-budget.ts'
 
 /** Receives the partition's metrics. The implementation only adds to counters, so these calls are cheap. */
 export interface PartitionMetrics extends AppendMetrics, PendingMetrics, TransactionMetrics, CompactionMetrics {
@@ -93,7 +93,7 @@ export interface PartitionOptions extends JobSettings, Omit<PendingMessagesOptio
    */
   readonly pendingBytesMax: number
   /** The thread's memory budget. */
-  readonly budget?: UnpackMemory
+  readonly budget?: MemoryBudget
   readonly traffic: Traffic
   readonly handover?: PartitionHandover | undefined
   /** Whether clients see each thread as a broker, and so take a move for a change of leader. */

@@ -65,6 +65,20 @@ export class OptionalTable {
     return this.#columns.reduce((sum, column) => sum + memoryOf(column), 0)
   }
 
+  /** The UTF-8 length of the strings of all slots. As in the log, a shared string counts for each slot that has it. */
+  get loggedTextBytes (): number {
+    return this.#columns.reduce((sum, column) => sum + (column?.texts?.referencedBytes ?? 0), 0)
+  }
+  /** Returns one slot's part of {@link loggedTextBytes}. */
+  loggedTextBytesOf (slot: number): number {
+    let bytes = 0
+    for (let tags = this.#tags.get(slot); tags !== 0; tags -= bits[lowestTag(tags)]!) {
+      const { values, texts } = this.#columns[lowestTag(tags)]!
+      bytes += texts?.bytesOf(values.get(slot)) ?? 0
+    }
+    return bytes
+  }
+
   /** Returns the optional fields of a message or job, or undefined if none is set. */
   of (slot: number): OptionalColumns | undefined {
     if (!this.has(slot)) return undefined

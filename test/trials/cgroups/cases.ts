@@ -70,6 +70,16 @@ const cases: Record<string, (scene: Scene) => Promise<void>> = {
       await raise(scene, group, 'max')
     }
   },
+  async restart (scene) {
+    const { broker, own } = scene
+    own.limit('max', limitMib)
+    await broker.start({})
+    await fill(scene, limitMib - reserveMib)
+    await broker.stop()
+    await broker.start({})
+    await fill(scene, limitMib - reserveMib)
+    await drain(scene)
+  },
   ...version === 2 && {
     async high (scene) {
       scene.own.limit('high', limitMib)

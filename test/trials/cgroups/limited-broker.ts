@@ -45,6 +45,10 @@ export class LimitedBroker implements AsyncDisposable {
   #client: RawClient | undefined
   #address = ''
   #serial = 0
+  #isStopping = false
+  #watching: Promise<void> | undefined
+  /** A peak may last only a tenth of a second. */
+  readonly #sampler = setInterval(() => (this.peakMib = Math.max(this.peakMib, this.#group.anonymousMib)), 20)
 
   constructor (group: Cgroup) {
     this.#group = group
@@ -75,8 +79,18 @@ export class LimitedBroker implements AsyncDisposable {
     for (const stream of [this.#process.stdout!, this.#process.stderr!]) stream.on('data', text => (this.log += text))
     await until(async () => !this.isAlive || await this.#page('ready').then(() => true, () => sleep(500, false)))
     this.#client = await RawClient.connect(this.#address)
-    await this.untilAccepted()
-    this.#watch().catch((error: Error) => this.failedProbes.push(error.message))
+    this.#isStopping = false
+    if (this.jobs === 0) await this.untilAccepted()
+    this.#watching = this.#watch()
+    await until(async () => (await this.#put())?.includes('short of memory') ?? true, 'the jobs are loaded')
+  }
+
+  async stop (): Promise<void> {
+    this.#isStopping = true
+    await this.#watching
+    this.#client!.close()
+    const [[code]] = await Promise.all([once(this.#process!, 'exit'), this.#process!.kill('SIGTERM')])
+    assert.equal(code, 0, 'the broker stops cleanly')
   }
 
   async #page (name: string): Promise<string> {
@@ -87,9 +101,8 @@ export class LimitedBroker implements AsyncDisposable {
   }
 
   async #watch (): Promise<void> {
-    for (; this.isAlive; await sleep(500)) {
+    for (; this.isAlive && !this.#isStopping; await sleep(500)) {
       const startMs = performance.now()
-      this.peakMib = Math.max(this.peakMib, this.#group.anonymousMib)
       await this.#page('health').catch((error: Error) => this.failedProbes.push(error.message))
       this.slowestHealthMs = Math.max(this.slowestHealthMs, performance.now() - startMs)
     }
@@ -119,9 +132,9 @@ export class LimitedBroker implements AsyncDisposable {
     }
   }
 
-  /** Deletes the newest jobs. */
+  /** Deletes the oldest jobs, as workers would. Only they have traces, because the job queue limits those too. */
   async drain (share: number): Promise<void> {
-    for (const ids of this.#batches.splice(-Math.ceil(share * this.#batches.length)).reverse()) {
+    for (const ids of this.#batches.splice(0, Math.ceil(share * this.#batches.length))) {
       const { jobs } = await this.#client!.call(jobFinish, 1, { jobs: ids.map(id => ({ id, to: 'deleted' })) })
       assert.equal(jobs.filter(({ isDone }) => isDone).length, ids.length, 'the jobs are deleted')
     }
@@ -132,6 +145,7 @@ export class LimitedBroker implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose] (): Promise<void> {
+    clearInterval(this.#sampler)
     this.#client?.close()
     if (this.isAlive) await Promise.all([once(this.#process!, 'exit'), this.#process!.kill('SIGKILL')])
     rmSync(this.#folder, { recursive: true })

@@ -5,6 +5,7 @@
  * - **`max`:** The broker starts under its own hard limit.
  * - **`hidden`:** The limit is on a parent that the broker cannot see. Version 2 then needs `memory_limit`.
  * - **`changes`:** The broker starts without a limit. Its own is lowered and raised, and then its parent's.
+ * - **`restart`:** The full broker stops, which writes a snapshot of its jobs, and starts again.
  * - **`high`:** The broker starts under `memory.high` without swap, which is raised and lowered. This needs version 2.
  * - **`swap`:** A parent's `memory.high` and a little swap add up to the limit. This needs version 2 and swap.
  *

@@ -30,6 +30,7 @@ import {
 import { looksLikeControl } from '../../../protocol/record/hidden-batch.ts'
 import type { PendingReplica } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
+import type { MemoryBudget } from '../../../runtime/memory-budget.ts'
 import type { PendingReads } from './reads.ts'
 import { pauseLimits, type ReplayPause } from './replay-pause.ts'
 import type { TurnShare } from './turn-share.ts'
@@ -130,6 +131,7 @@ export class LogReplay {
   #truncatedTo = Infinity
   readonly #holdsJobs: boolean
   readonly #featureLevel: () => number
+  readonly #budget: MemoryBudget | undefined
 
   /**
    * @param from the offset of the log's first entry about pending messages or jobs
@@ -143,8 +145,10 @@ export class LogReplay {
     holdsJobs: boolean,
     out: Outbox,
     moved?: MovedStore,
-    featureLevel = (): number => 0
+    featureLevel = (): number => 0,
+    budget?: MemoryBudget
   ) {
+    this.#budget = budget
     this.#featureLevel = featureLevel
     this.#holdsJobs = holdsJobs
     this.#replica = replica
@@ -357,9 +361,11 @@ export class LogReplay {
       const isLast = writer.step()
       const part = { offset: store.end as Offset, bytes: writer.finish() }
       this.#fileBytes += part.bytes.length
-      return isLast
-        ? part
-        : { ...part, following: () => store === this.store && !store.isPartial ? makePart() : undefined }
+      return isLast ? part : { ...part, following }
+    }
+    const following = async (): Promise<StorePart | undefined> => {
+      await this.#budget?.pauseAfterStep()
+      return store === this.store && !store.isPartial ? makePart() : undefined
     }
     return makePart()
   }

@@ -275,8 +275,8 @@ export abstract class Pending implements SlotsWatcher {
     const { replayFrom } = this
     this.out = out
     if (this.replay === undefined && replayFrom !== undefined) {
-      const { reads, holdsJobs = false, featureLevel } = this.#options
-      this.replay = new LogReplay(this.replica, reads, replayFrom, holdsJobs, out, moved, featureLevel)
+      const { reads, holdsJobs = false, featureLevel, budget } = this.#options
+      this.replay = new LogReplay(this.replica, reads, replayFrom, holdsJobs, out, moved, featureLevel, budget)
       this.replay.store.watcher = this
       this.replay.pause = this.#options.replayPause
     }

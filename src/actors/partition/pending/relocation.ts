@@ -21,6 +21,7 @@ import { Codec } from '../../../protocol/record/compression.ts'
 import { ControlType } from '../../../protocol/record/control-types.ts'
 import type { PendingReplica } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
+import type { MemoryBudget } from '../../../runtime/memory-budget.ts'
 import type { BusySlots } from './busy-slots.ts'
 import { planRelocation } from './relocation-plan.ts'
 import type { PendingReads } from './reads.ts'
@@ -40,7 +41,7 @@ const stepSlots = 65_536
 const pauseMs = 1
 /** How long copying pauses when it must wait for earlier writes to reach the disk, or for a free space check. */
 const waitMs = 5
-/** How many bytes a copied message or job typically adds to the log besides its body, assuming short names. */
+/** How many bytes a copied message or job adds to the log besides its body and texts, with short names. */
 const typicalEntryBytes = 56
 
 interface Round {
@@ -69,6 +70,7 @@ export interface RelocationOptions {
   readonly replica: PendingReplica
   readonly reads: PendingReads
   readonly share: TurnShare
+  readonly budget?: MemoryBudget | undefined
   /** Whether the partition belongs to `__jobs`. Jobs have more fields than messages, in memory and in the log. */
   readonly holdsJobs?: boolean
 }
@@ -79,6 +81,7 @@ export class Relocation {
   readonly #reads: PendingReads
   readonly #busy: BusySlots
   readonly #space: DiskSpace
+  readonly #budget: MemoryBudget | undefined
   readonly #entries: EntryWriter
   #round: Round | undefined
   #reading: Batch | undefined
@@ -87,18 +90,19 @@ export class Relocation {
   /** The base offset of the oldest segment with pending messages when the previous copying pass began. */
   #oldest = -1
   /**
-   * The estimated bytes per message in the log besides its body, raised to the highest average of any copied batch. If
-   * the estimate were too low, long idempotency keys would look like wasted space and be copied again and again.
+   * The estimated bytes per message in the log besides its body and texts, raised to the highest average of any copied
+   * batch. If it were too low, long idempotency keys would look like wasted space and be copied again and again.
    */
   #entryBytes = typicalEntryBytes
 
-  constructor ({ replica, reads, share, holdsJobs }: RelocationOptions, busy: BusySlots, space: DiskSpace) {
+  constructor ({ replica, reads, share, budget, holdsJobs }: RelocationOptions, busy: BusySlots, space: DiskSpace) {
     this.window = new WriteWindow(replica.log, share)
     this.#entries = new EntryWriter(holdsJobs)
     this.#replica = replica
     this.#reads = reads
     this.#busy = busy
     this.#space = space
+    this.#budget = budget
   }
 
   get isRunning (): boolean {
@@ -108,14 +112,16 @@ export class Relocation {
   /** Starts to copy the pending messages out of old segments, if that frees enough space. Call it periodically. */
   check (store: PendingStore, out: Outbox, isCompacted = false): void {
     if (this.isRunning || store.end < this.#appendedEnd || !this.#replica.canAppend) return
-    const ends = planRelocation(this.#replica.log, store.slots, this.#space, this.#entryBytes, isCompacted)
+    const { slots } = store
+    const entryBytes = this.#entryBytes + slots.optional.loggedTextBytes / Math.max(1, slots.count)
+    const ends = planRelocation(this.#replica.log, slots, this.#space, entryBytes, isCompacted)
     if (ends.length === 0) return
     // If the previous round failed to empty the oldest segment, retry only that one. Segments are deleted oldest first,
     // so emptying later ones would free nothing.
-    const { oldestSegment } = store.slots
+    const { oldestSegment } = slots
     this.#round = { end: oldestSegment === this.#oldest ? ends[0]! : ends.at(-1)!, next: 0 }
     this.#oldest = oldestSegment
-    this.#space.roundBegun(store.slots.bytesBefore(this.#round.end))
+    this.#space.roundBegun(slots.bytesBefore(this.#round.end))
     this.#step(this.#round, store, out)
   }
 
@@ -179,9 +185,7 @@ export class Relocation {
       files.add(segment)
       if (packed !== undefined) packs.add(`${segment}/${position}`)
       codec = packed?.codec ?? codec
-      bytes += table.bodyBytes(slot) + this.#entryBytes
-      // `#entryBytes` may not cover a job's stack trace, so add it to keep the batch small enough to replicate.
-      bytes += table.optional.text(slot, 'stack').length
+      bytes += table.bodyBytes(slot) + table.optional.loggedTextBytesOf(slot) + this.#entryBytes
     }
     if (slots.length === 0) return this.#resume(store, pauseMs, out)
     this.#reading = { slots, bodies: [], bytes, codec }
@@ -197,6 +201,7 @@ export class Relocation {
     const entries = this.#entries
     this.#reading = undefined
     const left: number[] = []
+    let textBytes = 0
     for (const [i, slot] of slots.entries()) {
       const body = bodies[i]
       if (body === undefined || !this.#replica.canAppend) {
@@ -205,15 +210,16 @@ export class Relocation {
       }
       entries.body(body)
       entries.relocated(table.id(slot), table.columns(slot), body.length)
+      textBytes += table.optional.loggedTextBytesOf(slot)
     }
     if (entries.count > 0) {
-      this.#entryBytes = Math.max(this.#entryBytes, Math.ceil((entries.size - entries.end) / entries.count))
+      this.#entryBytes = Math.max(this.#entryBytes, Math.ceil((entries.size - entries.end - textBytes) / entries.count))
       const frame = { type: ControlType.relocated, offsets: 1, timestampMs }
       const batch = entries.frame(0, frame)
       this.#appendedEnd = this.#replica.append(codec === Codec.none ? batch : packBodies(batch, codec, frame), out)
     }
     this.window.appended(bytes)
-    this.#resume(store, pauseMs, out)
+    this.#resume(store, Math.max(pauseMs, this.#budget?.stepPauseMs() ?? 0), out)
     if (left.length === 0) return
     // These messages were not copied. Unlock and requeue them, because they may have become due meanwhile.
     for (const slot of left) this.#busy.free(slot, out)

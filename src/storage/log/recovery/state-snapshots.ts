@@ -26,8 +26,8 @@ export interface ProducerStates {
 
 /** A snapshot of pending messages, or a part of a large one. The last part's offset counts. */
 export interface StorePart extends ProducerStates {
-  /** Makes the next part, or returns undefined to give the snapshot up. The last part has none. */
-  readonly following?: () => StorePart | undefined
+  /** Makes the next part, or resolves to undefined to give the snapshot up. The last part has none. */
+  readonly following?: () => Promise<StorePart | undefined>
 }
 export type SavedStore = ProducerStates & ReadPart
 
@@ -111,7 +111,7 @@ export class StateSnapshots {
     if (first.following === undefined) return await this.save(first.offset, first.bytes)
     const [disk, fresh] = [this.#disk, `${this.#path(first.offset)}.new`]
     try {
-      for (let part: StorePart | undefined = first, position = 0; part !== undefined; part = part.following?.()) {
+      for (let part: StorePart | undefined = first, position = 0; part !== undefined; part = await part.following?.()) {
         position = await writePart(disk, fresh, position, part.bytes, part.following === undefined)
         if (part.following !== undefined) continue
         await disk.rename(fresh, this.#path(part.offset))

@@ -2,17 +2,20 @@
 import t, { type Test } from 'tap'
 import { replayLimits } from '../../../../src/actors/partition/pending/log-replay.ts'
 import { levelFor } from '../../../../src/protocol/domain/versions.ts'
+import { brinkPauseMs } from '../../../../src/runtime/memory-budget.ts'
 import { readChecked } from '../../../../src/storage/disk/checked-file.ts'
 import { SnapshotReader, SnapshotWriter } from '../../../../src/storage/pending/store-snapshot.ts'
 import { directory } from '../../../replication/replica/kit.ts'
+import { MemoryKit } from '../../../runtime/memory-kit.ts'
+import { VirtualScheduler } from '../../../runtime/virtual-scheduler.ts'
 import { override } from '../../../support/override.ts'
 import { ask, done, later, put, setUp } from './kit.ts'
 
 const count = replayLimits.wholeSlotsMax + 100
 
-async function filled (t: Test, featureLevel = levelFor.storeInParts) {
+async function filled (t: Test, featureLevel = levelFor.storeInParts, partition = {}) {
   override(t, replayLimits, { unsavedBytesMax: 0 })
-  const { cluster, leader } = await setUp({ initial: [1], featureLevel })
+  const { cluster, leader } = await setUp({ initial: [1], featureLevel, partition })
   const ids = await put(
     cluster,
     leader,
@@ -47,6 +50,23 @@ t.test('a message ends while the parts are written, and then the power fails', a
   await cluster.until(() => !leader.log.isSavingStore && store()!.slots.count < count, 'both have ended')
   leader.crash(true)
   t.equal(await start(), count - 1)
+  t.match(await files(), [/\.rows$/])
+})
+
+t.test('at the brink, the next part waits for a pause, during which the partition serves', async t => {
+  const pauses = new VirtualScheduler()
+  const kit = new MemoryKit({ scheduler: pauses })
+  const { cluster, leader, ids, files, start, beginSaving } = await filled(t, undefined, { budget: kit.memory })
+  kit.reachBrink()
+  await beginSaving()
+  await cluster.run(1000)
+  t.equal((await cluster.call(leader, ask('cancel', ids[1]!))).errorCode, 0)
+  t.match(await files(), [/\.rows\.new$/])
+  kit.measure(0)
+  await pauses.advance(brinkPauseMs)
+  await cluster.until(() => !leader.log.isSavingStore, 'the snapshot is written')
+  leader.crash(true)
+  t.equal(await start(), count - 2)
   t.match(await files(), [/\.rows$/])
 })
 
