@@ -13,7 +13,6 @@ export class InternedTexts {
   #byNumber: Array<Interned | undefined> = [undefined]
   #free: number[] = []
   #bytes = 0
-  #referencedBytes = 0
 
   get count (): number {
     return this.#byText.size
@@ -21,10 +20,6 @@ export class InternedTexts {
   /** The total UTF-8 length of the distinct strings in the pool. */
   get bytes (): number {
     return this.#bytes
-  }
-  /** Like {@link bytes}, but each string counts once for each of its references. */
-  get referencedBytes (): number {
-    return this.#referencedBytes
   }
 
   /** Returns the string with this number, or '' for the number 0. */
@@ -52,16 +47,13 @@ export class InternedTexts {
       this.#bytes += interned.bytes
     }
     interned.uses++
-    this.#referencedBytes += interned.bytes
     return interned.number
   }
 
   /** Releases one reference to the string with this number, and frees the string if that was the last. */
   remove (number: number): void {
     const interned = this.#byNumber[number]
-    if (interned === undefined) return
-    this.#referencedBytes -= interned.bytes
-    if (--interned.uses > 0) return
+    if (interned === undefined || --interned.uses > 0) return
     this.#byText.delete(interned.text)
     this.#bytes -= interned.bytes
     this.#byNumber[number] = undefined

@@ -33,6 +33,12 @@ export class OptionalTable {
   readonly #tags = new PagedNumbers()
   /** The storage for each field, indexed by the field's number in `columnTags` and created on first use. */
   readonly #columns: Array<Column | undefined> = []
+  readonly #onTexts: (slot: number, addedBytes: number) => void
+
+  /** @param onTexts  learns of each change of {@link textBytesOf} */
+  constructor (onTexts: (slot: number, addedBytes: number) => void) {
+    this.#onTexts = onTexts
+  }
 
   has (slot: number): boolean {
     return this.#tags.get(slot) !== 0
@@ -65,12 +71,8 @@ export class OptionalTable {
     return this.#columns.reduce((sum, column) => sum + memoryOf(column), 0)
   }
 
-  /** The UTF-8 length of the strings of all slots. As in the log, a shared string counts for each slot that has it. */
-  get loggedTextBytes (): number {
-    return this.#columns.reduce((sum, column) => sum + (column?.texts?.referencedBytes ?? 0), 0)
-  }
-  /** Returns one slot's part of {@link loggedTextBytes}. */
-  loggedTextBytesOf (slot: number): number {
+  /** Returns the UTF-8 length of a slot's strings. As in the log, a shared string counts for each slot that has it. */
+  textBytesOf (slot: number): number {
     let bytes = 0
     for (let tags = this.#tags.get(slot); tags !== 0; tags -= bits[lowestTag(tags)]!) {
       const { values, texts } = this.#columns[lowestTag(tags)]!
@@ -111,6 +113,7 @@ export class OptionalTable {
     }
     const number = texts?.add(value as string) ?? value as number
     const before = values.get(slot)
+    if (texts !== undefined && number !== before) this.#onTexts(slot, texts.bytesOf(number) - texts.bytesOf(before))
     texts?.remove(before)
     values.set(slot, number)
     if ((before === 0) === (number === 0)) return

@@ -95,6 +95,8 @@ interface BodyFile {
   readonly segment: number
   slots: number
   bytes: number
+  /** The length of these slots' optional strings, which a copy would write to the log again. */
+  textBytes: number
 }
 
 export class PendingSlots {
@@ -120,7 +122,9 @@ export class PendingSlots {
   readonly #counts = new Int32Array(256)
   /** The job columns, or undefined if the slots hold messages. */
   readonly jobs: JobTable | undefined
-  readonly optional = new OptionalTable()
+  readonly optional = new OptionalTable((slot, bytes) => {
+    this.#bodyFiles[this.#files[slot]!]!.textBytes += bytes
+  })
 
   constructor (holdsJobs = false) {
     this.#rare.keys.resize(sizeMin)
@@ -225,8 +229,8 @@ export class PendingSlots {
     let slot = this.find(id)
     if (slot === -1) slot = this.#add(id)
     else {
-      this.#leaveFile(slot)
       this.#forgetRare(slot)
+      this.#leaveFile(slot)
     }
     this.#dueTimes[slot] = columns.due
     this.setState(slot, columns.state)
@@ -249,7 +253,7 @@ export class PendingSlots {
     this.jobs?.beginLoad(tubes)
     if (this.#used + slots > this.#ids.length) this.#resize(Math.max(this.#used + slots, grownLength(this.#used)))
     if (this.#used === 0) this.#byId.reserve(slots)
-    for (const segment of segments) this.#fileOf.set(segment, this.#bodyFiles.push({ segment, slots: 0, bytes: 0 }) - 1)
+    for (const segment of segments) this.#fileOf.set(segment, this.#bodyFiles.push(emptyFile(segment)) - 1)
   }
 
   /** Copies the next messages or jobs from a snapshot's part, stopping before index `end`. Index 0 gets slot `base`. */
@@ -300,8 +304,8 @@ export class PendingSlots {
 
   remove (slot: number): void {
     this.#byId.remove(this.#ids[slot]!)
-    this.#leaveFile(slot)
     this.#forgetRare(slot)
+    this.#leaveFile(slot)
     this.setState(slot, 0)
     this.#addFree(slot)
   }
@@ -336,7 +340,7 @@ export class PendingSlots {
   checkInvariants (): void {
     const used: number[] = []
     const counts: number[] = []
-    const usages = this.#bodyFiles.map(() => ({ slots: 0, bytes: 0 }))
+    const usages = this.#bodyFiles.map(() => emptyFile(0))
     for (let slot = 0; slot < this.#used; slot++) {
       const state = this.#states[slot]!
       if (state === 0) continue
@@ -345,14 +349,16 @@ export class PendingSlots {
       counts[state] = (counts[state] ?? 0) + 1
       usages[this.#files[slot]!]!.slots++
       usages[this.#files[slot]!]!.bytes += this.#sizes[slot]!
+      usages[this.#files[slot]!]!.textBytes += this.optional.textBytesOf(slot)
     }
     assert(this.count === used.length, 'the index of ids has only the rows in use')
     for (const state of Object.values(SlotState)) {
       assert(this.countIn(state) === (counts[state] ?? 0), 'the rows of each state are counted')
     }
     for (const [number, file] of this.#bodyFiles.entries()) {
-      const { slots, bytes } = usages[number]!
+      const { slots, bytes, textBytes } = usages[number]!
       assert(slots === (file?.slots ?? 0) && bytes === (file?.bytes ?? 0), 'each segment counts the bodies in it')
+      assert(textBytes === (file?.textBytes ?? 0), 'each segment counts the texts of its slots')
       assert(file === undefined || this.#fileOf.get(file.segment) === number, 'each segment is found by its offset')
     }
     assert(this.#fileOf.size === usages.filter(({ slots }) => slots > 0).length, 'only a body keeps a segment')
@@ -397,7 +403,7 @@ export class PendingSlots {
     if (number === undefined) {
       number = this.#bodyFiles.indexOf(undefined)
       if (number === -1) number = this.#bodyFiles.length
-      this.#bodyFiles[number] = { segment, slots: 0, bytes: 0 }
+      this.#bodyFiles[number] = emptyFile(segment)
       this.#fileOf.set(segment, number)
     }
     const file = this.#bodyFiles[number]!
@@ -437,6 +443,7 @@ export class PendingSlots {
   }
 }
 
+const emptyFile = (segment: number): BodyFile => ({ segment, slots: 0, bytes: 0, textBytes: 0 })
 const sizeFor = (slots: number): number => Math.max(sizeMin, 2 ** Math.ceil(Math.log2(slots)))
 
 function keyIndexOf (state: number): KeyIndex | undefined {

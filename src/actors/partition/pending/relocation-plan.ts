@@ -28,7 +28,7 @@ const livePerDeadMax = 32
 export type RelocationSpace = Pick<DiskSpace, 'isShort' | 'floorBytes' | 'roundBytes'>
 
 /**
- * @param entryBytes  how many bytes each copied message adds to the log besides its body
+ * @param entryBytes  how many bytes each copied message adds to the log besides its body and texts
  * @param isCompacted whether the log is compacted; compaction stops at the oldest pending message
  * @returns the end offsets of the chosen segments; empty if copying would gain too little or the disk is too full
  */
@@ -58,7 +58,7 @@ export function planRelocation (
     // This file has no pending messages, so it can be deleted without copying anything.
     if (base < oldestSegment) continue
     const usage = slots.usageOf(base)
-    const bytes = usage === undefined ? 0 : usage.bytes + usage.slots * entryBytes
+    const bytes = usage === undefined ? 0 : usage.bytes + usage.textBytes + usage.slots * entryBytes
     ends.push(end)
     liveBytes += bytes
     gain += Math.max(size, slack / slackFilesMax) - liveWeight * bytes

@@ -113,8 +113,7 @@ export class Relocation {
   check (store: PendingStore, out: Outbox, isCompacted = false): void {
     if (this.isRunning || store.end < this.#appendedEnd || !this.#replica.canAppend) return
     const { slots } = store
-    const entryBytes = this.#entryBytes + slots.optional.loggedTextBytes / Math.max(1, slots.count)
-    const ends = planRelocation(this.#replica.log, slots, this.#space, entryBytes, isCompacted)
+    const ends = planRelocation(this.#replica.log, slots, this.#space, this.#entryBytes, isCompacted)
     if (ends.length === 0) return
     // If the previous round failed to empty the oldest segment, retry only that one. Segments are deleted oldest first,
     // so emptying later ones would free nothing.
@@ -185,7 +184,7 @@ export class Relocation {
       files.add(segment)
       if (packed !== undefined) packs.add(`${segment}/${position}`)
       codec = packed?.codec ?? codec
-      bytes += table.bodyBytes(slot) + table.optional.loggedTextBytesOf(slot) + this.#entryBytes
+      bytes += table.bodyBytes(slot) + table.optional.textBytesOf(slot) + this.#entryBytes
     }
     if (slots.length === 0) return this.#resume(store, pauseMs, out)
     this.#reading = { slots, bodies: [], bytes, codec }
@@ -210,7 +209,7 @@ export class Relocation {
       }
       entries.body(body)
       entries.relocated(table.id(slot), table.columns(slot), body.length)
-      textBytes += table.optional.loggedTextBytesOf(slot)
+      textBytes += table.optional.textBytesOf(slot)
     }
     if (entries.count > 0) {
       this.#entryBytes = Math.max(this.#entryBytes, Math.ceil((entries.size - entries.end - textBytes) / entries.count))

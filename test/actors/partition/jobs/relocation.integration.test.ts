@@ -55,6 +55,22 @@ for (const [name, traceOf] of Object.entries(traces)) {
   })
 }
 
+t.test('long texts in newer segments do not keep an old one with many short jobs', async t => {
+  const jobs = await open(t, {}, { config: { segmentBytesMax: 200_000, retentionBytes: 0 } })
+  const putMany = async (trace: string) =>
+    await jobs.call({ kind: 'put-jobs', jobs: Array.from({ length: jobsPerRound }, () => jobOf('1', { trace })) })
+  const dead: number[] = []
+  for (let round = 0; round < rounds; round++) {
+    await putMany('')
+    dead.push(await jobs.put('x'.repeat(60_000)))
+  }
+  const lastMixed = jobs.leader.log.segments.at(-2)!.base
+  for (let round = 0; round < 2 * rounds; round++) await putMany(ownTrace(0))
+  for (const id of dead) await jobs.call(finishRequest({ id }))
+  await jobs.cluster.run(10_000)
+  t.ok(jobs.leader.log.firstOffset > lastMixed)
+})
+
 t.test('mostly dead segments are freed, in batches of about a MiB from the first one on', async t => {
   const { jobs, ids, copies } = await scene(t, 300_000)
   await jobs.cluster.run(10_000)
@@ -80,14 +96,14 @@ t.test('the copying pauses between its batches only at the brink', async t => {
   }
 })
 
-t.test('the count of the bytes of texts follows the jobs', async t => {
+t.test("a segment counts the bytes of its jobs' texts", async t => {
   const jobs = await open(t)
-  const bytes = () => jobs.cluster.partitions.get(jobs.leader.member)!.tables.store!.slots.optional.loggedTextBytes
+  const bytes = () => jobs.cluster.partitions.get(jobs.leader.member)!.tables.store!.slots.usageOf(0)?.textBytes
   const ids = [await jobs.put('a', { trace: 'äö' }), await jobs.put('b', { trace: 'äö', key: 'key' })]
   t.equal(bytes(), 11)
   await jobs.restart()
   t.equal(bytes(), 11)
-  for (const id of ids) await jobs.finish(id, 0, 'deleted')
+  await jobs.finish(ids[1]!, 0, 'deleted')
   await jobs.cluster.run(100)
-  t.equal(bytes(), 0)
+  t.equal(bytes(), 4)
 })
