@@ -203,7 +203,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     ) {
       log.logger.error({ thread: event.thread, path: config.dataDir }, 'the disk is stalled: it blocks a thread')
     }
-    if (event.kind === 'actors-closed') hooks.onStopProgress?.()
+    if (event.kind === 'close-progressed') hooks.onStopProgress?.()
     if (event.kind !== 'thread-stuck') return
     log.flush()
     hooks.onStuck?.()

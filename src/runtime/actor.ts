@@ -130,6 +130,9 @@ export interface Actor<M extends Message = Message> {
   checkInvariants?(): void
   /** Called when the actor has thrown, before `close`. It may send last messages; effects and timers are dropped. */
   crashed?(out: Outbox): void
-  /** Finishes the work in flight, and releases files and memory. Called once, after the last `receive`. */
-  close?(): Promise<void>
+  /**
+   * Finishes the work in flight, and releases files and memory. Called once, after the last `receive`.
+   * @param onStep  extends the timeout of a shutdown. Call it after each step of long work
+   */
+  close?(onStep?: () => void): Promise<void>
 }

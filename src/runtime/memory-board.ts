@@ -40,7 +40,9 @@ const cells = {
   heapPercent: 4,
   collections: 5,
   writing: 6,
-  heap: 7
+  heap: 7,
+  /** What `live` has grown by since the thread's last collection. */
+  grown: 8
 } as const
 /** One thread's words fill a cache line. */
 const threadWords = 16

@@ -44,6 +44,8 @@ export const allocationOverdueMs = 1000
 const grantsMax = 64
 /** At the brink, background work pauses this long after each step, which handles up to a MiB. */
 export const brinkPauseMs = 50
+/** It pauses only while its thread has this much garbage. A thread with a small heap collects before that. */
+const pausingKibMin = 8 * 1024
 
 /** The party that takes turns with others: a user's name or, without security, the connection. */
 export type AllocationOwner = string | number | object
@@ -227,7 +229,8 @@ export class MemoryBudget {
    */
   stepPauseMs (): number {
     this.measure()
-    return this.leftBytes < this.brinkBytes ? brinkPauseMs : 0
+    const hasGarbage = this.#board.cell(this.#thread, 'grown') >= pausingKibMin
+    return hasGarbage && this.leftBytes < this.brinkBytes ? brinkPauseMs : 0
   }
 
   /** Waits for {@link stepPauseMs}, in work that runs outside an actor. */

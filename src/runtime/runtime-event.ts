@@ -41,7 +41,7 @@ export type RuntimeEvent =
   { readonly kind: 'thread-started', readonly thread: ThreadIndex } |
   { readonly kind: 'thread-not-started', readonly thread: ThreadIndex, readonly reason: string } |
   { readonly kind: 'thread-given-up', readonly thread: ThreadIndex, readonly attempt: number } |
-  /** Reports how many actors have closed so far during shutdown. */
-  { readonly kind: 'actors-closed', readonly actors: number }
+  /** The closing of the actors at shutdown has made progress. */
+  { readonly kind: 'close-progressed' }
 
 export type OnRuntimeEvent = (event: RuntimeEvent) => void

@@ -32,8 +32,9 @@ export class MemoryKit {
     this.board.publishBytes('used', usedBytes)
   }
 
-  /** Measures so much that less than the brink is left. {@link measure} undoes it. */
-  reachBrink (): void {
+  /** Measures so much that less than the brink is left, with garbage on thread 0. {@link measure} undoes it. */
+  reachBrink (garbageBytes = 16 * 2 ** 20): void {
+    this.board.setBytes(0, 'grown', garbageBytes)
     this.board.publishBytes('brink', 32 * 2 ** 20)
     this.measure(this.memory.limitBytes - 16 * 2 ** 20)
   }

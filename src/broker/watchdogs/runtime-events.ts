@@ -16,7 +16,7 @@ export function logRuntimeEvents (logger: Logger, counters: ThreadCounters): OnR
         counters.add(metrics.actorRestarts)
         logger.error(fields, 'actor crashed; restarting it')
         break
-      case 'actors-closed':
+      case 'close-progressed':
         logger.debug(fields, 'actors closed')
         break
       case 'thread-replaced':

@@ -57,6 +57,7 @@ export class ActorLifecycle {
   readonly cells: (Cell | undefined)[] = []
   readonly #host: LifecycleHost
   readonly #leaving = new Map<ActorId, Leaving>()
+  #onCloseStep: (() => void) | undefined
 
   constructor (host: LifecycleHost) {
     this.#host = host
@@ -86,10 +87,11 @@ export class ActorLifecycle {
   /**
    * Ends message delivery to all actors, then closes a limited number of them at a time. Closing a log syncs it to
    * disk, and if thousands of logs synced together, each would exceed the time limit for closing.
-   * @param onStopped  called for each actor that has closed
+   * @param onStep  called for each actor that has closed, and for each step that a closing one reports
    * @returns whether all actors have closed without an error, including those that were waiting for a restart
    */
-  async stopAll (onStopped: () => void): Promise<boolean> {
+  async stopAll (onStep: () => void): Promise<boolean> {
+    this.#onCloseStep = onStep
     const cells = this.cells.filter(cell => cell !== undefined)
     for (const cell of cells) this.#end(cell, ActorState.dead, 'dead')
     const left = cells.values()
@@ -97,7 +99,7 @@ export class ActorLifecycle {
       for (const cell of left) {
         await this.#close(cell)
         if (this.cells[cell.self] === cell) this.cells[cell.self] = undefined
-        onStopped()
+        onStep()
       }
     }))
     return !cells.some(cell => cell.isUnclosed)
@@ -275,7 +277,7 @@ export class ActorLifecycle {
       scheduler
     )
     try {
-      await actor.close!()
+      await actor.close!(() => this.#onCloseStep?.())
     } catch (error) {
       cell.isUnclosed = true
       onEvent({ kind: 'actor-close-failed', actor: id, error: error as Error })

@@ -235,9 +235,9 @@ export class ActorSystem implements CellHost {
    * Stops every actor, cancels the thread's timer, and stops listening for wake-ups from other threads.
    * @returns whether all actors have closed without an error
    */
-  async close (onStopped: () => void = () => {}): Promise<boolean> {
+  async close (onStep: () => void = () => {}): Promise<boolean> {
     if (this.#closed) return true
-    const clean = await this.#lifecycle.stopAll(onStopped)
+    const clean = await this.#lifecycle.stopAll(onStep)
     this.#closed = true
     this.#turns.close()
     this.#doorbell?.close()

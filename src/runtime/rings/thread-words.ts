@@ -15,7 +15,7 @@ export const beatWord = 64
 export const currentActorWord = 65
 /** How busy the thread's event loop was between its last two heartbeats, in thousandths. The thread writes it. */
 export const utilizationWord = 66
-/** The number of actors that the thread has closed during shutdown. Only the thread itself writes it. */
+/** The steps that the thread has made in closing its actors at shutdown. Only the thread itself writes it. */
 export const closedWord = 67
 /** The kernel's id of the thread, or 0 if unknown. Only the thread itself writes it. */
 export const taskIdWord = 68

@@ -94,5 +94,6 @@ export class MemoryPressure {
     this.#board.set(this.#thread, 'heapPercent', Math.ceil(100 * heap / heapBytesMax))
     this.#board.setBytes(this.#thread, 'heap', heap)
     this.#board.setBytes(this.#thread, 'live', this.bytes)
+    this.#board.setBytes(this.#thread, 'grown', this.bytes - this.#liveBytes)
   }
 }

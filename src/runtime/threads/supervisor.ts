@@ -59,7 +59,7 @@ export const supervisorDefaults = {
   leaveMs: 120_000,
   /**
    * The timeout for the first step of shutdown, which completes the requests in flight. The second step, which closes
-   * the actors, is abandoned when no actor closes for this long.
+   * the actors, is abandoned when no actor closes or reports progress for this long.
    */
   closeMs: 8000,
   restartFirstMs: 50,
@@ -316,14 +316,14 @@ export class Supervisor implements SupervisorControl {
       )
     )
     return await new Promise<boolean>(resolve => {
-      let [closed, idleMs] = [-1, 0]
+      let [seenSteps, idleMs] = [-1, 0]
       // Count timer runs instead of elapsed time, so that a stall of this thread is not taken for a lack of progress.
       const check = (): void => {
         cancel = this.#scheduler.later(closeCheckMs, check)
-        const actors = this.#slots.reduce((sum, { thread }) => sum + (thread?.closedActors ?? 0), 0)
-        idleMs = actors > closed ? 0 : idleMs + closeCheckMs
-        if (actors > closed) this.#onEvent({ kind: 'actors-closed', actors })
-        closed = actors
+        const steps = this.#slots.reduce((sum, { thread }) => sum + (thread?.closeSteps ?? 0), 0)
+        idleMs = steps > seenSteps ? 0 : idleMs + closeCheckMs
+        if (steps > seenSteps) this.#onEvent({ kind: 'close-progressed' })
+        seenSteps = steps
         if (idleMs >= closeMs) end(false)
       }
       let cancel = this.#scheduler.later(closeCheckMs, check)

@@ -102,8 +102,8 @@ export class Thread {
     return Atomics.load(this.#words, currentActorWord) as ActorId | -1
   }
 
-  /** The number of actors that the thread has closed during shutdown. */
-  get closedActors (): number {
+  /** The steps that the thread has made in closing its actors at shutdown. */
+  get closeSteps (): number {
     return Atomics.load(this.#words, closedWord)
   }
 

@@ -6,6 +6,12 @@ export type Work = () => Promise<unknown>
 
 export class LogJobs {
   readonly #inFlight = new Map<JobName, Promise<void>>()
+  #waiters = 0
+
+  /** Whether other work waits in {@link settled}, so that a long job should give up. */
+  get areAwaited (): boolean {
+    return this.#waiters > 0
+  }
 
   get areInFlight (): boolean {
     return this.#inFlight.size > 0
@@ -38,6 +44,8 @@ export class LogJobs {
    */
   async settled (which: 'all' | 'others'): Promise<void> {
     const isAwaited = (job: JobName): boolean => which === 'all' || !(exclusiveJobs.has(job) || longJobs.has(job))
+    this.#waiters++
     await Promise.all([...this.#inFlight].filter(([job]) => isAwaited(job)).map(([, work]) => work))
+    this.#waiters--
   }
 }

@@ -407,6 +407,11 @@ export class Log extends ReadableLog {
     return this.#jobs.has('rows')
   }
 
+  /** Whether a truncation, a reset, a repair or the closing of the log waits for its background jobs. */
+  get awaitsJobs (): boolean {
+    return this.#jobs.areAwaited
+  }
+
   /** Saves a snapshot of the pending messages. Its offset must be committed and durable. Failing only slows startup. */
   saveStore (part: StorePart, out: EffectSink): void {
     if (this.#writer.canSave && !this.#jobs.has('rows') && !this.damage.distrustsState) {

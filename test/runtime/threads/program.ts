@@ -249,6 +249,8 @@ export interface SlowSpec extends ActorSpec {
   /** Board word that keeps it from closing for as long as it is 1. */
   readonly held?: number
   readonly closeMs: number
+  /** How many times it waits for `closeMs`, and reports a step. */
+  readonly steps?: number
   readonly opened: number
   readonly closed: number
 }
@@ -273,10 +275,13 @@ export const program: Program<Init> = {
         }),
         stream: async (spec: StreamSpec) => new Stream(spec, board),
         sink: async (spec: SinkSpec) => new Sink(spec, board),
-        slow: async ({ closeMs, opened, closed, held }: SlowSpec) => {
+        slow: async ({ closeMs, opened, closed, held, steps = 0 }: SlowSpec) => {
           const isHeld = (): boolean => held !== undefined && Atomics.load(board, held) === 1
           post(board, opened)
-          const close = async (): Promise<void> => {
+          const close = async (onStep?: () => void): Promise<void> => {
+            for (let step = 0; step < steps; step++, onStep!()) {
+              await new Promise(resolve => setTimeout(resolve, closeMs))
+            }
             do await new Promise(resolve => setTimeout(resolve, closeMs))
             while (isHeld())
             post(board, closed)

@@ -205,6 +205,13 @@ t.test('a stop has time as long as actors close', async t => {
   t.same(events.filter(({ kind }) => kind.startsWith('thread-')), [])
 })
 
+t.test('a stop has time as long as a closing actor reports steps', async t => {
+  const { supervisor } = await start(t, { closeMs: 2000 })
+  const spec: SlowSpec = { type: 'slow', closeMs: 100, steps: 30, opened: 8, closed: 9 }
+  await supervisor.place('slow', spec)
+  t.equal(await supervisor.close(), true)
+})
+
 t.test('a stop says when an actor did not close', async t => {
   const { supervisor } = await start(t, { closeMs: 300 })
   await supervisor.place('slow', { type: 'slow', closeMs: 60_000, opened: 8, closed: 9 } satisfies SlowSpec as never)

@@ -102,7 +102,7 @@ class SimThread implements ThreadHandle {
   readonly beat = 0
   readonly currentActor = -1
   readonly utilization = 0
-  closedActors = 0
+  closeSteps = 0
   readonly #options: SimThreadsOptions
   readonly #words: Int32Array
   readonly #control: RemoteControl
@@ -160,7 +160,7 @@ class SimThread implements ThreadHandle {
         await running!.drain?.()
       },
       close: async () => {
-        const isClean = await system.close(() => this.closedActors++)
+        const isClean = await system.close(() => this.closeSteps++)
         await running!.close?.()
         return isClean
       }

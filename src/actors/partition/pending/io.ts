@@ -25,6 +25,7 @@ export interface PendingLog extends
     'newestStore' |
     'saveStore' |
     'isSavingStore' |
+    'awaitsJobs' |
     'saveLastStore' |
     'onAppend'
   >

@@ -129,6 +129,8 @@ export class LogReplay {
    * the truncation and is discarded.
    */
   #truncatedTo = Infinity
+  /** Set once the partition closes. */
+  #onCloseStep: (() => void) | undefined
   readonly #holdsJobs: boolean
   readonly #featureLevel: () => number
   readonly #budget: MemoryBudget | undefined
@@ -294,7 +296,8 @@ export class LogReplay {
   }
 
   /** Writes a final snapshot of the store, so that the next start has little to replay. */
-  async close (share: TurnShare, keepsOutcomes = false): Promise<void> {
+  async close (share: TurnShare, keepsOutcomes = false, onStep = (): void => {}): Promise<void> {
+    this.#onCloseStep = onStep
     const isNeeded = this.#bytes >= replayLimits.unsavedBytesMax ||
       (keepsOutcomes && (this.#writer !== undefined || this.#wouldForget(0)))
     if (this.#isLoading || this.#awaitsRetry || this.store.isPartial || !isNeeded) return
@@ -364,8 +367,13 @@ export class LogReplay {
       return isLast ? part : { ...part, following }
     }
     const following = async (): Promise<StorePart | undefined> => {
+      this.#onCloseStep?.()
       await this.#budget?.pauseAfterStep()
-      return store === this.store && !store.isPartial ? makePart() : undefined
+      // The log takes no writes while a truncation or a repair waits, which must not last for a whole snapshot.
+      const isInTheWay = this.#replica.log.awaitsJobs && this.#onCloseStep === undefined
+      if (store === this.store && !store.isPartial && !isInTheWay) return makePart()
+      this.#fileStart = 0
+      return undefined
     }
     return makePart()
   }

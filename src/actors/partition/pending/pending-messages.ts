@@ -304,11 +304,11 @@ export class PendingMessages extends Pending {
     this.advance(out, now, store)
   }
 
-  override async close (): Promise<void> {
+  override async close (onStep?: () => void): Promise<void> {
     this.#deliveries.stop()
     // Cancel this partition's timers, because the timing wheel is shared by the thread and keeps running.
     if (this.isReady) this.#alarms.forget(this.out)
-    await super.close()
+    await super.close(onStep)
   }
 
   override checkInvariants (): void {

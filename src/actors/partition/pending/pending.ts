@@ -338,11 +338,11 @@ export abstract class Pending implements SlotsWatcher {
     this.relocation.finish()
   }
 
-  async close (): Promise<void> {
+  async close (onStep?: () => void): Promise<void> {
     // Stop copying messages out of old segments, to free the write budget that the thread's partitions share.
     this.relocation.stop()
     this.#schedules?.close()
-    await this.replay?.close(this.#options.share, this.#options.state.archive?.hasExtents)
+    await this.replay?.close(this.#options.share, this.#options.state.archive?.hasExtents, onStep)
   }
 
   checkInvariants (): void {

@@ -9,7 +9,7 @@ import { directory } from '../../../replication/replica/kit.ts'
 import { MemoryKit } from '../../../runtime/memory-kit.ts'
 import { VirtualScheduler } from '../../../runtime/virtual-scheduler.ts'
 import { override } from '../../../support/override.ts'
-import { ask, done, later, put, setUp } from './kit.ts'
+import { append, ask, done, later, put, setUp } from './kit.ts'
 
 const count = replayLimits.wholeSlotsMax + 100
 
@@ -68,6 +68,53 @@ t.test('at the brink, the next part waits for a pause, during which the partitio
   leader.crash(true)
   t.equal(await start(), count - 2)
   t.match(await files(), [/\.rows$/])
+})
+
+t.test('at the brink but without garbage, a stop makes no pauses, and hears of the parts', async t => {
+  // Time never passes for this budget, so any pause would last for ever.
+  const kit = new MemoryKit({ scheduler: new VirtualScheduler() })
+  const { cluster, leader, files, start } = await filled(t, undefined, { budget: kit.memory })
+  kit.reachBrink(0)
+  async function stepsOfStop (): Promise<number> {
+    let steps = 0
+    leader.running = false
+    t.ok(await cluster.within(leader.system.close(() => steps++)))
+    return steps
+  }
+  const stepsWithParts = await stepsOfStop()
+  t.match(await files(), [/\.rows$/])
+  t.equal(await start(), count)
+  override(t, replayLimits, { unsavedBytesMax: Infinity })
+  t.ok(stepsWithParts > await stepsOfStop())
+})
+
+t.test('a truncation ends a snapshot that pauses at the brink', async t => {
+  const pauses = new VirtualScheduler()
+  const kit = new MemoryKit({ scheduler: pauses })
+  const { cluster, leader } = await setUp({ featureLevel: levelFor.storeInParts, partition: { budget: kit.memory } })
+  t.teardown(async () => await done(cluster))
+  const putMany = async () => await put(cluster, leader, ...Array.from({ length: count }, () => later('x', 3_600_000)))
+  for (let i = 0; i < 3; i++) await putMany()
+  await cluster.even()
+  kit.reachBrink()
+  const { fileEveryBytes } = replayLimits
+  override(t, replayLimits, { fileEveryBytes: 1 })
+  cluster.links.apart.add(leader.member)
+  cluster.tellPeers(leader.member, false)
+  cluster.ask(leader, append({ value: 'lost' }))
+  await cluster.until(() => leader.log.isSavingStore, 'the snapshot has begun')
+  override(t, replayLimits, { fileEveryBytes })
+  await cluster.run(1)
+  await cluster.until(() => cluster.leader !== leader && cluster.leader?.replica.canAppend === true, 'a new leader')
+  cluster.links.apart.clear()
+  cluster.tellPeers(leader.member, true)
+  await cluster.until(() => leader.log.awaitsJobs, 'the truncation waits')
+  // Only the pause that has begun may end.
+  await pauses.advance(brinkPauseMs)
+  await cluster.even()
+  t.notOk(leader.log.isSavingStore)
+  kit.measure(0)
+  await pauses.advance(brinkPauseMs)
 })
 
 t.test('the broker dies before the last part', async t => {

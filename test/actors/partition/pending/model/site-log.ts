@@ -32,6 +32,7 @@ export class SiteLog implements PendingLog {
   #files: LogFile[] = [{ base: 0 as Offset, batches: [] }]
   snapshot: StoreSnapshot | undefined
   onAppend: PendingLog['onAppend']
+  readonly awaitsJobs = false
   readonly #options: SiteLogOptions
   logStartOffset = 0 as Offset
   readonly config: PendingLog['config']
