@@ -81,7 +81,7 @@ t.test('a range is whole visible batches within its limits, after truncations, r
   await append([...some(20), hidden, ...some(150), hidden, ...some(30)])
   const end = state.host.log.logEndOffset
   const counts = { skipping: 0, walking: 0, wrong: 0 }
-  for (let round = 0; round < 300; round++) {
+  for (let round = 0; round < 1200; round++) {
     const [offset, maxBytes] = [below(end - 1), 65_536 + below(400_000)]
     const planned = plan(offset, maxBytes, Math.min(end, offset + 2 + below(40)))
     // A response that is nearly full leaves a partition less than it planned for.
