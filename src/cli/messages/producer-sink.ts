@@ -29,7 +29,7 @@ export class ProducerSink {
   readonly #send: (message: RawSend) => Promise<SentMessage>
   readonly #inFlight: Array<Promise<void>> = []
   #bytes = 0
-  #failure: RingMQError | undefined
+  #failure: unknown
 
   constructor (cluster: Cluster, options: SinkOptions) {
     const { compression, messageGroup: orderKey } = this.#options = options
@@ -67,8 +67,10 @@ export class ProducerSink {
       if (offset >= 0) this.lastOffsets.set(partition, offset)
     } catch (caught) {
       const error = caught as RingMQError
-      if (error.code === 'OUTCOME_UNKNOWN') this.unknownOutcomes++
-      this.#failure ??= error
+      const mayBeStored = error.code === 'OUTCOME_UNKNOWN'
+      if (mayBeStored) this.unknownOutcomes++
+      // The count already reports the doubt, so the command's message and exit code name its cause.
+      this.#failure ??= mayBeStored ? error.cause : error
       this.#options.onFailure?.(this.#failure)
     }
   }

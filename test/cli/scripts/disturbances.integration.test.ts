@@ -16,7 +16,8 @@ t.test('the table has every command', async t => {
 const chosen = {
   'a router that forgets: drop': /^(produce NAME$|jobs put NAME$|jobs reserve|jobs wait|.*--group)/,
   SIGHUP: /--file|--group/,
-  'a closed stdout': /^consume .* earliest/
+  'a closed stdout': /^consume .* earliest/,
+  'a long outage that begins during a request': /--delay/
 }
 
 await t.test('disturbances', async t => {

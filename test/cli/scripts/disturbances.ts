@@ -83,6 +83,8 @@ type Begun = Awaited<ReturnType<typeof begin>>
 interface Disturbance {
   /** The value of --timeout, if the disturbance must outlast it. */
   readonly timeout?: string
+  /** Whether it applies only to commands that store their input. */
+  readonly needsInput?: true
   run(t: Test, begun: Begun): Promise<unknown>
 }
 
@@ -174,11 +176,25 @@ export const disturbances: Readonly<Record<string, Disturbance>> = {
       proxy.recover()
       await t.resolves(step('second'))
     }
+  },
+  'a long outage that begins during a request': {
+    timeout: '3s',
+    needsInput: true,
+    async run (t, { proxy, input, ended, stderr }) {
+      proxy.onRequest = bytes => {
+        if (bytes.includes('second')) proxy.goAway()
+      }
+      input.write('second\n')
+      t.ok([5, 6].includes((await ended)!))
+      t.match(stderr(), proxy.address)
+      t.match(stderr(), /perhaps up to \d more/)
+    }
   }
 }
 
 export async function disturb (t: Test, stage: Stage, command: Waiting, name: string): Promise<void> {
-  const { run, timeout = '1m' } = disturbances[name]!
+  const { run, timeout = '1m', needsInput } = disturbances[name]!
+  if (needsInput && command.fedBy !== 'stdin') return
   await t.test(
     `${command.line}: ${name}`,
     { timeout: 150_000 },
