@@ -39,11 +39,8 @@ export interface Round {
 }
 
 const mebibyte = 2 ** 20
-/**
- * How far larger caches fill is chance, and would hide what else the threads keep. The load of four threads already
- * fills these.
- */
-const cacheFlags = ['--performance-write-cache-size', '32MiB', '--performance-read-cache-size', '32MiB']
+/** Default caches grow with the threads. How far they fill is chance, and would hide what else the threads keep. */
+const cacheFlags = ['--performance-write-cache-size', '32MiB', '--performance-read-cache-size', '64MiB']
 const keptMiBMax = ({ threads, hasTls }: Round): number => 176 + (hasTls ? 46 : 43) * threads
 export const roundMsMax = 600_000
 
