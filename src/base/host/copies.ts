@@ -4,7 +4,7 @@
  */
 
 /** The version in package.json, which a bundle cannot read. A test keeps the two equal. */
-export const libraryVersion = '0.7.0'
+export const libraryVersion = '0.8.0'
 
 /** Returns the value that the first copy of this version has offered under the name. */
 export function sharedByCopies<T> (name: string, value: T): T {

@@ -12,7 +12,7 @@ import { blocksOf, fileNameOf, isForJest, pages, platformGuides, root, textOf, t
 process.chdir(root)
 
 const readmeLinesMax = 120
-const releasedCommits = ['05fa0a4', '50de253', '0727fda', 'be45884', '2ec2ec7', 'b8a61d4', '9729772']
+const releasedCommits = ['05fa0a4', '50de253', '0727fda', 'be45884', '2ec2ec7', 'b8a61d4', '9729772', 'b3e04ad']
 
 /** Every match in the manual, as its page and its first group. */
 const named = (pattern: RegExp): Array<[page: string, name: string]> =>
