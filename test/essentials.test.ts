@@ -3,8 +3,6 @@ import t from 'tap'
 import { RingMQ } from '../src/index.ts'
 import { Brokers } from './support/brokers.ts'
 
-t.setTimeout(300_000)
-
 const brokers = await Brokers.three(t, { defaultReplicationFactor: 3 })
 const connect = (): RingMQ =>
   new RingMQ({ brokers: Array.from(brokers.running.values(), ({ address }) => address), timeout: '2m' })

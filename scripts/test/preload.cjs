@@ -7,6 +7,9 @@ const hooks = require('node:async_hooks')
 const { createHook } = hooks
 hooks.createHook = callbacks => createHook(new Error().stack.includes('async-hook-domain') ? {} : callbacks)
 
+// The runner has its own limits, and tap's would end a file after 30 s.
+process.env.TAP_TIMEOUT ??= '0'
+
 // Worker threads and forked processes inherit this preload, but run no tests.
 const runsTests = require('node:worker_threads').isMainThread && process.channel === undefined
 if (runsTests) require('./strict-matchers.mjs')

@@ -78,8 +78,6 @@ export class TestProcess {
       // The bundle starts faster, but its code runs more slowly.
       ...computesLong ? { TEST_BUNDLE: '' } : {},
       TEST_RUNNER_PID: String(process.pid),
-      // The limits are the runner's: tap's own would end a file after 30 s.
-      TAP_TIMEOUT: '0',
       // tap would remove a test's folder before later teardowns have stopped the servers that still write to it.
       TAP_SAVE_FIXTURE: '1'
     }

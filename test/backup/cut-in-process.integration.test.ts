@@ -16,8 +16,6 @@ import kafkajs from '../support/kafkajs.ts'
 import { until } from '../support/until.ts'
 import { cutterOf, valuesOf } from './cut-kit.ts'
 
-t.setTimeout(300_000)
-
 const namesOf = async ({ partitions }: Cut): Promise<string[]> => partitions.map(({ topic }) => topic)
 
 t.test('a broker with three threads', async t => {

@@ -10,8 +10,6 @@ import { until } from '../support/until.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { cutterOf, valuesOf } from './cut-kit.ts'
 
-t.setTimeout(300_000)
-
 t.test('a broker stops during a backup', async t => {
   const brokers = await Brokers.three(t, { threads: 2 })
   const all = [...brokers.running.values()]

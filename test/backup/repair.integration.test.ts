@@ -10,8 +10,6 @@ import { openBroker, temporaryFolder } from '../broker/kit.ts'
 import { Site } from './salvage/kit.ts'
 import { ringmq } from '../cli/kit.ts'
 
-t.setTimeout(300_000)
-
 t.test('a repair loses only what the damaged files held', async t => {
   const folder = await temporaryFolder(t)
   const store = join(folder, 'store')

@@ -17,8 +17,6 @@ import { hangs, quickFaults, S3Proxy } from './s3-proxy.ts'
 import { needsSeaweed, startSeaweed } from './seaweed.ts'
 import { checkStore, namesIn } from './store-contract.ts'
 
-t.setTimeout(600_000)
-
 const retries = { attemptsMax: 20, backOff: { firstMs: 1, msMax: 10 }, idleMs: 30_000 }
 
 t.test('S3', needsSeaweed, async t => {

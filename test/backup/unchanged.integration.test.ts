@@ -17,8 +17,6 @@ import { cutterOf } from './cut-kit.ts'
 import { archived, large, tiered, topic } from './history/kit.ts'
 import { MemoryStore } from './memory-store.ts'
 
-t.setTimeout(300_000)
-
 /** Returns the copies by name, the names of the partitions that needed requests, and the number of surveys. */
 async function backUp (t: Test, { broker }: Running, store: Store, featureLevel = levelFor.survey) {
   const { io: real, cluster } = cutterOf(t, broker)

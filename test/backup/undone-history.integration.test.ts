@@ -16,8 +16,6 @@ import { openRelease, withoutRelease } from '../compat/0.6.0/release.ts'
 import { Site } from './salvage/kit.ts'
 import { cutterOf } from './cut-kit.ts'
 
-t.setTimeout(600_000)
-
 const topic = 'orders'
 const today = { ...running, ...create, startBroker }
 type Version = typeof today

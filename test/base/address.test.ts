@@ -2,9 +2,6 @@ import t from 'tap'
 import { hostPattern } from '../../src/base/address.ts'
 import { readDiscovered, readJoinResponse, readJoinRequest } from '../../src/net/discovery/responses.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 t.test('what others may call their host: names and addresses, or nothing yet', async t => {
   for (const host of ['', 'a', 'broker-1.example.org', '10.0.0.1', 'fe80::1%eth0', 'a'.repeat(255)]) {
     t.match(host, hostPattern)

@@ -11,8 +11,6 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const { NONE, INVALID_CONFIG, INVALID_REQUEST } = ErrorCode
 type Resource = readonly [resourceType: number, resourceName: string]
 const [ownBroker, allBrokers, ownLoggers] = [[4, '1'], [4, ''], [8, '1']] as const

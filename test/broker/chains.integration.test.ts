@@ -13,8 +13,6 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { createTopic } from './requests.ts'
 
-t.setTimeout(300_000)
-
 const partitions = 2
 const perPartition = 30
 

@@ -8,8 +8,6 @@ import { Brokers } from '../support/brokers.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf } from './requests.ts'
 
-t.setTimeout(300_000)
-
 // Raw clients follow no leader, so no stall of the machine may cause an election.
 const brokers = await Brokers.three(t, { raftElectionRtt: 100 })
 const { address } = brokers.running.get(0)!

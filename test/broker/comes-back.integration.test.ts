@@ -4,9 +4,6 @@ import { freePort } from '../support/ports.ts'
 import { Brokers } from '../support/brokers.ts'
 import { eventually } from '../support/until.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 t.test('a broker that comes back on another raft port is found, and so are all that move at once', async t => {
   const brokers = await Brokers.three(t)
   await brokers.stop(2)

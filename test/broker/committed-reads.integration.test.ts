@@ -11,8 +11,6 @@ import { splitBatches } from '../storage/log/kit.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { createTopic, fetchFrom, partitionsOf, recordsIn, whenLed } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const written = (producerId: number, value: string): Uint8Array =>
   buildBatch({ attributes: 0x10, producerId, producerEpoch: 0, baseSequence: 0, records: [{ value }], timestamp: 1000 })
 const marker = (producerId: number, isCommit: boolean): Uint8Array =>

@@ -7,8 +7,6 @@ import { commit, half, prepare } from './halves.ts'
 import { openBroker, openClient } from './kit.ts'
 import { append, batchOf, createTopic, messagesOf } from './requests.ts'
 
-t.setTimeout(300_000)
-
 const compact = { 'cleanup.policy': 'compact' }
 const noKey = /cleanup.policy=compact accepts no message without a key/
 const broker = await openBroker(t, { clock: 'manual', deduplicationEnabled: true })

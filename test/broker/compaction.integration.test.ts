@@ -9,8 +9,6 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { append, createTopic, offsetAt, readAll } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const eager = { 'cleanup.policy': 'compact', 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0' }
 
 /** Writes five values for each of three keys, deletes the first key, and adds a fourth. */

@@ -26,8 +26,6 @@ import { Issued } from '../security/openssl.ts'
 import { until } from '../support/until.ts'
 import { temporaryFolder } from './kit.ts'
 
-t.setTimeout(120_000)
-
 const home = await temporaryFolder(t)
 const root = new Issued(home, 'root')
 const [ours, sister] = [root.issue('ours', 'authority', { key: 'rsa' }), root.issue('sister', 'authority')]

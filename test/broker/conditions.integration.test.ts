@@ -8,8 +8,6 @@ import { until } from '../support/until.ts'
 import { openBroker, openClient } from './kit.ts'
 import { createTopic, fetchFrom, messagesOf, partitionsOf } from './requests.ts'
 
-t.setTimeout(300_000)
-
 const broker = await openBroker(t, { clock: 'manual' })
 const raw = await openClient(t, broker)
 const client = new RingMQ({ brokers: [broker.address] })

@@ -8,8 +8,6 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, whenLed } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const skip = ffiProblem()
 const batch = batchOf(['paid'])
 

@@ -10,8 +10,6 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { append, createTopic, messagesOf, whenLed } from './requests.ts'
 
-t.setTimeout(300_000)
-
 const byId = { 'ringmq.dedup': 'id' }
 const withId = (id: string, more: Readonly<Record<string, string>> = {}): RecordInput => ({
   value: id,

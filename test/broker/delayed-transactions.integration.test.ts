@@ -8,8 +8,6 @@ import { temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { createTopic, messagesOf } from './requests.ts'
 
-t.setTimeout(300_000)
-
 const clientOf = ({ address }: Broker): Kafka =>
   new kafkajs.Kafka({
     brokers: [address],

@@ -12,8 +12,6 @@ import { metricsText, openBroker, openClient, temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { append, createTopic, messagesOf, offsetAt, whenLed } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const later = (value: string, delayMs: number, id?: string): RecordInput => ({
   value,
   headers: [

@@ -7,9 +7,6 @@ import { type Running, startRingmq } from '../cli/kit.ts'
 import { freePort } from '../support/ports.ts'
 import { until } from '../support/until.ts'
 
-// A busy machine is no failure.
-t.setTimeout(300_000)
-
 t.test('a failed sync is reported and repaired, and a stop before the repair is not clean', async t => {
   const folder = t.testdir()
   const [flag, dataDir, port] = [join(folder, 'fails'), join(folder, 'data'), await freePort()]

@@ -5,8 +5,6 @@ import { deleteRecords } from '../../src/protocol/apis/delete-records.ts'
 import { openBroker, openClient } from './kit.ts'
 import { append, batchOf, createTopic, deleteTopic, openFetchSession, recordsIn } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const forLong = { maxWaitMs: 300_000 }
 const broker = await openBroker(t, { threads: 1, logFlush: 'os' })
 const writer = await openClient(t, broker)

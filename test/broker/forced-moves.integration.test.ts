@@ -14,7 +14,6 @@ import { until } from '../support/until.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn, whenLed } from './requests.ts'
 
-t.setTimeout(600_000)
 if (ffiProblem() !== undefined) {
   t.plan(0, 'this Node cannot transfer sockets')
   process.exit(0)

@@ -6,7 +6,6 @@ import { Brokers } from '../support/brokers.ts'
 import { eventually, until } from '../support/until.ts'
 import { metricsText } from './kit.ts'
 
-t.setTimeout(600_000)
 t.capture(process, 'emitWarning')
 const brokers = await Brokers.three(t, { runsHere: true })
 const client = new RingMQ({ brokers: [...brokers.running.values()].map(({ address }) => address), timeout: '2m' })

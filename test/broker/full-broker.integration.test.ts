@@ -13,8 +13,6 @@ import kafkajs from '../support/kafkajs.ts'
 import { override } from '../support/override.ts'
 import { until } from '../support/until.ts'
 
-t.setTimeout(600_000)
-
 const backlog = 20
 const shortage = /broker \S+ is short of memory; .* raise its memory limit/
 

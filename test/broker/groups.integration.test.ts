@@ -18,9 +18,6 @@ import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, record
 import { fromCoordinator } from './retries.ts'
 import { poll } from '../support/until.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const coordinatorOf = async (client: RawClient, groupId: string): Promise<number> =>
   (await fromCoordinator(async () =>
     (await client.call(findCoordinator, 4, { keyType: 0, coordinatorKeys: [groupId] })).coordinators[0]!

@@ -8,8 +8,6 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, messagesOf, whenLed } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const valuesIn = async (client: RawClient): Promise<string[]> =>
   (await messagesOf(client, 'orders')).map(([, value]) => value)
 

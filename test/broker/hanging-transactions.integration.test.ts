@@ -17,7 +17,6 @@ import { temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { batchOf, createTopic, whenLed } from './requests.ts'
 
-t.setTimeout(300_000)
 const transactionalId = 'orders'
 
 interface Identity {

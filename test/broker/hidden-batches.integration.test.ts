@@ -6,8 +6,6 @@ import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn, whenLed } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const delayed = buildBatch({
   records: ['later', 'too'].map(value => ({ value, headers: [{ key: 'ringmq-delay-ms', value: '3600000' }] }))
 })

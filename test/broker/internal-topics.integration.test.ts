@@ -11,8 +11,6 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf } from './requests.ts'
 
-t.setTimeout(600_000)
-
 async function createGroupsTopic (client: RawClient): Promise<void> {
   await until(async () =>
     (await client.call(apis.findCoordinator, 3, { key: 'group', keyType: 0 })).errorCode === ErrorCode.NONE

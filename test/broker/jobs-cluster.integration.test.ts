@@ -4,9 +4,6 @@ import { play } from '../net/beanstalk/play.ts'
 import { until } from '../support/until.ts'
 import { Brokers } from '../support/brokers.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 /** A worker that waits for a job of this tube, which has none; it has its job when the promise inside resolves. */
 async function waitFor (tube: string, port: number): Promise<{ readonly job: Promise<string> }> {
   const job = play(port, `a watch ${tube}\na ignore default\na reserve`)

@@ -7,8 +7,6 @@ import { freePort } from '../support/ports.ts'
 import { until } from '../support/until.ts'
 import { openClient, temporaryFolder } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('the consumer stays the same member, so its group does not wait for a session to end', async t => {
   const options = { dataDir: await temporaryFolder(t), port: await freePort(), loggingLevel: 'fatal' } as const
   const start = async () => await startBroker({ ...options, threads: 1 }, { runsHere: true })

@@ -13,8 +13,6 @@ import { nodeScheduler } from '../../src/runtime/actors/scheduler.ts'
 import { Supervisor } from '../../src/runtime/threads/supervisor.ts'
 import { until } from '../support/until.ts'
 
-t.setTimeout(600_000)
-
 t.test('each of three threads gets a third of the partitions that one of three brokers leads', async t => {
   const program = new URL('../runtime/threads/program-thread.ts', import.meta.url)
   const supervisor = await Supervisor.start({

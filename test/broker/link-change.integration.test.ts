@@ -2,7 +2,6 @@ import t from 'tap'
 import { openSecuredCluster, securityFolder } from '../security/kit.ts'
 
 const timeout = 180_000
-t.setTimeout(timeout)
 
 t.test('with security on, mixed links work beside plaintext ones and beside encrypted ones', { timeout }, async t => {
   const brokers = await openSecuredCluster(t, await securityFolder(t), { securityLinks: 'plain' })

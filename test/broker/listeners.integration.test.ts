@@ -18,8 +18,6 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { batchOf, createTopic, whenLed } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const bind = '127.0.0.1:0'
 const topics = [{ name: 'orders' }]
 const listenerOf = (broker: Broker, name: string) => broker.listeners.find(listener => listener.name === name)!

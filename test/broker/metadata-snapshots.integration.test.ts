@@ -8,9 +8,6 @@ import { Brokers } from '../support/brokers.ts'
 import { openClient } from './kit.ts'
 import { append, batchOf, createTopic, deleteTopic } from './requests.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const files = async (brokers: Brokers, index: number, ending: string): Promise<string[]> =>
   (await readdir(join(brokers.dataDir(index), 'topics', metadataGroupKey))).filter(name => name.endsWith(ending))
     .toSorted()

@@ -7,8 +7,6 @@ import { Brokers } from '../support/brokers.ts'
 import { metricsText, openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, deleteTopic, readAll } from './requests.ts'
 
-t.setTimeout(600_000)
-
 t.test('health and metrics tell of topics and partitions', async t => {
   const broker = await openBroker(t, { dataDir: await temporaryFolder(t), threads: 2 })
   const get = async (page: string): Promise<string> => await (await fetch(`http://${broker.address}/${page}`)).text()

@@ -7,8 +7,6 @@ import { orderedSlots } from '../../src/protocol/apis/ordered-slots.ts'
 import { openBroker, openClient } from './kit.ts'
 import { batchOf, createTopic, readAll } from './requests.ts'
 
-t.setTimeout(300_000)
-
 t.test('a batch goes to the partition of its group', async t => {
   const client = await openClient(t, await openBroker(t))
   await createTopic(client, 'orders', 3)

@@ -18,8 +18,6 @@ import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf } from './requests.ts'
 
-t.setTimeout(600_000)
-
 /** Sees what the setting changes. A path: the test there does, and sets it by its name. */
 type Seen = ((t: Test) => Promise<unknown>) | `test/${string}`
 

@@ -17,8 +17,6 @@ import { freePort } from '../support/ports.ts'
 import { eventually, until } from '../support/until.ts'
 import { metricsText, openBroker, openClient, temporaryFolder } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const cli = async (t: Test, { address }: Broker, line: string) =>
   await runHere(t, [...line.split(' '), '--broker', address])
 const refusal = (what: string) => ({ message: new RegExp(`the quota "shop-\\*" limits ${what}`), canRetry: true })

@@ -22,8 +22,6 @@ import {
   whenLed
 } from './requests.ts'
 
-t.setTimeout(600_000)
-
 t.test('every version appends, and offsets are dense', async t => {
   const client = await openClient(t, await openBroker(t))
   const topicId = await createTopic(client, 'orders')

@@ -13,9 +13,6 @@ import { syncGroup } from '../../src/protocol/apis/sync-group.ts'
 import { openBroker, openClient } from './kit.ts'
 import { createTopic } from './requests.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const groupId = 'readers'
 const protocolType = 'consumer'
 const topicsMany = 10_000

@@ -9,8 +9,6 @@ import { until } from '../support/until.ts'
 import { openClient } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const rounds = 6
 
 t.test('clients that never retry notice nothing, and the leader keeps its epoch', async t => {

@@ -5,8 +5,6 @@ import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, readAll } from './requests.ts'
 import { poll } from '../support/until.ts'
 
-t.setTimeout(600_000)
-
 t.test('retention deletes whole segments; what lies below is out of range', async t => {
   const client = await openClient(
     t,

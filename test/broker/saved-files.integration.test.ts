@@ -12,8 +12,6 @@ import { freePort } from '../support/ports.ts'
 import { until } from '../support/until.ts'
 import { temporaryFolder } from './kit.ts'
 
-t.setTimeout(600_000)
-
 async function setUp (t: Test) {
   const dataDir = await temporaryFolder(t)
   mkdirSync(join(dataDir, 'meta'))

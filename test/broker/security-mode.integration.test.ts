@@ -17,8 +17,6 @@ import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const everythingIn = (dir: string): string[] => globSync('**', { cwd: dir }).map(name => join(dir, name))
 
 t.test('two commands secure a broker', async t => {

@@ -9,7 +9,6 @@ import { Brokers } from '../support/brokers.ts'
 import { eventually, until } from '../support/until.ts'
 import { openBroker, temporaryFolder } from './kit.ts'
 
-t.setTimeout(600_000)
 const count = 2000
 const quick = { monitorIntervalMs: 100, alertsForMs: 1000, performanceWriteCacheBytes: 1 << 20 }
 const textOf = (number: number): string => `${number}`.padEnd(10)

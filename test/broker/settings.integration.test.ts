@@ -15,8 +15,6 @@ import { append, batchOf, createTopic } from './requests.ts'
 import { alterConfigs } from '../../src/protocol/apis/alter-configs.ts'
 import { withInherited } from '../../src/config/cluster-defaults.ts'
 
-t.setTimeout(600_000)
-
 const [topicType, brokerType] = [2, 4]
 const [ofTopic, ofFile, ofDefault] = [1, 4, 5]
 const longMax = '9223372036854775807'

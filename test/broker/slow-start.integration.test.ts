@@ -4,8 +4,6 @@ import t from 'tap'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { temporaryFolder } from './kit.ts'
 
-t.setTimeout(180_000)
-
 t.test('periodic work needs no actor', async t => {
   const broker = await BrokerProcess.start({
     dataDir: await temporaryFolder(t),

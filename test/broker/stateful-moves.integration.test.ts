@@ -15,8 +15,6 @@ import { check, commit, half, prepare } from './halves.ts'
 import { openClient } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf, readAll } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const starts = t.capture(Supervisor, 'start', Supervisor.start)
 const options = { threads: 2, logFlush: 'os', logInternalFlush: 'os', enableFollowerRead: true } as const
 // No stall of the machine may cause an election.

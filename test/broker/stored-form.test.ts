@@ -14,8 +14,6 @@ import { type BatchInput, encodeRecords, frameBatch, type RecordInput } from '..
 import { openBroker, openClient } from './kit.ts'
 import { append, createTopic, fetchFrom, offsetAt } from './requests.ts'
 
-t.setTimeout(300_000)
-
 const appendTime = { 'message.timestamp.type': 'LogAppendTime' }
 const hourMs = 3_600_000
 const broker = await openBroker(t, { clock: 'manual' })

@@ -26,8 +26,6 @@ import {
   whenLed
 } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const threads = 2
 const topic = 'orders'
 

@@ -5,8 +5,6 @@ import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, fetchFrom } from './requests.ts'
 
-t.setTimeout(600_000)
-
 t.test('deduplication that was switched on later remembers its messages across the move', async t => {
   const broker = await openBroker(t, { dataDir: await temporaryFolder(t), threads: 2, logFlush: 'os' })
   let client = await openClient(t, broker)

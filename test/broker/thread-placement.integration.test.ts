@@ -9,8 +9,6 @@ import { until } from '../support/until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, messagesOf, whenLed } from './requests.ts'
 
-t.setTimeout(600_000)
-
 /** Leaves the setting at its default, which `openBroker` would not. */
 const byDefault = { threads: 2, threadPlacement: undefined } as const
 

@@ -14,8 +14,6 @@ import { eventually } from '../support/until.ts'
 import { metricsText, openBroker, openClient, temporaryFolder } from './kit.ts'
 import { createTopic } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const needsFfi = { skip: ffiProblem() ?? false }
 
 const open = async (t: Test, options: BrokerOptions = {}): Promise<Broker> =>

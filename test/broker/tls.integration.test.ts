@@ -21,8 +21,6 @@ import { temporaryFolder } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, readAll } from './requests.ts'
 
-t.setTimeout(600_000)
-
 t.test('a broker that requires TLS and has no logins', async t => {
   const folder = await securityFolder(t)
   const { ca } = folder

@@ -22,8 +22,6 @@ import { openBroker, openClient } from './kit.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, partitionsOf } from './requests.ts'
 
-t.setTimeout(600_000)
-
 const values = Array.from({ length: 50 }, (_, i) => `message ${i} ${'of many alike '.repeat(5)}`)
 const textOf = (batch: Uint8Array): string[] =>
   [...readRecords(decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), 1 << 20), recordCountOf(batch, 0))]

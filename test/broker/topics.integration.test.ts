@@ -11,8 +11,6 @@ import { metricsText, openBroker, openClient, temporaryFolder } from './kit.ts'
 import { requestFrame } from '../support/raw-client.ts'
 import { append, batchOf, createTopic, deleteTopic, offsetAt } from './requests.ts'
 
-t.setTimeout(600_000)
-
 t.test('offsets: start, end, newest, by time', async t => {
   for (const options of [{}, { dataDir: await temporaryFolder(t), threads: 2, logFlush: 'os' }]) {
     const client = await openClient(t, await openBroker(t, options))

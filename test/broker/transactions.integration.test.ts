@@ -7,8 +7,6 @@ import { until } from '../support/until.ts'
 import { openBroker } from './kit.ts'
 import { RawClient } from '../support/raw-client.ts'
 
-t.setTimeout(300_000)
-
 function clientOf ({ address }: Broker): Kafka {
   return new kafkajs.Kafka({
     brokers: [address],

@@ -12,8 +12,6 @@ import { serve } from '../client/kit.ts'
 import { runHere } from './in-process.ts'
 import { ringmq, startRingmq } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const broker = await startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'error' })
 t.teardown(() => broker.close())
 const at = ['--broker', broker.address]

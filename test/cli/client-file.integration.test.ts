@@ -7,8 +7,6 @@ import t, { type Test } from 'tap'
 import { openBroker } from '../broker/kit.ts'
 import { ringmq } from './kit.ts'
 
-t.setTimeout(600_000)
-
 interface Client {
   readonly log: string
   readonly run: (

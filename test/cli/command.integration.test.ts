@@ -4,8 +4,6 @@ import { brokerConfig, settingFlag, settingNames } from '../../src/config/config
 import { openBroker } from '../broker/kit.ts'
 import { runHere } from './in-process.ts'
 
-t.setTimeout(600_000)
-
 const { address } = await openBroker(t)
 const run = async (line: string) => await runHere(t, ['--broker', address, ...line.split(' ')])
 const json = async (line: string) => JSON.parse((await run(`${line} --json`)).stdout)

@@ -14,8 +14,6 @@ import { examples } from './help-examples.ts'
 import { type Output, runHere } from './in-process.ts'
 import { ringmq, startRingmq } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const receiver = await Receiver.open(t)
 const broker = await openBroker(t, { monitorIntervalMs: 1000, alertsWebhooks: [{ name: 'ops', url: receiver.url }] })
 const client = await openClient(t, broker)

@@ -10,8 +10,6 @@ import { examples } from './help-examples.ts'
 import { type Output, runHere } from './in-process.ts'
 import { ringmq } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const folder = t.testdir({ 'shop.password': 'one\n', 'billing.password': 'two\n' })
 process.chdir(folder)
 useVariables(t, { XDG_CONFIG_HOME: folder, RINGMQ_PROFILE: 'security/profile.yaml', NEW_PASSWORD: 'three' })

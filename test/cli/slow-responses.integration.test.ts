@@ -5,8 +5,6 @@ import { openBroker } from '../broker/kit.ts'
 import { OutageProxy } from '../support/outage-proxy.ts'
 import { ringmq } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('a write succeeds if each of its attempts takes most of the timeout', async t => {
   const proxy = await OutageProxy.open(t)
   const broker = await openBroker(t, { advertisedAddr: '127.0.0.1', advertisedPort: proxy.port })

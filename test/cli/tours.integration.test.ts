@@ -8,8 +8,6 @@ import { EtcdServer, withoutEtcd } from '../net/discovery/kit.ts'
 import { freePort } from '../support/ports.ts'
 import { type Run, ringmq, type Running, startRingmq } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const brokerYaml = `# Broker 基础配置
 node_id: "broker-1"
 bind_addr: "0.0.0.0"

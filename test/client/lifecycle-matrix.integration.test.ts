@@ -15,8 +15,6 @@ import { blockEventLoop, openProxiedBroker } from './outage-kit.ts'
 import { createCompacted, loaded, watch, write, writeUndecided } from './table/kit.ts'
 import { valuesIn } from './transaction-kit.ts'
 
-t.setTimeout(600_000)
-
 const { address } = await openBroker(t, { logFlush: 'os', logInternalFlush: 'os' })
 /** The shortest that brokers allow. */
 const sessionMs = 6000

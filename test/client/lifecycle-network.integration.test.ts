@@ -14,8 +14,6 @@ import { type Cell, jobCells, messageCells, type Prepared } from './lifecycle-ne
 import { blockEventLoop } from './outage-kit.ts'
 import { OutageProxy } from '../support/outage-proxy.ts'
 
-t.setTimeout(600_000)
-
 interface Trouble {
   /** Runs beside the cell's work. */
   readonly strike?: (network: OutageProxy) => unknown

@@ -9,7 +9,6 @@ import { override } from '../support/override.ts'
 import { until } from '../support/until.ts'
 import { type WayName, ways } from './lifecycle-kit.ts'
 
-t.setTimeout(300_000)
 t.jobs = 8
 
 const { address: brokers } = await openBroker(t, { logFlush: 'os', logInternalFlush: 'os' })

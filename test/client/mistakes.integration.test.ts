@@ -10,7 +10,6 @@ import { openProxiedBroker } from './outage-kit.ts'
 import { resetWarnings } from '../support/warnings.ts'
 
 resetWarnings(t)
-t.setTimeout(600_000)
 
 const message = { topic: 'numbers', value: '1' }
 

@@ -10,8 +10,6 @@ import { eventually, until } from '../support/until.ts'
 import { connect, group, numbers } from './consumer-kit.ts'
 import { createCompacted, loaded, write } from './table/kit.ts'
 
-t.setTimeout(600_000)
-
 const brokers = await Brokers.stopped(t, {
   runsHere: true,
   logFlush: 'os',

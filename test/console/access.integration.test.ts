@@ -18,9 +18,6 @@ import { hasEnded, open, type Reply, send, type Sending } from './http-kit.ts'
 
 const cookieOf = ({ headers }: Reply): { cookie: string } => ({ cookie: headers['set-cookie']![0]!.split(';')[0]! })
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 t.test('a secured cluster', async t => {
   const folder = await securityFolder(t)
   const { ca } = folder

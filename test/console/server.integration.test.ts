@@ -24,9 +24,6 @@ import { until } from '../support/until.ts'
 import { hasEnded, open, send } from './http-kit.ts'
 import { digestOf, echoApps, flood, seen } from './echo-apps.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const broker = { host: 'mq.example.com', port: 9092, nodeId: 1, clusterId: 'c' }
 const admin = callerOf({ host: '10.0.0.1', listener: 'default', isTls: true }, 'User:admin', 'PLAIN')
 const closing = 'connection: close\r\n'

@@ -17,9 +17,6 @@ import { allFeatures, featureConformance } from './features/conformance.ts'
 import { deleted, end, hourMs, resultOf, take } from './features/kit.ts'
 import { newJob } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 featureConformance(t, startBroker, allFeatures)
 
 const forEver = (): AbortSignal => new AbortController().signal

@@ -15,9 +15,6 @@ import { until } from '../support/until.ts'
 import { startBroker } from './broker-kit.ts'
 import { conformance } from './conformance.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 conformance(t, startBroker, 8)
 
 async function startQueues (t: Test, count: number): Promise<{ queues: JobQueue[], broker: Broker }> {

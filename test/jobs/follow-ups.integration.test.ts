@@ -5,8 +5,6 @@ import { Task } from '../../src/jobs/index.ts'
 import { openProxiedBroker } from '../client/outage-kit.ts'
 import { checkFollowUps } from './follow-up-kills.ts'
 
-t.setTimeout(600_000)
-
 t.test('a worker is killed when it has completed a job', t => checkFollowUps(t, 2))
 
 t.test('a handler leaves a put unawaited that is stuck until its client closes', async t => {

@@ -2,6 +2,4 @@
 import t from 'tap'
 import { checkFollowUps } from './follow-up-kills.ts'
 
-t.setTimeout(3_600_000)
-
 t.test('a worker is killed 200 times when it has completed a job', t => checkFollowUps(t, 200))

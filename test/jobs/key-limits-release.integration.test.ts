@@ -7,7 +7,6 @@ import { openRelease, withoutRelease } from '../compat/0.5.0/release.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { until } from '../support/until.ts'
 
-t.setTimeout(600_000)
 const options = { skip: withoutRelease }
 const rate = { keyRate: 1, keyPer: 60_000 }
 const released = async (): Promise<typeof library> => await import(join(openRelease().root, 'src/jobs/index.ts'))

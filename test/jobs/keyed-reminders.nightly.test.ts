@@ -5,8 +5,6 @@ import { RingMQ } from '../../src/index.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { startRingmq } from '../support/programs/subjects.ts'
 
-t.setTimeout(600_000)
-
 t.test('a broker of 2 GiB accepts a million reminders, each with its own key', async t => {
   const [count, batchSize] = [1_000_000, 5000]
   const dataDir = join(await temporaryFolder(t), 'data')

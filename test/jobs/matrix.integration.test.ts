@@ -11,9 +11,6 @@ import { until } from '../support/until.ts'
 import { newJob } from './kit.ts'
 import { type Place, type StorageKind, storageKinds } from './matrix-places.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const longWaitMs = 60_000
 /** The timeout of a storage in the rows that wait for it. */
 const impatientMs = 1500

@@ -20,9 +20,6 @@ import { mysqlFeatures } from './mysql-features.ts'
 import { Detour, MySQLServer, usualProduct, withoutMySQL } from './mysql-server.ts'
 import { releasedSchedules } from './released-schedules.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const options = withoutMySQL === undefined ? {} : { skip: withoutMySQL }
 
 async function open (t: Test, url: string, prefix: string): Promise<MySQLStorage> {

@@ -15,8 +15,6 @@ const program = `
   console.log(JSON.stringify({ counts, ready: (await client.jobs().stats('rows')).ready }))
   await client.close()`
 
-t.setTimeout(600_000)
-
 t.test('each put is stored or refused', async t => {
   const { address } = await openBroker(t)
   const flags = ['--max-old-space-size=512', '--input-type=module']

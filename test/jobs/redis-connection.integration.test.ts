@@ -12,8 +12,6 @@ import { until } from '../support/until.ts'
 import { newJob } from './kit.ts'
 import { RedisServer, withoutRedis } from './redis-server.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
 t.jobs = 8
 
 const skip = withoutRedis ?? false

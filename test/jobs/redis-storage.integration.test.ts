@@ -9,9 +9,6 @@ import { redisFeatures } from './redis-features.ts'
 import { RedisServer, withoutRedis } from './redis-server.ts'
 import { releasedSchedules } from './released-schedules.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const options = withoutRedis === undefined ? {} : { skip: withoutRedis }
 
 for (const isCluster of [false, true]) {

@@ -13,9 +13,6 @@ import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
 import { firstSeed } from '../support/seeds.ts'
 import { claim } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const processes = 3
 const kills = 12
 const linesMax = 150

@@ -4,9 +4,6 @@ import { FrameCutter } from '../../src/net/frame-cutter.ts'
 import { FramePool } from '../../src/net/frame-pool.ts'
 import { openingBytesMax } from '../../src/net/peers/frames.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 class Reader {
   readonly pool: FramePool
   readonly cutter: FrameCutter

@@ -4,8 +4,6 @@ import { once } from 'node:events'
 import t from 'tap'
 import { canSharePort, holdPort, Listener, reservePort } from '../../src/net/listener.ts'
 
-t.setTimeout(600_000)
-
 t.test('a connection that cannot be accepted is reported, and the next one is taken', async t => {
   const servers: net.Server[] = []
   const listen = net.Server.prototype.listen

@@ -9,8 +9,6 @@ import { createRing } from '../../src/runtime/rings/ring.ts'
 import { createThreadWords } from '../../src/runtime/rings/thread-words.ts'
 import { until } from '../support/until.ts'
 
-t.setTimeout(600_000)
-
 const requester = 1 as ActorId
 const giver = 2 as ActorId
 const messageBytesMax = 10_000

@@ -14,8 +14,6 @@ import { openSecuredBroker, securityFolder } from './kit.ts'
 import { logIn } from './raw-login.ts'
 import { connectAs, createUsers, sharedPassword } from './raw-users.ts'
 
-t.setTimeout(600_000)
-
 const maxConnections = 20
 const folder = await securityFolder(t)
 const logDir = await temporaryFolder(t)

@@ -23,8 +23,6 @@ import { until } from '../support/until.ts'
 import { aclOf } from './acls.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const { NONE, INVALID_REQUEST, UNACCEPTABLE_CREDENTIAL, DUPLICATE_RESOURCE, RESOURCE_NOT_FOUND } = ErrorCode
 const everything: AclFilter = {
   resourceType: ResourceType.Any,

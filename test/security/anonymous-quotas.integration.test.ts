@@ -15,8 +15,6 @@ import { freePort } from '../support/ports.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { until } from '../support/until.ts'
 
-t.setTimeout(600_000)
-
 const cli = async (t: Test, { address }: sdk.Broker, line: string) =>
   await runHere(t, [...line.split(' '), '--broker', address])
 

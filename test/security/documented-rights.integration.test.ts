@@ -16,8 +16,6 @@ import { type Right, rightsOf } from './teams/documented-rights.ts'
 import { allRoutes, prepareRequest } from './teams/route-probes.ts'
 import { blue, openTeams, red, stateOfBlue } from './teams/teams.ts'
 
-t.setTimeout(600_000)
-
 const teams = await openTeams(t)
 const { broker, folder, scene, stage } = teams
 const hidden = 'team-hidden'

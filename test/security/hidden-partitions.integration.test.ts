@@ -10,8 +10,6 @@ import { commandsOf } from './commands.ts'
 import { openSecuredCluster, securityFolder } from './kit.ts'
 import { sharedPassword } from './raw-users.ts'
 
-t.setTimeout(300_000)
-
 const folder = await securityFolder(t)
 const logDir = await temporaryFolder(t)
 const brokers = await openSecuredCluster(t, folder, { runsHere: true, httpConsole: 'auto', logFlush: 'os', logDir })

@@ -14,8 +14,6 @@ import { openSecuredBroker, securityFolder } from './kit.ts'
 import { allowing, connectAs, createAcls, createUsers } from './raw-users.ts'
 import { costlyBatches } from '../trials/security/large-requests/batches.ts'
 
-t.setTimeout(600_000)
-
 const folder = await securityFolder(t)
 const logDir = await temporaryFolder(t)
 const { address } = await openSecuredBroker(t, folder, { threads: 1, logDir })

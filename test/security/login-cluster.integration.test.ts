@@ -15,8 +15,6 @@ import { eventually, until } from '../support/until.ts'
 import { openSecuredCluster, securityFolder } from './kit.ts'
 import { logIn } from './raw-login.ts'
 
-t.setTimeout(600_000)
-
 const folder = await securityFolder(t)
 const certificate = await folder.clientCertificate('service')
 const brokers = await openSecuredCluster(t, folder, {

@@ -12,8 +12,6 @@ import { until } from '../support/until.ts'
 import { connectRoot, fixedListener, portOf, rootListener, securitySuperUsers } from './job-kit.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const folder = await securityFolder(t)
 const stored = {
   dataDir: await temporaryFolder(t),

@@ -14,8 +14,6 @@ import { until } from '../support/until.ts'
 import { connectTo } from './job-kit.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const rate = 100_000
 /** The requests of a client together stay below 5 % of a window. Few large ones keep a slow machine at the rate. */
 const batch = batchOf(['x'.repeat(4000)])

@@ -22,8 +22,6 @@ import { routeProbes } from './teams/route-probes.ts'
 import { blue, intruders, type Member, openTeams, type Outcome, type Probe, red, stateOfBlue } from './teams/teams.ts'
 import { changePending, consume, type Send, transact } from './teams/working-day.ts'
 
-t.setTimeout(600_000)
-
 /** The other cases of these APIs change nothing, and no route uses them. */
 const changingCases = [
   ...casesOf('alterConfigs', {

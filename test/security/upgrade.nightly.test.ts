@@ -4,6 +4,5 @@ import { withoutRelease } from '../compat/0.1.0-second/release.ts'
 import { upgrade } from '../trials/security/upgrade.ts'
 
 const timeout = 600_000
-t.setTimeout(timeout)
 
 t.test('upgrade', { timeout, skip: withoutRelease }, async t => await upgrade(t, { isShort: true }))

@@ -9,9 +9,6 @@ import { dataDir, raftAddress, type SimBroker } from './sim-broker.ts'
 import { Copies } from './duplicate-brokers.ts'
 import { adjust } from './undo.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 interface Story {
   readonly stage: Stage
   readonly copies: Copies

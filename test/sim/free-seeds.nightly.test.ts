@@ -4,9 +4,6 @@ import { firstSeed } from '../support/seeds.ts'
 import { failureLines } from './report.ts'
 import { runSeed } from './run-seed.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 t.test('seeds with the new group protocols violate nothing, and give the same run each time', async t => {
   for (let seed = firstSeed; seed < firstSeed + 10; seed++) {
     const { outcome, error } = await runSeed(seed, { groups: true })

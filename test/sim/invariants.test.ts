@@ -19,9 +19,6 @@ import { invariants } from './invariants.ts'
 import type { Invariant } from './invariant.ts'
 import { fixedDeadline } from '../../src/storage/pending/deadlines.ts'
 
-// A busy machine is no failure.
-t.setTimeout(400_000)
-
 function entry (base: number, term: number, more: Partial<Entry> = {}): Entry {
   return {
     base,

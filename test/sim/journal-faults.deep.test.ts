@@ -7,9 +7,6 @@ import { firstSeed } from '../support/seeds.ts'
 import { Draws } from './models/draws.ts'
 import { type JournalFault, journalFaults, walkJournals } from './models/journal-model.ts'
 
-// A busy machine is no failure.
-t.setTimeout(3_600_000)
-
 const stride = Number(process.env.STRIDE ?? 150)
 const steps = 600
 /** The second fault meets the reaction to the first: a sync, a removed dirty marker or a replay. */

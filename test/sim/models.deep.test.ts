@@ -3,9 +3,6 @@ import t from 'tap'
 import { testSeeds } from '../support/seeds.ts'
 import { type ModelTestName, modelTests } from './models/all.ts'
 
-// A busy machine is no failure.
-t.setTimeout(400_000)
-
 /** As many as take some seconds of processor time. */
 const counts: Readonly<Record<ModelTestName, number>> = {
   log: 120,

@@ -5,9 +5,6 @@ import { firstSeed } from '../support/seeds.ts'
 import { mutations } from './mutations/all.ts'
 import { byAssertion, finderOf, search } from './mutations/detect.ts'
 
-// A busy machine is no failure.
-t.setTimeout(900_000)
-
 const finders: Array<string | undefined> = []
 
 for (const mutation of sampleOf(mutations)) {

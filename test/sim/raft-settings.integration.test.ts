@@ -11,9 +11,6 @@ import { PeerNetwork } from './peer-network.ts'
 import { SimBroker } from './sim-broker.ts'
 import { World } from './world.ts'
 
-// A busy machine is no failure.
-t.setTimeout(400_000)
-
 const numbers = [1, 2, 3]
 const startMsMax = 120_000
 const checkIntervalMs = 10_000

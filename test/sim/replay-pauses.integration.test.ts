@@ -8,9 +8,6 @@ import { overrideGetter, overrideWithin } from './mutations/mutation.ts'
 import { runSeed } from './run-seed.ts'
 import { adjust, undoAll } from './undo.ts'
 
-// A busy machine is no failure.
-t.setTimeout(0)
-
 /** Only the replays see the brink, so that the brokers refuse nothing. */
 const setBrink = (isReached: boolean): () => void =>
   overrideGetter(MemoryBudget.prototype, 'brinkBytes', () => () => isReached ? Infinity : 0)

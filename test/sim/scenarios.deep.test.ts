@@ -5,9 +5,6 @@ import { failureLines } from './report.ts'
 import { runSeed } from './run-seed.ts'
 import { scenarios } from './scenarios/all.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 for (const [name, scenario] of Object.entries(scenarios)) {
   t.test(`${name}: ${scenario.story}`, async t => {
     const { error } = await runSeed(firstSeed, { scenario })

@@ -4,9 +4,6 @@ import { testSeeds } from '../support/seeds.ts'
 import { failureLines, problemOf } from './report.ts'
 import { runSeed } from './run-seed.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const seeds = testSeeds(5)
 const digests: Array<string | undefined> = []
 

@@ -4,9 +4,6 @@ import { Incarnation } from './incarnation.ts'
 import { fromLoop, settlePromises } from './microtasks.ts'
 import { Violation, World } from './world.ts'
 
-// A busy machine is no failure.
-t.setTimeout(400_000)
-
 t.test('promises settle within an event', async t => {
   await fromLoop(() => {
     let steps = 0

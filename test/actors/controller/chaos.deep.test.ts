@@ -8,8 +8,6 @@ import { testSeeds } from '../../support/seeds.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'
 
-t.setTimeout(600_000)
-
 interface Requested {
   readonly node: BrokerNode
   readonly incarnation: unknown

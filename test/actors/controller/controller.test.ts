@@ -6,9 +6,6 @@ import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { clientId, groupsId } from './broker-node.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const create = (name: string, replicas: number, more: object = {}): Record<string, unknown> => ({
   kind: 'create-topics',
   topics: [{ name, partitions: 3, replicas, config: {}, ...more }],

@@ -9,9 +9,6 @@ import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 function requested (cluster: Cluster, id: number, request: Record<string, unknown>): AnyMessage {
   const correlation = cluster.node(id).ask(request)
   cluster.settle()

@@ -8,9 +8,6 @@ import { groupsTopic, heldBy, isClosed, isInternal } from '../../../src/protocol
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { batchOf, created, registration, topicId } from './records.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const { name } = groupsTopic
 const level2 = { features: { min: 1, max: 2 } }
 const ready = (founders: number): Cluster => Cluster.ready({ founders, change: () => level2 })

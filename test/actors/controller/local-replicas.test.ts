@@ -10,9 +10,6 @@ import type { Outbox } from '../../../src/runtime/actor.ts'
 import { ActorKit, KitOutbox } from '../../runtime/kit.ts'
 import { created, founders, member, members, topicId } from './records.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const links = 9 as ActorId
 const self = member(1)
 

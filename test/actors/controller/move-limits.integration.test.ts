@@ -9,8 +9,6 @@ import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { type AnyMessage, Cluster } from './cluster-kit.ts'
 import { registration } from './records.ts'
 
-t.setTimeout(600_000)
-
 const many = movesMax + 10
 const stateOf = (cluster: Cluster): MetadataState => cluster.leader!.entries.machine.state
 const partitionsOf = (cluster: Cluster, name: string) => stateOf(cluster).topicByName(name)!.partitions

@@ -15,8 +15,6 @@ import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { type AnyMessage, Cluster } from './cluster-kit.ts'
 import { created, founders, member, node, registered } from './records.ts'
 
-t.setTimeout(600_000)
-
 const current = { features: { min: 1, max: levelFor.rebalance } }
 const earlier = { features: { min: 1, max: levelFor.rebalance - 1 } }
 

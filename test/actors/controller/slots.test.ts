@@ -6,8 +6,6 @@ import { slotCounts, slotPartition } from '../../../src/protocol/domain/message-
 import { type AnyMessage, type BrokerNode, Cluster } from './cluster-kit.ts'
 import { levelFor } from '../../../src/protocol/domain/versions.ts'
 
-t.setTimeout(600_000)
-
 const level = (max: number): object => ({ features: { min: 1, max } })
 
 function requested (cluster: Cluster, node: BrokerNode, request: Record<string, unknown>): AnyMessage {

@@ -12,9 +12,6 @@ import type { ActorId, MemberId, Offset, PartitionIndex } from '../../../src/bas
 import { ActorKit, KitOutbox } from '../../runtime/kit.ts'
 import { founders, member, members, node, registered, topicId } from './records.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const outbox = (): KitOutbox => new KitOutbox(new ActorKit({ receive: () => {} }))
 
 const report = (change: Partial<{ [Field in keyof LeaderReport]: unknown }> = {}): LeaderReport =>

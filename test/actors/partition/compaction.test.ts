@@ -10,8 +10,6 @@ import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { compacted, CompactedCluster, gapsOf, markersOf, recordOf, recordsOf } from './compaction-kit.ts'
 import type { Replying } from './replicated-kit.ts'
 
-t.setTimeout(600_000)
-
 const dayMs = 24 * 3600 * 1000
 
 t.test('every replica keeps the newest record of each key, and an idle partition then stops writing', async t => {

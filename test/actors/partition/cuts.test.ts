@@ -5,8 +5,6 @@ import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { CompactedCluster, recordsOf } from './compaction-kit.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
-t.setTimeout(600_000)
-
 const { NONE, INVALID_REQUEST, NOT_LEADER_OR_FOLLOWER, OFFSET_NOT_AVAILABLE, RESOURCE_NOT_FOUND } = ErrorCode
 
 function backupOf (cluster: PartitionCluster, node: Replying) {

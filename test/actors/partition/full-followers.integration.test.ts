@@ -2,8 +2,6 @@
 import t, { type Test } from 'tap'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
-t.setTimeout(600_000)
-
 const batchBytes = 900_000
 const retentionMs = 3_600_000
 type Tail = 'committed' | 'behind' | 'diverged'

@@ -5,8 +5,6 @@ import { Transactions } from '../../../src/actors/partition/transactions/transac
 import { compacted, CompactedCluster, recordsOf } from './compaction-kit.ts'
 import type { Replying } from './replicated-kit.ts'
 
-t.setTimeout(600_000)
-
 const history = ['a=1', 'b=1', 'a=2', 'b=2', 'c=1', 'a=3']
 const table = ['b=2', 'c=1', 'a=3']
 /** The times after the start of a round at which it is interrupted. They span the steps of its first swaps. */

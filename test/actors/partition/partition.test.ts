@@ -175,8 +175,6 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
   }
 }
 
-t.setTimeout(600_000)
-
 t.test('batches from another thread that come before the first election are kept, whatever passes through the ring meanwhile', async t => {
   const { system, replies, grant, ask, onReply } = await setUp(t, { flush: 'os' })
   const [there, back, words] = [createRing(4096), createRing(4096), createThreadWords()]

@@ -6,8 +6,6 @@ import { directory } from '../../replication/replica/kit.ts'
 import { CompactedCluster, deleteRetentionMs, markersOf, recordOf, recordsOf } from './compaction-kit.ts'
 import type { Replying } from './replicated-kit.ts'
 
-t.setTimeout(600_000)
-
 const history = ['k=v', 'a=1', 'k=', 'b=1']
 const table = ['a=1', 'b=1']
 const purgeTo = (node: Replying): number => node.state.compactions.last.purgeTo

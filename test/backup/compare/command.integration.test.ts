@@ -9,8 +9,6 @@ import { append, batchOf, createTopic } from '../../broker/requests.ts'
 import { examples } from '../../cli/help-examples.ts'
 import { runHere } from '../../cli/in-process.ts'
 
-t.setTimeout(300_000)
-
 async function twoClusters (t: Test) {
   const [kafka, ringmq] = [await openBroker(t), await openBroker(t)]
   const compare = (...flags: string[]) => runHere(t, ['backup', 'compare', '--broker', ringmq.address, ...flags])

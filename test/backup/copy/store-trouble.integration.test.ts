@@ -9,8 +9,6 @@ import { openStore } from '../../../src/storage/objects/open-store.ts'
 import { exitCode } from '../../../src/cli/failure.ts'
 import { Site } from '../salvage/kit.ts'
 
-t.setTimeout(300_000)
-
 /** Makes a function of the file system fail for some paths, until the test ends. */
 function failing (t: Test, name: 'rename' | 'open' | 'readdir', code: string, fails: (path: string) => boolean): void {
   const real = promises[name] as (...given: unknown[]) => Promise<unknown>

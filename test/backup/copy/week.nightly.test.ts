@@ -16,8 +16,6 @@ import { putDocument, sha256Of, sizeOf } from '../../../src/storage/objects/obje
 import type { Store } from '../../../src/storage/objects/store.ts'
 import { FakeLog, World } from './kit.ts'
 
-t.setTimeout(3_600_000)
-
 const [partitionCount, dayMinutes, weekMinutes, minuteMs, MiB] = [1000, 1440, 10_080, 60_000, 1024 ** 2]
 const builder = new ValueBatch()
 builder.add(Buffer.alloc(MiB / 2))

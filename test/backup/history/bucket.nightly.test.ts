@@ -7,8 +7,6 @@ import { large, openSite } from '../import/site.ts'
 import { needsSeaweed, startSeaweed } from '../seaweed.ts'
 import { backUp, read, topic } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('an import goes to a bucket, and its backup needs credentials for that', needsSeaweed, async t => {
   const seaweed = await startSeaweed()
   t.teardown(async () => await seaweed.close())

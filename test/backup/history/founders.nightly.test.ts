@@ -5,7 +5,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { large, openSite } from '../import/site.ts'
 import { objectsIn, read, topic } from './kit.ts'
 
-t.setTimeout(300_000)
 const forever = { 'retention.ms': '-1' }
 
 t.test('a cluster restores a tiered topic of Kafka without a store', async t => {

@@ -23,7 +23,6 @@ import {
   wordsOf
 } from './kit.ts'
 
-t.setTimeout(600_000)
 const { all, open } = await prepare(t)
 const remove = (path: string): void => rmSync(path, { recursive: true })
 

@@ -8,7 +8,6 @@ import { timestamp } from '../import/scripted-kafka.ts'
 import { large, openSite } from '../import/site.ts'
 import { objectsIn, read, topic, wordsOf } from './kit.ts'
 
-t.setTimeout(300_000)
 const forever = { 'retention.ms': '-1' }
 
 t.test('transactions cross the chunks of a topic that only --tier makes tiered', async t => {

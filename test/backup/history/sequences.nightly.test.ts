@@ -14,7 +14,6 @@ import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { backUp, copyIn, damage, large, objectsIn, outside, prepare, read, tiered, topic, wordsOf } from './kit.ts'
 
-t.setTimeout(600_000)
 const { all, open } = await prepare(t)
 const remove = (path: string): void => rmSync(path, { recursive: true })
 const idIn = ({ stdout }: { stdout: string }): string => /made backup (\S+)/.exec(stdout)![1]!

@@ -6,8 +6,6 @@ import { runHere } from '../../cli/in-process.ts'
 import { Brokers } from '../../support/brokers.ts'
 import { openSite } from './site.ts'
 
-t.setTimeout(600_000)
-
 const retentionMs = 2160 * 3_600_000
 const ofBroker = {
   'log.retention.ms': null,

@@ -14,8 +14,6 @@ import { until } from '../../support/until.ts'
 import { type Running, Site } from '../salvage/kit.ts'
 import { Teller } from './teller.ts'
 
-t.setTimeout(300_000)
-
 async function backUp (site: Site, running: Running): Promise<Manifest> {
   const { id } = JSON.parse((await running.run('backup create --json')).stdout)
   return await readManifest(await openStore(site.store), id)

@@ -10,8 +10,6 @@ import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { sampleId, writeSample } from './sample-backup.ts'
 
-t.setTimeout(600_000)
-
 function connect (t: Test, { address }: Broker): RingMQ {
   const client = new RingMQ({ brokers: address })
   t.teardown(async () => await client.close({ timeout: 100 }).catch(() => {}))

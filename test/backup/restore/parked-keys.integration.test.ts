@@ -6,8 +6,6 @@ import { BlockedGroup } from '../../system/cluster/share/blocked-group.ts'
 import { install } from '../../compat/kit/installation.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(600_000)
-
 t.test(
   'a restored group has the lag of its parked keys, and gets their records in order',
   { timeout: 600_000 },

@@ -10,8 +10,6 @@ import { createTopic, recordsIn } from '../../broker/requests.ts'
 import { ringmq } from '../../cli/kit.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(600_000)
-
 const groupId = 'workers'
 /** A lock that survived would block its key for an hour, and an attempt that counted would be the last. */
 const settings = {

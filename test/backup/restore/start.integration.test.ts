@@ -20,8 +20,6 @@ import { adjust } from '../../sim/undo.ts'
 import { MemoryStore } from '../memory-store.ts'
 import { jobsId, ordersId, sampleId, writeSample } from './sample-backup.ts'
 
-t.setTimeout(600_000)
-
 const otherId = '20200102-000000-bbbb'
 const flagsFor = (restoreBackup: string) => ({ restoreFrom: restoreBackup === '' ? '' : 'memory', restoreBackup })
 

@@ -16,8 +16,6 @@ import { securityFolder } from '../../security/kit.ts'
 import { until } from '../../support/until.ts'
 import { Site } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const compat = join(import.meta.dirname, '../../compat')
 // The restored cluster gets a new security folder. Its certificates are issued before a test moves the date.
 const security = await securityFolder(t)

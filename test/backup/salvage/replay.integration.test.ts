@@ -11,8 +11,6 @@ import { openClient } from '../../broker/kit.ts'
 import { override } from '../../support/override.ts'
 import { Site } from './kit.ts'
 
-t.setTimeout(600_000)
-
 // Transactions then span several chunks.
 override(t, copyTuning, { chunkBytes: 200 })
 const site = await Site.open(t)

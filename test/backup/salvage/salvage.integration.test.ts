@@ -10,8 +10,6 @@ import { runHere } from '../../cli/in-process.ts'
 import { until } from '../../support/until.ts'
 import { Site } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const values = Array.from({ length: 40 }, (_, index) => `<order ${index}>`)
 const without = (...indexes: number[]): string[] => values.filter((_, index) => !indexes.includes(index))
 

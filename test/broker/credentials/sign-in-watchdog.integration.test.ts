@@ -9,8 +9,6 @@ import { send } from '../../console/http-kit.ts'
 import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(300_000)
-
 const folder = await securityFolder(t)
 const { issuer, settings, faults } = await startProvider(t, folder, 'https://console.test/mq')
 const logger = { info: () => {}, error: () => {} }

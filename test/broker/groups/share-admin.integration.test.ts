@@ -9,8 +9,6 @@ import type { RawClient } from '../../support/raw-client.ts'
 import { append, batchOf, createTopic } from '../requests.ts'
 import { fromCoordinator } from '../retries.ts'
 
-t.setTimeout(300_000)
-
 const { NONE, UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG } = ErrorCode
 const groupId = 'workers'
 const group = { resourceType: 32, resourceName: groupId }

@@ -10,8 +10,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { temporaryFolder } from '../kit.ts'
 import { RawClient } from '../../support/raw-client.ts'
 
-t.setTimeout(600_000)
-
 /** Without a drain, the change is over long before this. */
 const workMs = 300
 const flush = { logFlush: 'os', logInternalFlush: 'os' } as const

@@ -4,8 +4,6 @@ import t from 'tap'
 import { startBroker } from '../../../src/broker/broker.ts'
 import { RingMQ } from '../../../src/client/ringmq.ts'
 
-t.setTimeout(600_000)
-
 t.test('a broker can stop cleanly as soon as it serves, without waiting for its partitions', async t => {
   const options = { dataDir: t.testdir(), port: 0, jobsPort: 0, threads: 1, loggingLevel: 'fatal' } as const
   {

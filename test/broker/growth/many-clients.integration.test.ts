@@ -6,8 +6,6 @@ import { append, batchOf, createTopic, fetchFrom, type FetchResponse, recordsIn 
 import { until } from '../../support/until.ts'
 import { commitAll, range } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const broker = await openBroker(t)
 const client = await openClient(t, broker)
 const partitions = range(250)

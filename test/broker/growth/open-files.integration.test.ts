@@ -9,7 +9,6 @@ import { freePort } from '../../support/ports.ts'
 import { eventually, until } from '../../support/until.ts'
 import { range } from './kit.ts'
 
-t.setTimeout(600_000)
 const skip = process.platform !== 'linux' && 'the limit is read from /proc'
 
 async function start (t: Test, folder: string, descriptors: number, ...flags: string[]): Promise<[Running, string]> {

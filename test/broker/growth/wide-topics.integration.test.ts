@@ -8,8 +8,6 @@ import { openBroker, openClient } from '../kit.ts'
 import { createTopic } from '../requests.ts'
 import { runHere } from '../../cli/in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('new leaders are published without the rest of their topic', async t => {
   const client = await openClient(t, await openBroker(t))
   const changes = t.capture(MetadataCache.prototype, 'change', MetadataCache.prototype.change)

@@ -19,8 +19,6 @@ import { eventually, hang, until } from '../../support/until.ts'
 import { temporaryFolder } from '../kit.ts'
 import { Receiver } from './receiver.ts'
 
-t.setTimeout(900_000)
-
 const { RINGMQ_COMMIT: commit } = process.env
 const root = commit === undefined ? projectRoot : checkOut(commit)
 // An earlier build is expected to fail, and each failure waits this long.

@@ -11,8 +11,6 @@ import { send } from '../../console/http-kit.ts'
 import { poll, until } from '../../support/until.ts'
 import { Receiver } from './receiver.ts'
 
-t.setTimeout(600_000)
-
 t.test('the alerts about tubes and quotas outlast a change of leader, and end with their causes', async t => {
   const receiver = await Receiver.open(t)
   const brokers = await Brokers.three(t, {

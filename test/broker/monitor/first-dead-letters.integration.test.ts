@@ -8,7 +8,6 @@ import { BrokerProcess } from '../../support/broker-process.ts'
 import { eventually, until } from '../../support/until.ts'
 import { temporaryFolder } from '../kit.ts'
 
-t.setTimeout(600_000)
 const groups = 90
 
 t.test('beyond metrics.topics, the first dead letter of each new topic raises its alert', async t => {

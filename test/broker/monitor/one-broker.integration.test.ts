@@ -18,8 +18,6 @@ import { eventually, until } from '../../support/until.ts'
 import { override } from '../../support/override.ts'
 import { Receiver } from './receiver.ts'
 
-t.setTimeout(600_000)
-
 /** Alerts fire at once here, so a slow start or the election of a new partition would raise these two. */
 const alertsDisabled = ['NoController', 'OfflinePartitions']
 

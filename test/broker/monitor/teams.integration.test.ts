@@ -8,8 +8,6 @@ import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
 import { sharedPassword } from '../../security/raw-users.ts'
 import { eventually } from '../../support/until.ts'
 
-t.setTimeout(600_000)
-
 t.test("a team's top has all places for its own tubes, and leaves no denial in the audit log", async t => {
   const folder = await securityFolder(t)
   const logDir = join(folder.dir, 'logs')

@@ -13,8 +13,6 @@ import { apiOf, okOf } from '../../console/api/kit.ts'
 import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(600_000)
-
 const [dataDir, jobsPort] = [await temporaryFolder(t), await freePort()]
 const broker = await openBroker(t, { dataDir, jobsPort, threads: 2, httpConsole: 'on', monitorIntervalMs: 1000 })
 const ok = okOf(apiOf(broker.address))

@@ -6,8 +6,6 @@ import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { startRingmq } from '../kit.ts'
 
-t.setTimeout(300_000)
-
 const at = `--broker ${(await openBroker(t)).address}`
 const run = async (line: string): Promise<Output> => await runHere(t, line.split(' '))
 const json = async (line: string): Promise<any> => JSON.parse((await run(`${line} --json`)).stdout)

@@ -9,8 +9,6 @@ import { examples } from '../help-examples.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { OutageProxy } from '../../support/outage-proxy.ts'
 
-t.setTimeout(600_000)
-
 const broker = await openBroker(t, { jobsPort: await freePort() })
 process.env.RINGMQ_BROKER = broker.address
 const run = async (line: string): Promise<Output> => await runHere(t, [...line.split(' '), '--warm-up', '0'])

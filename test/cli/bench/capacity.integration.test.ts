@@ -8,8 +8,6 @@ import { headingOf } from '../../../src/cli/bench/scaling/report.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('it prints three workloads, each per core and with its limit, and leaves no files', async t => {
   const dir = await temporaryFolder(t)
   const line = `bench capacity --json --duration 1s --rounds 1 --disk-space 512MiB --dir ${dir}`

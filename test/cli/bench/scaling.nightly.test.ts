@@ -10,8 +10,6 @@ import { until } from '../../support/until.ts'
 import { examples } from '../help-examples.ts'
 import { ringmq, startRingmq } from '../kit.ts'
 
-t.setTimeout(600_000)
-
 const argsOf = (line: string, dir: string): string[] => [...line.split(' '), '--warm-up', '0', '--dir', dir]
 
 /** Returns the id and the command line of the keeper and the broker that use this test's folder. */

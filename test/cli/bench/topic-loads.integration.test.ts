@@ -12,8 +12,6 @@ import { openTapped } from '../../client/wiretap.ts'
 import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(600_000)
-
 const timeoutMs = 60_000
 const { tap, address } = await openTapped(t)
 const target = { brokers: [address], credentials: {}, targetFlags: '' }

@@ -6,8 +6,6 @@ import t from 'tap'
 import { freePort } from '../../support/ports.ts'
 import { ringmq, startRingmq } from '../kit.ts'
 
-t.setTimeout(600_000)
-
 const quiet = ['--logging-level', 'error', '--threads', '1', '--bind-port', '0']
 const address = (banner: string): string => /ready on (\S+)/.exec(banner)![1]!
 

@@ -6,8 +6,6 @@ import t from 'tap'
 import { examples } from '../help-examples.ts'
 import { ringmq, startRingmq } from '../kit.ts'
 
-t.setTimeout(600_000)
-
 const cwd = t.testdir({ 'broker.yaml': 'log: { flush: os }\n' })
 const env = { RINGMQ_BIND_PORT: '0', RINGMQ_JOBS_PORT: '0' }
 

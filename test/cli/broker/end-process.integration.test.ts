@@ -4,8 +4,6 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { ffiProblem } from '../../../src/runtime/linux/ffi.ts'
 
-t.setTimeout(600_000)
-
 const asProcess1 = [[], ['--user', '--map-root-user']].map(flags => [...flags, '--pid', '--fork', '--kill-child'])
   .find(flags => spawnSync('unshare', [...flags, 'true']).status === 0)
 

@@ -12,8 +12,6 @@ import { securityFolder } from '../../security/kit.ts'
 import { until } from '../../support/until.ts'
 import { startRingmq } from '../kit.ts'
 
-t.setTimeout(600_000)
-
 t.test(
   'more clients than descriptors',
   { skip: process.platform !== 'linux' && 'the limit is read from /proc' },

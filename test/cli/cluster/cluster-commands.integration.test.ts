@@ -16,8 +16,6 @@ import {
 import { type Output, runHere } from '../in-process.ts'
 import { ringmq } from '../kit.ts'
 
-t.setTimeout(600_000)
-
 const fine = { errorCode: ErrorCode.NONE, errorMessage: null }
 const brokers = [
   brokerImage(1, { rack: 'a' }),

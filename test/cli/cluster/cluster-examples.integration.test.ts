@@ -9,8 +9,6 @@ import { until } from '../../support/until.ts'
 import { examples } from '../help-examples.ts'
 import { type Output, runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 const run = async (line: string): Promise<Output> => await runHere(t, line.split(' '))
 const all = examples(/^cluster /)
 

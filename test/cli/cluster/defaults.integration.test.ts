@@ -4,8 +4,6 @@ import type * as sdk from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('defaults are set by either name and with units, listed with their sources, and removed', async t => {
   const { address } = await openBroker(t, { logRetentionBytes: 5e9 })
   const run = async (line: string) => await runHere(t, [...line.split(' '), '--broker', address])

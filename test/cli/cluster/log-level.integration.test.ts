@@ -5,8 +5,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('the level changes on the chosen brokers only, and an unset variable changes none', async t => {
   const brokers = await Brokers.three(t, { runsHere: true })
   const { address } = brokers.running.get(0)!

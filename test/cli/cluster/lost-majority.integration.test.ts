@@ -8,8 +8,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { eventually, until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('without a majority, no stopped broker leads, and commands say what is unknown', async t => {
   const brokers = await Brokers.three(t, {
     runsHere: true,

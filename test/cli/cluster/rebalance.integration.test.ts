@@ -8,8 +8,6 @@ import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('a plan is shown, throttled, cancelled and run', async t => {
   const options = { logFlush: 'os', monitorIntervalMs: 1000, alertsForMs: 0, brokerSessionMs: 30_000 } as const
   const brokers = await Brokers.stopped(t, { runsHere: true, ...options })

@@ -5,8 +5,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('consumer groups, share groups, transactions and jobs do not stand in the way of a drain', async t => {
   const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', brokerSessionMs: 10_000 })
   const { address } = brokers.running.get(0)!

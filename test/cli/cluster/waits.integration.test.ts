@@ -11,8 +11,6 @@ import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('a wait ends with what has happened', async t => {
   const brokers = await Brokers.three(t, { logFlush: 'os', brokerSessionMs: 10_000, httpConsole: 'on' })
   brokers.raftPorts.push(await freePort())

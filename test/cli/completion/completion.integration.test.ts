@@ -9,8 +9,6 @@ import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 const main = builtCommand()
 const broker = await openBroker(t)
 const client = await openClient(t, broker)

@@ -4,8 +4,6 @@ import { exitCode } from '../../../src/cli/failure.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { type Output, runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 const broker = await openBroker(t, { clock: 'manual' })
 const run = async (...args: string[]): Promise<Output> =>
   await runHere(t, ['delay', ...args, '--broker', broker.address])

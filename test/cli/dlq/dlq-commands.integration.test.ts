@@ -5,8 +5,6 @@ import { billing, connect, order, run as consume } from '../../client/retries/ki
 import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 const broker = await openBroker(t)
 const client = connect(t, broker)
 const run = async (t: Test, ...args: string[]): Promise<Output> =>

@@ -7,8 +7,6 @@ import { type Output, runHere } from '../in-process.ts'
 import { ringmq, startRingmq } from '../kit.ts'
 import { until as untilTrue } from '../../support/until.ts'
 
-t.setTimeout(600_000)
-
 const broker = startRingmq([
   'broker',
   '--logging-level',

@@ -13,8 +13,6 @@ import { blockGroup } from '../../broker/monitor/blocked-group.ts'
 import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 const brokers = await Brokers.three(t, {
   runsHere: true,
   monitorIntervalMs: 200,

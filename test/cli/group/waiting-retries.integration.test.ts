@@ -8,8 +8,6 @@ import { override } from '../../support/override.ts'
 import { eventually, until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 const [partitions, count] = [3, 12]
 const brokers = await Brokers.three(t, {
   runsHere: true,

@@ -5,8 +5,6 @@ import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { type Output, runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('an operator finds what is in doubt, and decides it', async t => {
   const broker = await openBroker(t)
   const client = await openClient(t, broker)

@@ -6,8 +6,6 @@ import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { ringmq, type Run, startRingmq } from '../kit.ts'
 
-t.setTimeout(600_000)
-
 const broker = await openBroker(t, { clock: 'manual' })
 const to = ['--broker', broker.address]
 const run = async (...args: string[]): Promise<Output> => await runHere(t, ['jobs', ...args, ...to])

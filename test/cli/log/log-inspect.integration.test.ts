@@ -27,8 +27,6 @@ import { openClient, temporaryFolder } from '../../broker/kit.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'
 import { type Output, runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 const dataDir = await temporaryFolder(t)
 const inspect = async (path: string, ...flags: string[]): Promise<Output> =>
   await runHere(t, ['log', 'inspect', path, ...flags])

@@ -7,8 +7,6 @@ import { append, batchOf, createTopic } from '../../broker/requests.ts'
 import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 const broker = await openBroker(t)
 const client = await openClient(t, broker)
 const consume = async (

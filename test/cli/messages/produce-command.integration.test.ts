@@ -11,8 +11,6 @@ import { kcat } from '../../system/kafka-clients/kcat.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { startRingmq } from '../kit.ts'
 
-t.setTimeout(600_000)
-
 const broker = await openBroker(t, { clock: 'manual' })
 const run = async (words: string, ...more: string[]): Promise<Output> =>
   await runHere(t, [...words.split(' '), ...more, '--broker', broker.address])

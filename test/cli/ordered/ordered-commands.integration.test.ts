@@ -5,8 +5,6 @@ import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { type Output, runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('an operator sees where message groups are', async t => {
   const broker = await openBroker(t)
   const run = async (...args: string[]): Promise<Output> =>

@@ -4,8 +4,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { eventually, until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('an operator sets, watches and deletes schedules', async t => {
   const broker = await openBroker(t, { clock: 'manual' })
   const run = async (...args: string[]): Promise<Output> =>

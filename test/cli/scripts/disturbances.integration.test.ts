@@ -4,8 +4,6 @@ import { commandOf, commands } from './command-tree.ts'
 import { disturb, openStage } from './disturbances.ts'
 import { briefCommands, standaloneCommands, waitingCommands, workingCommands } from './lasting-commands.ts'
 
-t.setTimeout(600_000)
-
 t.test('the table has every command', async t => {
   const lasting = new Set([...waitingCommands.map(({ line }) => line), ...workingCommands].map(commandOf))
   t.strictSame([...lasting, ...briefCommands, ...standaloneCommands].sort(), [...commands.keys()].sort())

@@ -10,7 +10,6 @@ import { disturb, disturbances, openStage, signalCodes } from './disturbances.ts
 import { waitingCommands, workingCommands } from './lasting-commands.ts'
 
 const timeout = 3_600_000
-t.setTimeout(timeout)
 
 await t.test('waiting commands', { timeout }, async t => {
   const stage = await openStage(t)

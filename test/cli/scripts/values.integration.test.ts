@@ -6,8 +6,6 @@ import { commandOf, commands } from './command-tree.ts'
 import { mistakeNames } from './mistakes.ts'
 import { slotsOf, tryValues } from './value-trial.ts'
 
-t.setTimeout(600_000)
-
 const linesByCommand = Map.groupBy(rows.map(({ line }) => line), commandOf)
 
 t.test('the table has every command, and every value of those that change something', async t => {

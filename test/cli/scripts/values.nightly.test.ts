@@ -4,6 +4,4 @@ import t from 'tap'
 import { mistakeNames } from './mistakes.ts'
 import { tryValues } from './value-trial.ts'
 
-t.setTimeout(3_600_000)
-
 await t.test('all mistakes', { timeout: 3_600_000 }, async t => await tryValues(t, () => mistakeNames))

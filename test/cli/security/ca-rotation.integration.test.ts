@@ -12,8 +12,6 @@ import { securityFolder } from '../../security/kit.ts'
 import { Issued } from '../../security/openssl.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(120_000)
-
 const read = (path: string): string => readFileSync(path, 'utf8')
 
 async function setUp (t: Test) {

@@ -10,8 +10,6 @@ import { until } from '../../support/until.ts'
 import { useVariables } from '../environment.ts'
 import { type Output, runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 const port = await freePort()
 const folder = await securityFolder(t, [`127.0.0.1:${port}`])
 const { dir, paths } = folder

@@ -12,8 +12,6 @@ import { SmallDisk } from '../../system/cluster/disks.ts'
 import { until } from '../../support/until.ts'
 import { runHere } from '../in-process.ts'
 
-t.setTimeout(600_000)
-
 const value = Buffer.alloc(512 * 1024, 'x')
 const firstMs = Date.now() - 3_600_000
 

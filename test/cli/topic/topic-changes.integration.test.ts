@@ -6,8 +6,6 @@ import { type Output, runHere } from '../in-process.ts'
 import { sizeLimits } from '../../../src/cli/disk-sizes.ts'
 import { override } from '../../support/override.ts'
 
-t.setTimeout(600_000)
-
 const broker = await openBroker(t)
 const client = await openClient(t, broker)
 const run = async (...args: string[]): Promise<Output> => await runHere(t, [...args, '--broker', broker.address])

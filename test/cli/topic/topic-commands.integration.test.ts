@@ -22,8 +22,6 @@ import { ringmq } from '../kit.ts'
 import { sizeLimits } from '../../../src/cli/disk-sizes.ts'
 import { override } from '../../support/override.ts'
 
-t.setTimeout(600_000)
-
 const images = [
   partitionImage({ actor: partitionId, leader: 1, term: 4, replicas: [1, 2], isr: [1], offline: [2] }),
   partitionImage({ leader: -1, term: 3, replicas: [2], isr: [2], offline: [2] }),

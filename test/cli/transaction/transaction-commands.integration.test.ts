@@ -8,8 +8,6 @@ import { until } from '../../support/until.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { ringmq } from '../kit.ts'
 
-t.setTimeout(600_000)
-
 const broker = await openBroker(t)
 const client = new RingMQ({ brokers: broker.address })
 t.teardown(async () => await client.close())

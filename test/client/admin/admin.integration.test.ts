@@ -4,8 +4,6 @@ import { RingMQ } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { freePort } from '../../support/ports.ts'
 
-t.setTimeout(300_000)
-
 t.test('a topic from its creation to its end', async t => {
   const broker = await openBroker(t)
   await using client = new RingMQ({ brokers: broker.address })

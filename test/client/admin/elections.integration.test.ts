@@ -4,8 +4,6 @@ import { ErrorCode } from '../../../src/protocol/domain/error-code.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { leaderResponse, serveApis, topicId } from '../kit.ts'
 
-t.setTimeout(600_000)
-
 const outcome = (errorCode: number, errorMessage: string | null = null) => ({ errorCode, errorMessage })
 const done = outcome(ErrorCode.NONE)
 const exists = outcome(ErrorCode.TOPIC_ALREADY_EXISTS)

@@ -10,8 +10,6 @@ import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { brokerImage, clusterImage, NetworkKit, partitionImage, topic } from '../../net/network-kit.ts'
 import { freePort } from '../../support/ports.ts'
 
-t.setTimeout(120_000)
-
 const fine = { errorCode: 0, errorMessage: null }
 const status = { leader: 2, term: 1, highWatermark: 1, voters: [], observers: [], brokers: [], featureLevel: 1 }
 

@@ -16,7 +16,6 @@ import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
 import { type Cases, clientCases, type ClientScene, jobCases, securityCases, storeNothing } from './cases.ts'
 
 const slow = { timeout: 300_000 }
-t.setTimeout(900_000)
 const root = process.argv[2] ?? resolve(import.meta.dirname, '../../..')
 const { RingMQ }: typeof Sdk = await import(resolve(root, modules['ringmq/client']))
 const jobs: typeof Jobs = await import(resolve(root, modules['ringmq/jobs']))

@@ -15,7 +15,6 @@ import { until } from '../../support/until.ts'
 import { createPartsTopics } from './client-parts.ts'
 import { DownForADay, kinds, Service } from './service.ts'
 
-t.setTimeout(900_000)
 process.removeAllListeners('warning') // the table's failures cause them
 
 const settings = { dataDir: await temporaryFolder(t), port: await freePort(), flags: ['--threads=1', '--jobs-port=0'] }

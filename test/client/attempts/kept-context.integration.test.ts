@@ -6,8 +6,6 @@ import { Task } from '../../../src/jobs/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { Leftovers } from './leftovers.ts'
 
-t.setTimeout(600_000)
-
 t.test('a handler whose postponement opens a connection does not stay in memory', async t => {
   await using client = new RingMQ({ brokers: (await openBroker(t)).address })
   const leftovers = new Leftovers()

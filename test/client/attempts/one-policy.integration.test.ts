@@ -16,7 +16,6 @@ import { handlerNames, Handlers, policy } from './handlers.ts'
 import { resetWarnings } from '../../support/warnings.ts'
 
 resetWarnings(t)
-t.setTimeout(300_000)
 t.jobs = 8
 
 /** The session timeout or lock duration after which a handler that ignores its signal has failed. */

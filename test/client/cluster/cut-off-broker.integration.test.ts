@@ -6,8 +6,6 @@ import { Cluster } from '../../support/cluster.ts'
 import { ProxyNetwork } from '../../support/proxy-network.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(600_000)
-
 t.test('a running producer leaves a leader that is cut off, and the leader withdraws its claim', async t => {
   const network = await ProxyNetwork.open(3)
   t.teardown(() => network.close())

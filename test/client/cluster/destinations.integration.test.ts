@@ -9,8 +9,6 @@ import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { serveApis } from '../kit.ts'
 
-t.setTimeout(120_000)
-
 const beat = { groupId: 'g', generationId: 1, memberId: 'm' }
 
 /** The client is given the first `givenCount` addresses. Heartbeats are denied once `gate` is open. */

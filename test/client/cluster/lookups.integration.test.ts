@@ -9,7 +9,6 @@ import { heartbeat } from '../../../src/protocol/apis/heartbeat.ts'
 import { until } from '../../support/until.ts'
 import { serveApis, topicId } from '../kit.ts'
 
-t.setTimeout(120_000)
 /** Longer than the test may take, so that no timeout can rescue it. */
 const timeoutMs = 600_000
 

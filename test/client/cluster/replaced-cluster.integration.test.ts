@@ -9,8 +9,6 @@ import { ringmq } from '../../cli/kit.ts'
 import { until } from '../../support/until.ts'
 import { serve } from '../kit.ts'
 
-t.setTimeout(300_000)
-
 const topic = 'orders'
 
 /** A proxy that leads to the broker that was started last. After `cut`, it refuses clients until `mend`. */

@@ -11,8 +11,6 @@ import { group, numbers, put } from '../consumer-kit.ts'
 import { serve, serveApis } from '../kit.ts'
 import { openTapped } from '../wiretap.ts'
 
-t.setTimeout(120_000)
-
 t.test('50 topics need only a few lookups', async t => {
   const { tap, raw, address, newClient } = await openTapped(t)
   const topics = numbers(50)

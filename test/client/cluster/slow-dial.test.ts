@@ -7,8 +7,6 @@ import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { serveApis, topicId } from '../kit.ts'
 
-t.setTimeout(120_000)
-
 /** Begins a request to broker 2, which is silent until `gate` opens, and waits for further lookups of the leader. */
 async function open (t: Test) {
   override(t, slowDial, { lookupMs: 5 })

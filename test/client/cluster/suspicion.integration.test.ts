@@ -18,8 +18,6 @@ import { serve, serveApis, topicId } from '../kit.ts'
 import { openProxiedBroker } from '../outage-kit.ts'
 import { valuesIn } from '../transaction-kit.ts'
 
-t.setTimeout(600_000)
-
 /**
  * The default. The client measures round trips, and under a shorter timeout the pauses of a busy machine look like a
  * slow link or a frozen broker, or hide a slow link.

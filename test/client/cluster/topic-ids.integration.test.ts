@@ -16,8 +16,6 @@ import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 
-t.setTimeout(600_000)
-
 type Work = (messages: readonly ConsumedMessage[]) => Promise<void>
 type Way = (client: RingMQ, work: Work) => Promise<void>
 

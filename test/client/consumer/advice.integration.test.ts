@@ -6,7 +6,6 @@ import { openScene } from './incremental-kit.ts'
 import { resetWarnings } from '../../support/warnings.ts'
 
 resetWarnings(t)
-t.setTimeout(600_000)
 t.jobs = 10
 const { address } = await openBroker(t)
 const warnings: string[] = []

@@ -7,7 +7,6 @@ import { until } from '../../support/until.ts'
 import { openTapped } from '../wiretap.ts'
 import { openScene } from './incremental-kit.ts'
 
-t.setTimeout(600_000)
 override(t, backgroundLimits, { gatherMs: Infinity, lagMsMax: Infinity })
 
 const { tap, address } = await openTapped(t)

@@ -10,8 +10,6 @@ import { until } from '../../support/until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 import { recordsIn } from '../transaction-kit.ts'
 
-t.setTimeout(300_000)
-
 async function recreate (raw: RawClient, partitions = 1): Promise<void> {
   await deleteTopic(raw, 'numbers')
   await createTopic(raw, 'numbers', partitions)

@@ -4,8 +4,6 @@ import type { AssignedTopic, ConsumedMessage } from '../../../src/index.ts'
 import { until } from '../../support/until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('with manual commits only the program says what is done', async t => {
   const { client, raw } = await openNumbers(t)
   await put(raw, numbers(6))

@@ -3,8 +3,6 @@ import t from 'tap'
 import { until } from '../../support/until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 for (const commit of ['auto', 'manual'] as const) {
   t.test(`a pause holds back fetched messages too, and nothing comes twice, with ${commit} commits`, async t => {
     const { client, raw } = await openNumbers(t, 2)

@@ -5,8 +5,6 @@ import type { ConsumedMessage, WorkContext } from '../../../src/index.ts'
 import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 for (const kind of ['forEach', 'retrying']) {
   t.test(`${kind}: what is finished behind a waiting message is not done again, however often the consumer stops`, async t => {
     const { client, raw } = await openNumbers(t)

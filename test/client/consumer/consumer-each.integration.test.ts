@@ -4,8 +4,6 @@ import { leaveGroup } from '../../../src/protocol/apis/leave-group.ts'
 import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('a message that takes long holds up only its partition, and offsets behind it', async t => {
   const { client, raw } = await openNumbers(t, 2)
   await put(raw, ['slow', 'behind'], 0)

@@ -5,8 +5,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { group, numbers } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('every message is worked on while brokers stop and start, and those of a key stay in order', async t => {
   const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', defaultReplicationFactor: 3 })
   const addresses = [...brokers.running.values()].map(({ address }) => address)

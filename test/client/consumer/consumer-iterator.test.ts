@@ -3,8 +3,6 @@ import t from 'tap'
 import { until } from '../../support/until.ts'
 import { committedBy, connect, group, numbers, openNumbers, put } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('a message counts as done when the next one is asked for', async t => {
   const { broker, client, raw } = await openNumbers(t)
   await put(raw, numbers(5))

@@ -9,8 +9,6 @@ import { failOnce, noMemory } from '../../protocol/record/failing-codec.ts'
 import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('a group whose next message was removed goes on with the first that is left', async t => {
   const { client, raw } = await openNumbers(t)
   for (const value of numbers(6)) await put(raw, [value])

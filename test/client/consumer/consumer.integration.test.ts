@@ -5,8 +5,6 @@ import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(600_000)
-
 function open (t: Test, broker: Broker): RingMQ {
   const client = new RingMQ({ brokers: [broker.address] })
   t.teardown(async () => await client.close())

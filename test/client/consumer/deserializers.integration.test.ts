@@ -14,7 +14,6 @@ import { connect, numbers } from '../consumer-kit.ts'
 import { resetWarnings } from '../../support/warnings.ts'
 
 resetWarnings(t)
-t.setTimeout(300_000)
 const broker = await openBroker(t, { threads: 1 })
 const client = connect(t, broker)
 const all = [0, 1, 2, 3, 4]

@@ -11,7 +11,6 @@ import { connect } from '../consumer-kit.ts'
 import { resetWarnings } from '../../support/warnings.ts'
 
 resetWarnings(t)
-t.setTimeout(600_000)
 t.jobs = 10
 const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))
 const broker = await openBroker(t)

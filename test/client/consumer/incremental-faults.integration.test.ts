@@ -11,7 +11,6 @@ import { openScene } from './incremental-kit.ts'
 
 type Fault = (api: string, request: any, send: (request: any) => Promise<any>) => Promise<any>
 
-t.setTimeout(600_000)
 const { address } = await openBroker(t)
 const heartbeat = consumerGroupHeartbeat.name
 const timedOut = new BrokerError(ErrorCode.REQUEST_TIMED_OUT)

@@ -9,7 +9,6 @@ import { ways } from '../lifecycle-kit.ts'
 import { valuesIn } from '../transaction-kit.ts'
 import { openScene } from './incremental-kit.ts'
 
-t.setTimeout(600_000)
 t.jobs = 25
 const { address } = await openBroker(t)
 

@@ -13,8 +13,6 @@ import { until } from '../../support/until.ts'
 import { committedBy, group, numbers, openNumbers, put } from '../consumer-kit.ts'
 import { deadLettersOf } from '../retries/kit.ts'
 
-t.setTimeout(600_000)
-
 /** The log has only `values`, but the group has committed `offset`, and has finished the two messages after it. */
 async function openAfterLoss (t: Test, values: string[], offset: number, partitionCount = 1) {
   const { client, raw } = await openNumbers(t, partitionCount)

@@ -7,7 +7,6 @@ import { connect, group, openNumbers, put } from '../consumer-kit.ts'
 import { resetWarnings } from '../../support/warnings.ts'
 
 resetWarnings(t)
-t.setTimeout(600_000)
 t.jobs = 8
 
 const { broker, client, raw } = await openNumbers(t, 4)

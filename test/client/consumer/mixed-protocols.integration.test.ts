@@ -11,7 +11,6 @@ import { until } from '../../support/until.ts'
 import { numbers } from '../consumer-kit.ts'
 import { openScene } from './incremental-kit.ts'
 
-t.setTimeout(600_000)
 t.jobs = 7
 const { address } = await openBroker(t)
 const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))

@@ -7,7 +7,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { connect } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
 t.jobs = 10
 const broker = await openBroker(t)
 const topicsOf = (consumer: Pick<Consumer, 'getAssignment'>) => consumer.getAssignment().map(({ topic }) => topic)

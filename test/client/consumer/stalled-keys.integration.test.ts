@@ -7,7 +7,6 @@ import { group, numbers, openNumbers, put } from '../consumer-kit.ts'
 import { resetWarnings } from '../../support/warnings.ts'
 
 resetWarnings(t)
-t.setTimeout(600_000)
 
 t.test('a failing key is named, and the others continue when it recovers', async t => {
   const { client, raw } = await openNumbers(t)

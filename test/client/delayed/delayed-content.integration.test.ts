@@ -7,8 +7,6 @@ import { delayedQuery } from '../../../src/protocol/apis/delayed-query.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { numbers, openNumbers } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 const dataDir = await temporaryFolder(t)
 const { client, raw } = await openNumbers(t, 2, { threads: 2, dataDir })
 const delayed = client.delayedProducer()

@@ -8,8 +8,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { closedAddresses } from '../kit.ts'
 
-t.setTimeout(600_000)
-
 interface Opened {
   readonly broker: Broker
   readonly client: RingMQ

@@ -12,7 +12,6 @@ import { connect, numbers } from '../consumer-kit.ts'
 import { resetWarnings } from '../../support/warnings.ts'
 
 resetWarnings(t)
-t.setTimeout(300_000)
 const broker = await openBroker(t, { threads: 1 })
 const admin = connect(t, broker).admin()
 const keys = numbers(20)

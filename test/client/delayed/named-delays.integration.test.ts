@@ -9,7 +9,6 @@ import { connect, numbers } from '../consumer-kit.ts'
 import { openTapped } from '../wiretap.ts'
 
 resetWarnings(t)
-t.setTimeout(300_000)
 // With two threads, half of the batches cross a ring.
 const broker = await openBroker(t, { threads: 2, httpConsole: 'on' })
 const client = connect(t, broker)

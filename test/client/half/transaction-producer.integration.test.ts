@@ -20,8 +20,6 @@ import { retrying } from '../../../src/client/deadlines.ts'
 import { messagesIn, readBatches } from '../../../src/client/reader/topic-reader.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(600_000)
-
 const unknown = (): TransactionState => TransactionState.Unknown
 
 function open (

@@ -9,9 +9,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { serveApis, serveJobs } from '../kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 interface Opened {
   readonly cluster: Cluster
   readonly jobs: JobClient

@@ -2,8 +2,6 @@
 import t from 'tap'
 import { openTapped } from '../wiretap.ts'
 
-t.setTimeout(600_000)
-
 const bodies = Array.from({ length: 100 }, (_, index) => `${index}`)
 
 t.test('the puts of one turn share a request, and one that the leader refuses fails alone', async t => {

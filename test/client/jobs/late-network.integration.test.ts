@@ -9,7 +9,6 @@ import { until } from '../../support/until.ts'
 import { serve } from '../kit.ts'
 import { openProxiedBroker } from '../outage-kit.ts'
 
-t.setTimeout(600_000)
 t.jobs = 12
 
 function open (t: Test, options: RingMQOptions): RingMQ {

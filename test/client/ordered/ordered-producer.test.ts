@@ -7,8 +7,6 @@ import type { RawClient } from '../../support/raw-client.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { recordsIn } from '../transaction-kit.ts'
 
-t.setTimeout(300_000)
-
 async function open (
   t: Test,
   partitions: number

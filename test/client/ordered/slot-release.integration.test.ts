@@ -17,8 +17,6 @@ import { until } from '../../support/until.ts'
 import { openProxiedBroker } from '../outage-kit.ts'
 import { recordsIn } from '../transaction-kit.ts'
 
-t.setTimeout(300_000)
-
 const { broker, proxy } = await openProxiedBroker(t, { httpConsole: 'on' })
 const raw = await openClient(t, broker)
 const cluster = new Cluster({ brokers: [broker], timeoutMs: 60_000 })

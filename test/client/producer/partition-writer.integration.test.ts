@@ -13,8 +13,6 @@ import {
 import { testSeeds } from '../../support/seeds.ts'
 import { leaderResponse, serveApis, valuesOf } from '../kit.ts'
 
-t.setTimeout(300_000)
-
 /** A fault that hits a request either before the batch is examined or after it is stored. */
 type Fault = 'lost' | 'refused' | 'unanswered' | 'deposed' | undefined
 

@@ -5,8 +5,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { recordsIn } from '../transaction-kit.ts'
 
-t.setTimeout(300_000)
-
 t.test('while brokers go and come back, each message is stored once, and in order by its key or group', async t => {
   const brokers = await Brokers.three(t, {
     runsHere: true,

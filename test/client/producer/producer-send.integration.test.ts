@@ -14,8 +14,6 @@ import { createTopic } from '../../broker/requests.ts'
 import { until } from '../../support/until.ts'
 import { codecsIn, recordsIn, valuesIn } from '../transaction-kit.ts'
 
-t.setTimeout(300_000)
-
 const anHourAgoMs = Date.now() - 3_600_000
 
 interface Opened {

@@ -17,8 +17,6 @@ import { until } from '../../support/until.ts'
 import { leaderResponse, serveApis } from '../kit.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 
-t.setTimeout(600_000)
-
 interface Opened {
   readonly broker: Broker
   readonly client: RingMQ

@@ -22,8 +22,6 @@ import { testSeeds } from '../../support/seeds.ts'
 import { until } from '../../support/until.ts'
 import { leaderResponse, serveApis, topicId, valuesOf } from '../kit.ts'
 
-t.setTimeout(300_000)
-
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
 const partitions = numbers(4)
 const connectionClosed = channel('ringmq:connection:close')

@@ -8,8 +8,6 @@ import { apiOf } from '../../console/api/kit.ts'
 import { until } from '../../support/until.ts'
 import { connect } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 const topic = 'orders'
 const options = { dataDir: await temporaryFolder(t) }
 const first = await openBroker(t, options)

@@ -11,7 +11,6 @@ import { numbers, put, valuesOf } from '../consumer-kit.ts'
 import { serveApis, topicId } from '../kit.ts'
 import { openTapped } from '../wiretap.ts'
 
-t.setTimeout(120_000)
 const limits = { maxWaitMs: 0, maxBytes: 2 ** 20, partitionMaxBytes: 2 ** 20 }
 const never = new AbortController().signal
 const sourceOf = (partition: number) => ({ topic: 'numbers', partition, next: 0 })

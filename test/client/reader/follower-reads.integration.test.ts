@@ -6,7 +6,6 @@ import { RingMQ } from '../../../src/index.ts'
 import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { serveApis, topicId } from '../kit.ts'
 
-t.setTimeout(600_000)
 t.jobs = 8
 
 const fetched = (fields: object, end = 2): object => ({

@@ -8,8 +8,6 @@ import { append, batchTimestampMs, whenLed } from '../../broker/requests.ts'
 import { until } from '../../support/until.ts'
 import { numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 async function take (reader: Reader, count: number): Promise<string[]> {
   const messages: ConsumedMessage[] = []
   for await (const message of reader) if (messages.push(message) === count) break

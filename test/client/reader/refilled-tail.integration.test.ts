@@ -12,8 +12,6 @@ import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { connect, group, numbers } from '../consumer-kit.ts'
 
-t.setTimeout(300_000)
-
 const [kept, lost, refilled] = [numbers(3), numbers(3, 3), numbers(6, 10)]
 
 async function send (client: RingMQ, values: readonly string[]): Promise<void> {

@@ -4,8 +4,6 @@ import { type Reader, type ReaderOptions, RingMQ } from '../../../src/index.ts'
 import { Task } from '../../../src/jobs/index.ts'
 import { openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
-t.setTimeout(600_000)
-
 const { broker, client, raw } = await openNumbers(t)
 const admin = client.admin()
 const time = Date.now() - 60_000

@@ -11,8 +11,6 @@ import { until } from '../../support/until.ts'
 import { valuesIn } from '../transaction-kit.ts'
 import { billing, connect, deadLettersOf, order, run } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i))
 const values = (letters: readonly DeadLetter[]): string[] =>
   letters.map(({ value }) => String(value)).sort((a, b) => Number(a) - Number(b))

@@ -12,8 +12,6 @@ import { until } from '../../support/until.ts'
 import { valuesIn } from '../transaction-kit.ts'
 import { billing, connect, deadLettersOf, order, run } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const failed = { ...billing, retry: { maxRetries: 0 } }
 const fail = (): never => {
   throw new Error('no')

@@ -4,7 +4,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { connect, deadLettersOf, run } from './kit.ts'
 
-t.setTimeout(600_000)
 t.jobs = 3
 
 const broker = await openBroker(t)

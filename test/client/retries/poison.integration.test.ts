@@ -4,8 +4,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { connect, deadLettersOf, order } from './kit.ts'
 import { MemberProcess } from './member-process.ts'
 
-t.setTimeout(600_000)
-
 t.test('poison', async t => {
   const broker = await openBroker(t)
   const client = connect(t, broker)

@@ -4,8 +4,6 @@ import { RingMQ } from '../../../src/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(600_000)
-
 const messages = 10_000
 const atOnce = 1000
 

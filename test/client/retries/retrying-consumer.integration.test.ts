@@ -10,8 +10,6 @@ import { until } from '../../support/until.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 import { billing, connect, deadLettersOf, order, run } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const failing = (...values: string[]) => ({ value }: { value: Buffer | null }): void => {
   if (values.includes(String(value))) throw new TypeError(`no ${value}`)
 }

@@ -7,7 +7,6 @@ import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { Stage } from '../share/kit.ts'
 
-t.setTimeout(300_000)
 override(t, roundBytesMax, { all: 1 })
 
 const broker = await openBroker(t)

@@ -5,7 +5,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { Stage } from '../share/kit.ts'
 
-t.setTimeout(300_000)
 t.jobs = 3
 
 const broker = await openBroker(t)

@@ -5,8 +5,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { billing, connect, deadLettersOf, run } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const once = { ...billing, retry: { maxRetries: 1, initialDelay: 1 } }
 
 t.test('a message that fits only compressed, with repeated headers and an error that has a cause', async t => {

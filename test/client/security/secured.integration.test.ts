@@ -14,7 +14,6 @@ import { adminCases, loginCases, roleCases, sessionMs, tokenCases } from './stan
 import { resetWarnings } from '../../support/warnings.ts'
 
 resetWarnings(t)
-t.setTimeout(600_000)
 
 const folder = await securityFolder(t)
 const issuer = await TokenIssuer.start(t, folder)

@@ -6,8 +6,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { hourMs, Stage } from './kit.ts'
 
-t.setTimeout(600_000)
-
 await t.test('with a manual clock', async t => {
   const broker = await openBroker(t, { clock: 'manual' })
 

@@ -7,7 +7,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { Stage } from './kit.ts'
 
-t.setTimeout(600_000)
 t.jobs = 4
 
 const { address } = await openBroker(t, { logFlush: 'os', logInternalFlush: 'os' })

@@ -6,7 +6,6 @@ import { OutageProxy } from '../../support/outage-proxy.ts'
 import { until } from '../../support/until.ts'
 import { failing, Stage } from './kit.ts'
 
-t.setTimeout(120_000)
 const proxy = await OutageProxy.open(t)
 const broker = await startBroker({ dataDir: 'memory', port: 0, advertisedPort: proxy.port })
 proxy.targetPort = broker.port

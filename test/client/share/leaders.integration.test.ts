@@ -6,8 +6,6 @@ import { until } from '../../support/until.ts'
 import { numbers } from '../consumer-kit.ts'
 import { hourMs, Stage } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', logInternalFlush: 'os' })
 
 async function openStage (t: Test, replicas: number): Promise<Stage> {

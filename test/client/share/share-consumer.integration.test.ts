@@ -16,7 +16,6 @@ import { serveApis } from '../kit.ts'
 import { openProxiedBroker } from '../outage-kit.ts'
 import { failing, hourMs, Stage } from './kit.ts'
 
-t.setTimeout(600_000)
 t.jobs = 4
 
 const broker = await openBroker(t)

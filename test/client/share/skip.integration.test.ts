@@ -8,8 +8,6 @@ import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
 import { until } from '../../support/until.ts'
 import { failing, hourMs, Stage } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const alerting = { monitorIntervalMs: 200, alertsKeyBlockedMs: 500 }
 const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', logInternalFlush: 'os', ...alerting })
 

@@ -10,7 +10,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { Stage } from './kit.ts'
 
-t.setTimeout(600_000)
 t.jobs = 5
 
 const brokers = await Brokers.three(t, { runsHere: true, logFlush: 'os', logInternalFlush: 'os' })

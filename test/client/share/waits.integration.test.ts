@@ -6,7 +6,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { eventually, until } from '../../support/until.ts'
 import { failing, hourMs, Stage } from './kit.ts'
 
-t.setTimeout(600_000)
 t.jobs = 4
 
 const broker = await openBroker(t, { monitorIntervalMs: 200 })

@@ -18,8 +18,6 @@ import { connect, numbers } from '../consumer-kit.ts'
 import { openProxiedBroker } from '../outage-kit.ts'
 import { createCompacted, loaded, type Watched, write, writeUndecided } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const eager = { 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0' }
 
 /** Returns the messages of partition 0 as `OFFSET:KEY`. It bypasses any proxy that the broker advertises. */

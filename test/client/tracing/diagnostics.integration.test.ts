@@ -22,8 +22,6 @@ import { group, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 import { closedAddresses } from '../kit.ts'
 import { run } from '../retries/kit.ts'
 
-t.setTimeout(600_000)
-
 /** The events of a channel, until the test ends. */
 function heard<E> (t: Test, name: string): E[] {
   const events: E[] = []

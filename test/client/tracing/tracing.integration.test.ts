@@ -10,8 +10,6 @@ import { run } from '../retries/kit.ts'
 import { type EndedSpan, startSdk } from './span-kit.ts'
 import { recordsIn } from '../transaction-kit.ts'
 
-t.setTimeout(600_000)
-
 const spans = await startSdk()
 t.beforeEach(() => spans.reset())
 const tracer = trace.getTracer('shop')

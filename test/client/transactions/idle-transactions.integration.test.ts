@@ -9,8 +9,6 @@ import { until } from '../../support/until.ts'
 import { connect, openNumbers } from '../consumer-kit.ts'
 import { valuesIn } from '../transaction-kit.ts'
 
-t.setTimeout(600_000)
-
 const options = { transactionalId: 'weekly' }
 const weekMs = 7 * 86_400_000
 

@@ -19,8 +19,6 @@ import { until } from '../../support/until.ts'
 import { blockEventLoop } from '../outage-kit.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 
-t.setTimeout(600_000)
-
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i))
 const sorted = (values: readonly string[]): string[] => values.toSorted((a, b) => Number(a) - Number(b))
 const billing = {

@@ -2,8 +2,6 @@
 import t from 'tap'
 import { open } from './folders.ts'
 
-t.setTimeout(600_000)
-
 t.test('what one broker stored', async t => await open(t, 'one'))
 
 t.test('what three brokers stored', async t => await open(t, 'three'))

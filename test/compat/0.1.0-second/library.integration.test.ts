@@ -15,8 +15,6 @@ import { type LibraryHolds, type Load, loadingMySQL, loadingRedis, loadingSQLite
 import { checkJobs, dayMs, type JobIds, work } from './jobs.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 const archive = new Archive(import.meta.dirname)
 const { writtenAtMs, ids } = archive.readJson<LibraryHolds<Record<string, JobIds>>>('library')
 

@@ -23,8 +23,6 @@ export type Named = [
   library.SQLiteStorageOptions, library.StopOptions, library.StoredJob
 ]
 
-t.setTimeout(600_000)
-
 const brokerOptions: Sdk.BrokerOptions = { dataDir: 'memory', port: 0, loggingLevel: 'fatal' }
 const hooks: Sdk.BrokerHooks = { signal: new AbortController().signal }
 const broker: Sdk.Broker = await startBroker(brokerOptions, hooks)

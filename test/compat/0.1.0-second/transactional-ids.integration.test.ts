@@ -8,8 +8,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('transactional ids', { skip: withoutRelease }, async t => {
   const release = await import(join(openRelease().root, 'src/index.ts')) as typeof today
   const { address, port } = await openBroker(t)

@@ -3,8 +3,6 @@ import t from 'tap'
 import { open } from './folders.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('two of three brokers are upgraded, and go back to the release', { skip: withoutRelease }, async t => {
   const { root } = openRelease()
   await open(t, 'three', [[root], [root, root, root]])

@@ -5,8 +5,6 @@
 import t from 'tap'
 import { RingMQ, startBroker } from '../../../src/index.ts'
 
-t.setTimeout(600_000)
-
 const broker =
   await startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal', httpConsole: 'on', monitorIntervalMs: 10_000 })
 t.teardown(async () => await broker.close())

@@ -10,8 +10,6 @@ import { checkSharing } from './sharing.ts'
 import { shiftMySQL, shiftRedis } from './stored-times.ts'
 import { checkDueWorkflows, checkLimits, checkWorkflows, type WorkflowIds } from './workflows.ts'
 
-t.setTimeout(600_000)
-
 const archive = new Archive(import.meta.dirname)
 const { writtenAtMs, ids } = archive.readJson<LibraryHolds<{ jobs: JobIds, workflows: WorkflowIds }>>('library')
 const prefix = 'Größe'

@@ -8,8 +8,6 @@ import { until } from '../../support/until.ts'
 import { importPackage, install } from '../kit/installation.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('owners on three secured brokers', { skip: withoutRelease, timeout: 600_000 }, async t => {
   const [{ root }, folder] = [openRelease(), await securityFolder(t)]
   const brokers = await install(t, 3, folder)

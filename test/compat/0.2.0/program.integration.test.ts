@@ -33,8 +33,6 @@ export type Named = [
   library.TouchOptions, library.WaitForOptions
 ]
 
-t.setTimeout(600_000)
-
 const broker = await startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal', monitorIntervalMs: 10_000 })
 t.teardown(async () => await broker.close())
 const client = new RingMQ({ brokers: broker.address, clientId: 'shop', timeoutMs: '2 minutes' })

@@ -9,8 +9,6 @@ import { allAtOnce, allTwoDaysLater, restored } from './checks.ts'
 import type { Handles } from './contents.ts'
 import { archive, checkThree, three } from './three-brokers.ts'
 
-t.setTimeout(600_000)
-
 const stores = await Stores.open(t, archive)
 
 const restore = async (t: Test, id: string): Promise<Clients> =>

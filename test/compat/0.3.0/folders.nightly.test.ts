@@ -4,8 +4,6 @@ import { Stores } from '../kit/stores.ts'
 import { openRelease, withoutRelease } from './release.ts'
 import { archive, checkThree } from './three-brokers.ts'
 
-t.setTimeout(600_000)
-
 const stores = await Stores.open(t, archive)
 
 t.test('two of three secured brokers are upgraded; one of them goes back', { skip: withoutRelease }, async t => {

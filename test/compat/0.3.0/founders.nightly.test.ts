@@ -8,8 +8,6 @@ import { sampleId, writeSample } from '../../backup/restore/sample-backup.ts'
 import { freePort } from '../../support/ports.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(300_000)
-
 t.test('founders of different releases refuse to restore together', { skip: withoutRelease }, async t => {
   const [folder, { root, level }] = [await temporaryFolder(t), openRelease()]
   const store = join(folder, 'store')

@@ -9,8 +9,6 @@ import { until } from '../../support/until.ts'
 import { checkBursts, eraseJournaled, hasGrown, journalsIn, mib, writeBursts } from '../kit/bursts.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 const skip = withoutRelease || (burstFactor({ ...thisMachine(), threads: 1 }) < 3 && 'journals need more memory to grow')
 
 t.test('each version restores what only a journal holds', { skip }, async t => {

@@ -8,8 +8,6 @@ import { Cluster } from '../../support/cluster.ts'
 import { openNetwork } from '../../support/network.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(300_000)
-
 t.test('both versions store keyed messages and add partitions', { skip: withoutRelease, timeout: 300_000 }, async t => {
   const { root } = openRelease()
   const cluster = await Cluster.start({

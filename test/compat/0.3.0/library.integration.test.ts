@@ -3,6 +3,4 @@ import t from 'tap'
 import { Archive } from '../kit/archive.ts'
 import { testDatabases } from './databases.ts'
 
-t.setTimeout(600_000)
-
 testDatabases(t, new Archive(import.meta.dirname))

@@ -9,7 +9,6 @@ import { isAccepted } from '../kit/offsets.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
 const waitMsMax = 120_000
-t.setTimeout(600_000)
 
 t.test('a long pattern is accepted only after the last broker is upgraded', { skip: withoutRelease }, async t => {
   let last: { root?: string } = { root: openRelease().root }

@@ -5,8 +5,6 @@ import { handOver } from '../../system/cluster/share/hand-over.ts'
 import { install } from '../kit/installation.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('a window that the release has filled is parked after the upgrade', { skip: withoutRelease, timeout: 600_000 }, async t => {
   const { cluster, start, connect } = await install(t, 3)
   await start({ roots: [openRelease().root] })

@@ -23,8 +23,6 @@ export type Named = [
   library.UniqueJob
 ]
 
-t.setTimeout(600_000)
-
 const broker = await startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal', httpConsole: 'on' })
 t.teardown(async () => await broker.close())
 const client = new RingMQ({ brokers: broker.address, timeout: '2m', rack: 'west' })

@@ -5,8 +5,6 @@ import { install } from '../kit/installation.ts'
 import { levelsOf } from '../kit/offsets.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('both begin with the last upgraded broker', { skip: withoutRelease, timeout: 600_000 }, async t => {
   const brokers = await install(t, 3)
   const env = { RINGMQ_RAFT_ELECTION_RTT: '30' }

@@ -3,8 +3,6 @@ import t from 'tap'
 import { checkClients } from './clients.ts'
 import { withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test("the release's SDK with today's broker", { skip: withoutRelease }, async t => {
   await checkClients(t, { isBrokerOlder: false })
 })

@@ -3,8 +3,6 @@ import t from 'tap'
 import { checkClients } from './clients.ts'
 import { withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test("today's SDK with the release's broker", { skip: withoutRelease }, async t => {
   await checkClients(t, { isBrokerOlder: true })
 })

@@ -6,8 +6,6 @@ import { until } from '../../support/until.ts'
 import { install } from '../kit/installation.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('beside the release', { skip: withoutRelease }, async t => {
   const brokers = await install(t, 1)
   await brokers.start({ roots: [openRelease().root] })

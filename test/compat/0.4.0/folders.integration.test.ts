@@ -17,8 +17,6 @@ import { atOnce, type Handles, readContents, restored, twoDaysLater } from './co
 import { type Imported, readImported } from './import.ts'
 import { archive, checkThree, three } from './three-brokers.ts'
 
-t.setTimeout(600_000)
-
 const stores = await Stores.open(t, archive)
 
 t.test('what one broker stored', async t => {

@@ -4,8 +4,6 @@ import { type LibraryIds, prefix, testDatabases } from '../0.3.0/databases.ts'
 import { Archive } from '../kit/archive.ts'
 import { type BurialIds, checkDueRuns, checkRuns } from './jobs.ts'
 
-t.setTimeout(600_000)
-
 testDatabases<LibraryIds & { readonly burials: BurialIds }>(t, new Archive(import.meta.dirname), {
   atOnce: async (t, storage, { burials }) => await checkRuns(t, storage, prefix, burials),
   twoDaysLater: async (t, storage) => await checkDueRuns(t, storage, prefix)

@@ -13,8 +13,6 @@ import { importPackage, install } from '../kit/installation.ts'
 import { levelsOf } from '../kit/offsets.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('one of three brokers has the release', { skip: withoutRelease, timeout: 600_000 }, async t => {
   const { root, level } = openRelease()
   const { cluster, start, connect } = await install(t, 3)

@@ -8,8 +8,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { openRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 const run = async (t: Test, { address }: sdk.Broker, line: string) =>
   await runHere(t, [...line.split(' '), '--broker', address])
 

@@ -3,8 +3,6 @@ import t from 'tap'
 import { install } from '../kit/installation.ts'
 import { replicasOfNew, untilWarned } from './two-brokers.ts'
 
-t.setTimeout(600_000)
-
 t.test('a new cluster uses one replica, and says so', async t => {
   const brokers = await install(t, 2)
   await brokers.start({})

@@ -5,8 +5,6 @@ import { install } from '../kit/installation.ts'
 import { openRelease, withoutRelease } from './release.ts'
 import { replicasOfNew, untilWarned } from './two-brokers.ts'
 
-t.setTimeout(600_000)
-
 t.test('a cluster with a founder of the release keeps two, and warns', { skip: withoutRelease }, async t => {
   const brokers = await install(t, 2)
   await brokers.start({ roots: [openRelease().root] })

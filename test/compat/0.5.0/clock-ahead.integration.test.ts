@@ -12,8 +12,6 @@ import { BrokerProcess } from '../../support/broker-process.ts'
 const [hourMs, dayMs] = [3_600_000, 86_400_000]
 const topic = 'reminders'
 
-t.setTimeout(300_000)
-
 const dataDir = await temporaryFolder(t)
 
 /** Runs a program against a broker whose clock is `aheadMs` ahead. */

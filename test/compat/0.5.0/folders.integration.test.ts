@@ -17,8 +17,6 @@ import { atOnce, type Handles, readContents, restored, twoDaysLater } from './co
 import { finishMoves } from './moves.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 const archive = new Archive(import.meta.dirname)
 const three = archive.readJson<Holds<Handles> & { readonly busyCount: number }>('three')
 const stores = await Stores.open(t, archive)

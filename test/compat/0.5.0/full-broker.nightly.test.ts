@@ -11,8 +11,6 @@ import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('an older broker passes refusals on, or accepts all puts if it leads', { skip: withoutRelease }, async t => {
   override(t, stateLimits, { smallTableMax: 0, allowance: 0 })
   let fullness = 'room'

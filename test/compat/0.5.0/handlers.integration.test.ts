@@ -8,8 +8,6 @@ import { RingMQ, startBroker, type WorkContext } from '../../../src/index.ts'
 import { Task, type TaskContext, type TaskDefinition } from '../../../src/jobs/index.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(300_000)
-
 const broker = await startBroker({ dataDir: 'memory', port: 0, threads: 1, loggingLevel: 'fatal' })
 t.teardown(async () => await broker.close())
 

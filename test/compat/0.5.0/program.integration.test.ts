@@ -25,8 +25,6 @@ export type Named = [
   Sdk.RebalancePlan['hiddenPartitions' | 'ignoredThrottle'], library.KnownErrorCode
 ]
 
-t.setTimeout(600_000)
-
 const schema = JSON.stringify({ type: 'record', name: 'Order', fields: [{ name: 'item', type: 'string' }] })
 const registry = createServer(({ url }, response) => {
   const isKnown = /^\/(schemas\/ids\/1|subjects\/avro-value\/versions\/latest)/.test(url!)

@@ -5,8 +5,6 @@
 import t from 'tap'
 import { BrokerProcess } from '../../support/broker-process.ts'
 
-t.setTimeout(600_000)
-
 const broker = await BrokerProcess.start({
   dataDir: t.testdir(),
   flags: ['--threads', '1', '--jobs-port', '0'],

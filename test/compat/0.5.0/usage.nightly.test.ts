@@ -7,8 +7,6 @@ import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('an older broker lacks traffic and the sizes of tubes, and then dies', { skip: withoutRelease }, async t => {
   const brokers = await Brokers.stopped(t, { runsHere: true })
   const addresses = brokers.listed.map(port => `127.0.0.1:${port}`)

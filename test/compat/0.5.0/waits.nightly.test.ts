@@ -5,8 +5,6 @@ import { install } from '../kit/installation.ts'
 import { Task } from '../../../src/jobs/index.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('beside the release', { skip: withoutRelease }, async t => {
   const brokers = await install(t, 1)
   await brokers.start({ roots: [openRelease().root] })

@@ -17,8 +17,6 @@ import { install } from '../kit/installation.ts'
 import { setDate } from '../kit/shifted-date.ts'
 import { type Doubts, memberFlags, problemOf, singleFlags } from './accidents.ts'
 
-t.setTimeout(600_000)
-
 const archive = new Archive(import.meta.dirname)
 
 async function open (t: Test, name: string, ageMs = 60_000) {

@@ -16,8 +16,6 @@ import { atOnce, type Handles, readContents, readHolds, restored, twoDaysLater }
 import { checkGrace } from './grace.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 const archive = new Archive(import.meta.dirname)
 const three = readHolds<{ readonly busyCount: number }>(archive, 'three')
 // The release's coordinator had just changed, and had yet to compute the assignments of these groups.

@@ -13,8 +13,6 @@ import { setDate } from '../kit/shifted-date.ts'
 import { atOnce, type Handles, readContents, readHolds, twoDaysLater } from './contents.ts'
 import { checkGrace, objectsOf } from './grace.ts'
 
-t.setTimeout(600_000)
-
 const archive = new Archive(import.meta.dirname)
 
 t.test('what one broker stored', async t => {

@@ -6,8 +6,6 @@ import { type BurialIds, checkDueRuns, checkRuns } from '../0.4.0/jobs.ts'
 import { Archive } from '../kit/archive.ts'
 import { checkDueJobs, checkEndedHold, checkKeyLimits, checkWaitingJobs, type WaitingIds } from './jobs.ts'
 
-t.setTimeout(600_000)
-
 // Redis and MySQL have no limits of keys.
 testDatabases<LibraryIds & { readonly burials: BurialIds, readonly waiting: WaitingIds }>(t, new Archive(import.meta.dirname), {
   async atOnce (t, storage, { burials, waiting }) {

@@ -4,8 +4,6 @@ import { until } from '../../support/until.ts'
 import { install } from '../kit/installation.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('a quota for names waits for the upgrade', { skip: withoutRelease }, async t => {
   const brokers = await install(t, 3)
   await brokers.start({ roots: [openRelease().root] })

@@ -32,8 +32,6 @@ type MailOptions = ConstructorParameters<typeof library.Task<string, string>>[1]
 type MailContext = Parameters<NonNullable<MailOptions['handler']>>[1]
 type BrokerOptions = NonNullable<Parameters<typeof startBroker>[0]>
 
-t.setTimeout(600_000)
-
 const folder = await temporaryFolder(t)
 const archiveStore = join(folder, 'history')
 const settings: BrokerOptions = { archiveGraceMs: 86_400_000, memoryReserveBytes: 64 << 20, alertsWaitingRetries: 1000 }

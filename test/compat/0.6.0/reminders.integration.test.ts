@@ -7,8 +7,6 @@ import { importPackage, install } from '../kit/installation.ts'
 import { firstPartition, isAccepted } from '../kit/offsets.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('the SDK cancels beside an older broker, and forwarding waits for its upgrade', { skip: withoutRelease }, async t => {
   t.capture(process, 'emitWarning')
   const [{ root }, brokers, keys] = [openRelease(), await install(t, 3), numbers(24)]

@@ -6,8 +6,6 @@ import { eventually, until } from '../../support/until.ts'
 import { install } from '../kit/installation.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
-t.setTimeout(600_000)
-
 t.test('a repair waits for the upgrade, and sends the older broker nothing', { skip: withoutRelease }, async t => {
   const brokers = await install(t, 3)
   await brokers.start({ roots: [openRelease().root] })

@@ -16,8 +16,6 @@ import {
   conflictingUses, constructorUses, contextUses, methodUses, partitionByUses, programOf, sharedOptionUses, wholeContextUses
 } from './uses.ts'
 
-t.setTimeout(300_000)
-
 t.test('planted changes', async t => {
   const planted = Object.entries(cases)
   const folder = t.testdir(Object.fromEntries(planted.flatMap(([, [text]], index) =>

@@ -7,8 +7,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { apiOf, okOf } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const brokers = await Brokers.three(t, { runsHere: true, httpConsole: 'auto' })
 const { address } = brokers.running.get(0)!
 const api = apiOf(address)

@@ -14,8 +14,6 @@ import { needsChromium, openBrowser, Tab } from '../../system/browser/kit.ts'
 import { open } from '../http-kit.ts'
 import { apiOf, okOf } from './kit.ts'
 
-t.setTimeout(600_000)
-
 /** The figure in docs/operations/sizing.md. */
 const consoleMibMax = 474
 const size = 60e6

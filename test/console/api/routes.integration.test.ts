@@ -11,9 +11,6 @@ import { until } from '../../support/until.ts'
 import { open, send } from '../http-kit.ts'
 import { apiOf, okOf } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const dataDir = await temporaryFolder(t)
 const broker = await openBroker(t, { dataDir, threads: 1, httpConsole: 'auto', monitorIntervalMs: 200 })
 const api = apiOf(broker.address)

@@ -7,8 +7,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { apiOf } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('the SDK and the API describe a topic that old and new brokers lead', async t => {
   const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))
   const brokers = await Brokers.stopped(t, { runsHere: true })

@@ -11,8 +11,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { until } from '../../support/until.ts'
 import { apiOf, okOf } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const archiveStore = join(await temporaryFolder(t), 'store')
 const receiver = await Receiver.open(t)
 const brokers = await Brokers.three(t, {

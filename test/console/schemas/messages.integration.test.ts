@@ -18,8 +18,6 @@ import { openSecuredBroker, securityFolder } from '../../security/kit.ts'
 import { until } from '../../support/until.ts'
 import { avroOrder, framed, guid, lamp, lamps, type Routes, serveRegistry, shop } from './registry-kit.ts'
 
-t.setTimeout(300_000)
-
 /** 8,192 items of one byte each become a MiB of JSON. */
 const wide = { type: 'array', items: { type: 'enum', name: 'Wide', symbols: ['w'.repeat(125)] } }
 const manyIds = Array.from({ length: 1100 }, (_, index) => 1000 + index)

@@ -14,8 +14,6 @@ import { Issued } from '../../security/openssl.ts'
 import { until } from '../../support/until.ts'
 import { lamp, lamps, type Routes, serveRegistry, shop } from './registry-kit.ts'
 
-t.setTimeout(300_000)
-
 const serve = async (route: Routes[string]) => await serveRegistry(t, { 'schemas/ids/1': route })
 const working = await serveRegistry(t, shop)
 const hanging = await serve(() => {})

@@ -6,8 +6,6 @@ import { runHere } from '../../cli/in-process.ts'
 import { record } from './codecs/kit.ts'
 import { framed, serveRegistry } from './registry-kit.ts'
 
-t.setTimeout(300_000)
-
 const proto = (text: string): string => `syntax = "proto3"; package shop; ${text}`
 const [refund, order] = [record('shop.Refund', { id: 'int' }), record('shop.Order', { id: 'int' })]
 const union = JSON.stringify([refund, order])

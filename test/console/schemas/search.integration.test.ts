@@ -10,8 +10,6 @@ import { until } from '../../support/until.ts'
 import { hex } from './codecs/kit.ts'
 import { framed, guid, lamp, lamps, serveRegistry, shop } from './registry-kit.ts'
 
-t.setTimeout(300_000)
-
 const { url } = await serveRegistry(t, {
   ...shop,
   'schemas/ids/4/versions': [{ subject: 'sums-key' }, { subject: 'counts-value' }],

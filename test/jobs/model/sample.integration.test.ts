@@ -17,7 +17,6 @@ const timeout = 600_000
 
 // The library warns whenever a program uses a schedule's name in a second topic.
 process.removeAllListeners('warning')
-t.setTimeout(timeout)
 t.jobs = samples.length
 for (const [storage, programs, skip = false] of samples) {
   t.test(`random programs see what the model allows: ${storage}`, { skip, timeout }, async t => {

@@ -7,7 +7,6 @@ import { until } from '../../support/until.ts'
 import { Detour, MySQLServer, withoutMySQL } from '../mysql-server.ts'
 import { RedisServer, withoutRedis } from '../redis-server.ts'
 
-t.setTimeout(600_000)
 t.jobs = 8
 
 async function open (t: Test, storage: JobStorage): Promise<JobQueue> {

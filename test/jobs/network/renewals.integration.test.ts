@@ -10,8 +10,6 @@ import { checkOutcomeOrder } from '../outcome-order.ts'
 import { RedisCluster } from '../redis-cluster.ts'
 import { RedisServer, withoutRedis } from '../redis-server.ts'
 
-t.setTimeout(300_000)
-
 const timeout = '10m'
 
 /** A proxy that stops a connection at its next large upload, and that can refuse new ones. */

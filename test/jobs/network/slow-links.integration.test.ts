@@ -10,7 +10,6 @@ import { newJob } from '../kit.ts'
 import { Detour, MySQLServer, withoutMySQL } from '../mysql-server.ts'
 import { RedisServer, withoutRedis } from '../redis-server.ts'
 
-t.setTimeout(600_000)
 t.jobs = 2
 
 const timeout = 10_000

@@ -5,9 +5,6 @@ import t, { type Test } from 'tap'
 import { EtcdClient, EtcdError } from '../../../src/net/discovery/etcd-client.ts'
 import { freePort } from '../../support/ports.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 async function listen (t: Test, server: http.Server): Promise<string> {
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   t.teardown(() => {

@@ -13,8 +13,6 @@ import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { EtcdServer, withoutEtcd } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('TLS, a client certificate and a password', { skip: withoutEtcd ?? false }, async t => {
   const dir = await temporaryFolder(t)
   const file = (name: string, text: string): string => {

@@ -14,9 +14,6 @@ import { until } from '../../support/until.ts'
 import { brokerRecord, EtcdServer, keepLines, withoutEtcd } from './kit.ts'
 import { World } from './world.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const options = withoutEtcd === undefined ? {} : { skip: withoutEtcd }
 const silent = { registered: () => {}, failed: () => {} }
 

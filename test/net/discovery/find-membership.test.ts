@@ -17,9 +17,6 @@ import { DataDirectory } from '../../../src/storage/disk/data-directory.ts'
 import type { MemberId, NodeId } from '../../../src/base/ids.ts'
 import { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const noCalls = {
   discover: async () => {
     throw new Error('connection refused')

@@ -3,9 +3,6 @@ import t from 'tap'
 import type { Membership } from '../../../src/net/discovery/membership.ts'
 import { listedMachines, type Machine, World } from './world.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const minute = 60_000
 const allIn = (machines: readonly Machine[]) => (): boolean =>
   machines.every(({ process }) => process?.membership !== undefined)

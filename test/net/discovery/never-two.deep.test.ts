@@ -11,9 +11,6 @@ import type { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
 import { testSeeds } from '../../support/seeds.ts'
 import { listedMachines, type Machine, World } from './world.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const faultsMs = 60_000
 const healMs = 180_000
 

@@ -17,9 +17,6 @@ import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { keepLines } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 interface Found {
   readonly membership: Membership
   readonly responding: DiscoveryListener

@@ -9,9 +9,6 @@ import { until } from '../../support/until.ts'
 import { brokerRecord, keepLines } from './kit.ts'
 import { World } from './world.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const clusterKey = '/ringmq/default/cluster'
 const keyOf = (member: number): string => `/ringmq/default/brokers/directory-${member}`
 

@@ -6,9 +6,6 @@ import type { MemberId, NodeId } from '../../../src/base/ids.ts'
 import { type CameBack, comeBack } from '../../../src/net/discovery/rejoin.ts'
 import { discoveredOf } from '../../../src/net/discovery/membership.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const request = {
   name: 'b2',
   directoryId: 'd2',

@@ -27,8 +27,6 @@ import {
   type React
 } from '../network-kit.ts'
 
-t.setTimeout(600_000)
-
 const { NONE, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE } = ErrorCode
 const cluster = clusterImage([brokerImage(1), brokerImage(2)], { featureLevel: 2 })
 

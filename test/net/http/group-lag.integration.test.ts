@@ -12,8 +12,6 @@ import { Brokers } from '../../support/brokers.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { append, batchOf, createTopic, deleteTopic, whenLed } from '../../broker/requests.ts'
 
-t.setTimeout(600_000)
-
 function adminOf (t: Test, broker: Broker): GroupAdmin {
   const cluster = new Cluster({ brokers: [broker], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())

@@ -15,8 +15,6 @@ import { requestFrame } from '../../support/raw-client.ts'
 import { until } from '../../support/until.ts'
 import { type AnyMessage, appended, fetched, networkId, NetworkKit, partitionId, topic } from '../network-kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('an answer to the network actor before a crash is none to the one after it', async t => {
   const appends: AnyMessage[] = []
   const kit = await NetworkKit.open(t, {

@@ -7,8 +7,6 @@ import type { RawClient } from '../../support/raw-client.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { appended, brokerImage, clusterImage, NetworkKit, topic } from '../network-kit.ts'
 
-t.setTimeout(600_000)
-
 type Use = (client: RawClient) => Promise<unknown>
 
 const java = 'apache-kafka-java'

@@ -6,8 +6,6 @@ import { temporaryFolder } from '../../broker/kit.ts'
 import { SlowDisk } from '../../system/cluster/disks.ts'
 import { BrokerProcess } from '../../support/broker-process.ts'
 
-t.setTimeout(300_000)
-
 t.test('hundreds of pauses at once succeed on a slow disk, and lookups take turns', async t => {
   const dataDir = await temporaryFolder(t)
   const disk = new SlowDisk(join(await temporaryFolder(t), 'control'), dataDir)

@@ -15,9 +15,6 @@ import { until } from '../../support/until.ts'
 import { Broker, groupIds, groups, openPair } from './peer-kit.ts'
 import { frameOf, hello, RawPeer } from './raw-peer.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const rejections = (broker: Broker, name: (typeof peerRejectionReasons)[number]): number =>
   broker.count(metrics.peerRefusals, peerRejectionReasons.indexOf(name))
 

@@ -4,9 +4,6 @@ import { Liveness, livenessTiming } from '../../../src/net/peers/liveness.ts'
 
 const { beatMs } = livenessTiming
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const one = 1 as MemberId
 const two = 2 as MemberId
 

@@ -11,9 +11,6 @@ import { MemoryNetwork, type Side } from './memory-network.ts'
 import { Broker, type BrokerOptions, groupIds, groups, openPair } from './peer-kit.ts'
 import { transportOf } from './transport-kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const job = { tube: 'mail', priority: 1, delayMs: 0, ttrMs: 60_000, ownId: '', body: Buffer.from('hello') }
 const put = { kind: 'put-jobs', jobs: [job] }
 const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index)

@@ -11,9 +11,6 @@ import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 import { MemoryNetwork } from './memory-network.ts'
 import { type AnyMessage, Broker, groupIds, groups } from './peer-kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const put = (tube: string, body: Uint8Array = Buffer.from('hello')): RequestBody<PutJobs> => ({
   kind: 'put-jobs',
   jobs: [{ tube, priority: 1, delayMs: 0, ttrMs: 60_000, ownId: '', body }]

@@ -15,9 +15,6 @@ import { until } from '../../support/until.ts'
 import { type AnyMessage, Broker, type BrokerOptions } from './peer-kit.ts'
 import { frameOf, hello, RawPeer } from './raw-peer.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 /** What nobody waits for in these tests, unless it is about waiting. */
 const longMs = 60_000
 

@@ -5,9 +5,6 @@ import { RaftGroups } from '../../../src/net/peers/raft-groups.ts'
 import { readGroupKey } from '../../../src/replication/raft/wire.ts'
 import { groupKeys } from '../../replication/raft/messages.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 /** Differ in bytes that the table's hash does not look at. */
 const collidingKeys = fc.integer({ min: 0, max: 255 }).map(byte =>
   `00${byte.toString(16).padStart(2, '0')}${'0'.repeat(28)}-7` as RaftGroupKey

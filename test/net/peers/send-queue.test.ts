@@ -3,9 +3,6 @@ import { FramePool } from '../../../src/net/frame-pool.ts'
 import { SendQueue } from '../../../src/net/peers/send-queue.ts'
 import type { FrameConnection } from '../../../src/net/peers/transport.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const chunkBytes = 64 * 1024
 
 class Sink implements FrameConnection {

@@ -9,9 +9,6 @@ import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { frame, type LinkMode, Recorder, secretOf, transportOf } from './transport-kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 async function pair (
   t: Test,
   mode: LinkMode

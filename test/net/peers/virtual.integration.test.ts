@@ -7,9 +7,6 @@ import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 import { MemoryNetwork, type Side } from './memory-network.ts'
 import { type AnyMessage, Broker, controllerId, groupIds } from './peer-kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 interface World {
   readonly scheduler: VirtualScheduler
   readonly network: MemoryNetwork

@@ -2,7 +2,5 @@
 import t from 'tap'
 import { codecNames, compareOnDamage } from './codec-kit.ts'
 
-t.setTimeout(1_800_000)
-
 const counts = { lz4: 1_000_000, snappy: 1_000_000, gzip: 20_000, zstd: 50_000 }
 for (const name of codecNames) t.test(name, async t => compareOnDamage(t, name, counts[name]))

@@ -8,9 +8,6 @@ import type { MemberId, Offset, Term } from '../../../src/base/ids.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
 import { Group, type GroupOptions, type HardState, type Member } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const id = (n: number): MemberId => n as MemberId
 const clockless: GroupOptions = { timing: { checkQuorum: false } }
 

@@ -5,9 +5,6 @@ import { isJoint } from '../../../src/replication/raft/configuration.ts'
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
 import { Group, type Member } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const id = (n: number): MemberId => n as MemberId
 const without = (...ids: number[]) => ({ from, to }: RaftMessage): boolean => !ids.includes(from) && !ids.includes(to)
 

@@ -11,9 +11,6 @@ import { isReached } from '../../../src/replication/raft/membership.ts'
 import { Group, type GroupOptions, textsOf } from './kit.ts'
 import { describe, makeBatch } from './memory-log.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const ids = (...numbers: number[]): MemberId[] => numbers as MemberId[]
 const without = (...numbers: number[]) => ({ from, to }: RaftMessage): boolean =>
   !numbers.includes(from) && !numbers.includes(to)

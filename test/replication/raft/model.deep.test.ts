@@ -12,9 +12,6 @@ import { scenarios, smallBounds } from './scenarios.ts'
 import { Transcript } from './transcript.ts'
 import { loadVariant } from './variants.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const statesMax = 4_000
 /** Raft's own checks may find a planted bug before it breaks a property of the group. */
 const ownAssertion = /^AssertionError.*\n.*\n.*\/src\/replication\/raft\//

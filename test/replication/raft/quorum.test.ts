@@ -4,9 +4,6 @@ import type { MemberId, Offset } from '../../../src/base/ids.ts'
 import { type Configuration, hasQuorum, votersOnly } from '../../../src/replication/raft/configuration.ts'
 import { highWatermark, quorumEnd } from '../../../src/replication/raft/quorum.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const at = (n: number): Offset => n as Offset
 const ids = (...numbers: number[]): MemberId[] => numbers as MemberId[]
 const ends = (...numbers: number[]) => (member: MemberId): Offset => at(numbers[member - 1]!)

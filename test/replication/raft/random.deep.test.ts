@@ -6,9 +6,6 @@ import { testSeeds } from '../../support/seeds.ts'
 import { Group } from './kit.ts'
 import { fails, Run, steps } from './random-run.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const only = process.env.RAFT_SEED
 const seeds = only === undefined ? testSeeds(Number(process.env.RAFT_SEEDS ?? 150)) : [Number(only)]
 

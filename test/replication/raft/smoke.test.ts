@@ -1,9 +1,6 @@
 import t from 'tap'
 import { Group, textsOf } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 t.test('three members elect a leader, append and commit', t => {
   const group = new Group([1, 2, 3])
   group.at(1).raft.campaign()

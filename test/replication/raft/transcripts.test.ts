@@ -8,9 +8,6 @@ import t from 'tap'
 import { timelines } from './timelines.ts'
 import { Transcript } from './transcript.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const rewrites = process.argv.includes('--rewrite')
 const files = globSync(join(import.meta.dirname, 'transcripts', '*.txt')).sort()
 

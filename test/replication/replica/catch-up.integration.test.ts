@@ -8,8 +8,6 @@ import { ThreadLinks } from '../../../src/replication/replica/pacing/thread-link
 import { Cluster, type ClusterOptions } from './kit.ts'
 import { Values, ValuesCluster } from './values.ts'
 
-t.setTimeout(600_000)
-
 const hasBatches = (message: RaftMessage): boolean => message.kind === 'append-entries' && message.batches.length > 0
 
 /** Returns a sleeping group, one of whose followers is down and has missed 40 kB. */

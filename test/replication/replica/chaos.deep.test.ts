@@ -190,7 +190,6 @@ class Chaos {
 const expected = /EIO|ENOSPC|the log is broken/
 
 const runs = Number(process.env.CHAOS_RUNS ?? 3)
-t.setTimeout(20_000 + runs * 10_000)
 const seeds = process.env.CHAOS_SEEDS?.split(',').map(Number) ?? testSeeds(runs)
 for (const seed of seeds) {
   t.test(`seed ${seed}`, async t => {

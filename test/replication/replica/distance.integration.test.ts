@@ -6,8 +6,6 @@ import { ThreadLinks } from '../../../src/replication/replica/pacing/thread-link
 import type { RaftMessage } from '../../../src/replication/raft/messages.ts'
 import { ValuesCluster } from './values.ts'
 
-t.setTimeout(600_000)
-
 const far = 3 as MemberId
 const lagMsMax = 8000
 

@@ -8,9 +8,6 @@ import { segmentPath } from '../../../src/storage/log/segments/segment.ts'
 import type { Node } from './kit.ts'
 import { type Values, ValuesCluster } from './values.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 /** The next so many syncs of its log fail. */
 function failSyncs (node: Node<Values>, count: number): void {
   node.disk.fault = (operation, path) =>

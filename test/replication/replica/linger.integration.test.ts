@@ -12,8 +12,6 @@ import { override } from '../../support/override.ts'
 import type { ClusterOptions } from './kit.ts'
 import { ValuesCluster } from './values.ts'
 
-t.setTimeout(600_000)
-
 const { waitMsMax, lateMs } = lingerTuning
 const [quick, spare] = [2, 3] as [MemberId, MemberId]
 const batches = 40

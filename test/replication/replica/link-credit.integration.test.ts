@@ -10,8 +10,6 @@ import {
 import { createLinkWindows } from '../../../src/replication/replica/catch-up/link-window.ts'
 import { VirtualScheduler } from '../../runtime/virtual-scheduler.ts'
 
-t.setTimeout(600_000)
-
 /** Returns the credit of each thread of one broker. A thread in `frozen` runs no timers. */
 function threadsOf (scheduler: VirtualScheduler, length: number, frozen = new Set<number>()): LinkCredit[] {
   const memory = createLinkWindows(length)

@@ -9,8 +9,6 @@ import { type StateMachine, StateMachineHost } from '../../../src/replication/re
 import type { Actor } from '../../../src/runtime/actor.ts'
 import { Cluster, type Dependencies } from './kit.ts'
 
-t.setTimeout(600_000)
-
 type Entry = readonly [number: number, padding: string]
 interface Decide extends Message {
   readonly entry: Entry

@@ -4,9 +4,6 @@ import type { MemberId, Offset } from '../../../src/base/ids.ts'
 import type { Node } from './kit.ts'
 import { type Values, ValuesCluster } from './values.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const small = { poolBytes: 16 << 10, config: { segmentBytesMax: 3000, indexIntervalBytes: 1000 } }
 
 let generation = 0

@@ -11,9 +11,6 @@ import { buildBatch } from '../../../src/protocol/record/records.ts'
 import { FaultyDisk } from '../../storage/disk/faulty-disk.ts'
 import { LogHost } from '../../storage/log/kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const members = (...ids: number[]): MemberId[] => ids as MemberId[]
 const group = (voters: number[], outgoing: number[] = [], learners: number[] = []): Configuration => ({
   voters: members(...voters),

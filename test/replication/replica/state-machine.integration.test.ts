@@ -14,9 +14,6 @@ import {
 import type { Actor, Outbox } from '../../../src/runtime/actor.ts'
 import { Cluster, type ClusterOptions, directory, type Node, type Dependencies } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 /** Adds up, so that an entry that is applied twice, or in another order, shows. */
 class Sums implements StateMachine<[key: string, add: number]> {
   readonly form = 'sums'

@@ -4,9 +4,6 @@ import type { MemberId } from '../../../src/base/ids.ts'
 import type { Quota } from '../../../src/replication/replica/catch-up/throttle.ts'
 import { ValuesCluster } from './values.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const small = { config: { segmentBytesMax: 4000, indexIntervalBytes: 500 }, poolBytes: 16 << 10 }
 
 t.test('a follower that catches up from the files is throttled, while the others continue', async t => {

@@ -14,7 +14,6 @@ import { BrokerProcess } from '../../support/broker-process.ts'
 import { until } from '../../support/until.ts'
 import { metricOf } from './socket-suite.ts'
 
-t.setTimeout(600_000)
 t.jobs = 2
 
 const mebibyte = 1 << 20

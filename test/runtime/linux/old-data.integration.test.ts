@@ -12,8 +12,6 @@ import { until } from '../../support/until.ts'
 import { expectsSendfile } from './kit.ts'
 import { metricOf } from './socket-suite.ts'
 
-t.setTimeout(600_000)
-
 t.test('a copied folder needs one read, whose findings outlast a kill', { skip: !expectsSendfile }, async t => {
   const folder = await temporaryFolder(t)
   const [original, copy] = [join(folder, 'original'), join(folder, 'copy')]

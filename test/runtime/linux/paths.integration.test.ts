@@ -17,8 +17,6 @@ import { until } from '../../support/until.ts'
 import { expectsSendfile } from './kit.ts'
 import { metricOf, testSockets } from './socket-suite.ts'
 
-t.setTimeout(600_000)
-
 interface Case {
   readonly name: string
   readonly skip?: string | undefined

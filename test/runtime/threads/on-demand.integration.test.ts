@@ -6,8 +6,6 @@ import { Supervisor, type SupervisorOptions } from '../../../src/runtime/threads
 import { until } from '../../support/until.ts'
 import { type FloodSpec, post, reached } from './program.ts'
 
-t.setTimeout(600_000)
-
 const [gate, arrivals] = [60, 61]
 
 /** Two threads run, and an actor on one keeps asking an actor on the other. */

@@ -7,8 +7,6 @@ import { Supervisor, type SupervisorOptions } from '../../../src/runtime/threads
 import { until } from '../../support/until.ts'
 import { reached, type FloodSpec, type PokeSpec, type SlowSpec } from './program.ts'
 
-t.setTimeout(600_000)
-
 const thread = (n: number): ThreadIndex => n as ThreadIndex
 
 interface Setup {

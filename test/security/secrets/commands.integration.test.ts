@@ -8,8 +8,6 @@ import { runHere } from '../../cli/in-process.ts'
 import { freePort } from '../../support/ports.ts'
 import { addressesWith, jaasWith, passwords, Search, valuesAt } from './planted.ts'
 
-t.setTimeout(600_000)
-
 const closed = `127.0.0.1:${await freePort()}`
 const values = valuesAt(closed)
 

@@ -16,8 +16,6 @@ import { until } from '../../support/until.ts'
 import { securityFolder } from '../kit.ts'
 import { addressesWith, passwords, Search } from './planted.ts'
 
-t.setTimeout(600_000)
-
 const closed = `127.0.0.1:${await freePort()}`
 const secret = passwords[0]!
 

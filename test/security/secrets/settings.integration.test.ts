@@ -20,8 +20,6 @@ import { shownSettings } from '../../../src/config/shown-settings.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { jaasWith, passwords, Search, valuesAt } from './planted.ts'
 
-t.setTimeout(600_000)
-
 // Nothing here connects.
 const values = valuesAt('127.0.0.1:1')
 const defaults = brokerConfig()

@@ -6,9 +6,6 @@ import { Names } from '../names.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { onStage, type Stage } from './stage.ts'
 
-// A busy machine is no failure.
-t.setTimeout(400_000)
-
 const never = 1e9
 
 function hasResigned (t: Test, stage: Stage, unfit: SimBroker, cause: string, witness: SimBroker): void {

@@ -5,8 +5,6 @@ import { incrementalAlterConfigs } from '../../../src/protocol/apis/incremental-
 import type { SimBroker } from '../sim-broker.ts'
 import { onStage, type Stage, topic } from './stage.ts'
 
-t.setTimeout(600_000)
-
 const retentionMs = 120_000
 const batchBytes = 70_000
 const config = { logRetentionMs: retentionMs, logSegmentBytes: 65_536 }

@@ -6,9 +6,6 @@ import { replaceWhole } from '../../../src/storage/disk/checked-file.ts'
 import { HardStateStore, readVotedGroups } from '../../../src/storage/disk/hard-state-store.ts'
 import { type DiskOperation, FaultyDisk } from './faulty-disk.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const seeds = 50
 
 /** A process that is killed while its vote in term 5 is on its way: the operation `held` never ends. */

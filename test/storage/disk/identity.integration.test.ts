@@ -12,8 +12,6 @@ import { RawClient } from '../../support/raw-client.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { until } from '../../support/until.ts'
 
-t.setTimeout(300_000)
-
 for (const disk of [new MemoryDisk(), new RealDisk()]) {
   t.test(`the journals' mark and another change both last on a ${disk.constructor.name}`, async t => {
     const options = { path: t.testdir(), disk, random: cryptoRandom, lock: false }

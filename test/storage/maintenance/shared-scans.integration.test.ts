@@ -4,8 +4,6 @@ import { SharedScans } from '../../../src/storage/maintenance/shared-scans.ts'
 import { openBroker, openClient, temporaryFolder } from '../../broker/kit.ts'
 import { append, batchOf, createTopic, readAll, whenLed } from '../../broker/requests.ts'
 
-t.setTimeout(120_000)
-
 t.test("a reactor recovers a large segment through the main thread's pool", async t => {
   const options = { dataDir: await temporaryFolder(t), threads: 1 }
   const first = await openBroker(t, options)

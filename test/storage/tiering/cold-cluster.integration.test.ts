@@ -11,8 +11,6 @@ import { until } from '../../support/until.ts'
 import { fetchOne, openHelper, valuesFrom } from './cold-kit.ts'
 import { connect, createTiered, fill, numbers, untilCold } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('three brokers', async t => {
   const topic = 'history'
   const { folder } = await openHelper(t, 20_000)

@@ -30,8 +30,6 @@ import { until } from '../../support/until.ts'
 import { fetchOne, openHelper, untilLocalStart, valuesFrom } from './cold-kit.ts'
 import { connect, fill, kcatNumbers, numbers, objectsIn, openTieredBroker, tiered, untilCold } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const cacheBytes = 1 << 20
 const texts = (count: number, first = 0): string[] => numbers(count, first).map(String)
 const sum = (values: number[]): number => values.reduce((a, b) => a + b, 0)

@@ -9,8 +9,6 @@ import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { createTiered, fill, metric, objectsIn, openTieredBroker, untilCold } from './kit.ts'
 
-t.setTimeout(300_000)
-
 t.test('the original uploads after the copy has started, and the copy then deletes the topic', async t => {
   const [archiveStore, copied] = [await temporaryFolder(t), await temporaryFolder(t)]
   const { broker, client, dataDir } = await openTieredBroker(t, { archiveStore })

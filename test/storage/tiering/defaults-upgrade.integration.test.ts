@@ -17,8 +17,6 @@ import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { connect, createTiered, fill, objectsIn, untilCold } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test(
   'only a broker of 0.5.0 keeps everything, until it gets a low default too',
   { skip: withoutRelease },

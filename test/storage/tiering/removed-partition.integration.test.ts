@@ -8,8 +8,6 @@ import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { createTiered, fill, objectsIn, openTieredBroker, untilCold } from './kit.ts'
 
-t.setTimeout(300_000)
-
 for (const isAway of [false, true]) {
   t.test(`removal is suspended${isAway ? ', although the store returns only after a restart' : ''}`, async t => {
     override(t, retentionTiming, { checkMs: 200 })

@@ -14,8 +14,6 @@ import { override } from '../../support/override.ts'
 import { until } from '../../support/until.ts'
 import { objectsIn, tiered } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const create = 'topic create events --set remote.storage.enable=true'
 const run = async (t: Test, { address }: sdk.Broker, line: string) =>
   await runHere(t, [...line.split(' '), '--broker', address])

@@ -3,8 +3,6 @@ import { join } from 'node:path'
 import t from 'tap'
 import { runProgram } from '../../support/process-stats.ts'
 
-t.setTimeout(300_000)
-
 t.test('it measures the clients that are installed and names the others', async t => {
   const args = [join('bench', 'addresses.ts'), '--smoke', '--rows', 'java,librdkafka,franz-go,kafkajs']
   const { stdout } = await runProgram(process.execPath, args, { withinMs: 240_000, env: { PATH: t.testdir() } })

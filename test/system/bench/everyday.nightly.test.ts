@@ -7,7 +7,6 @@ import { projectRoot } from '../../support/folders.ts'
 
 const group = everydayGroup(true)
 
-t.setTimeout(1_800_000)
 const broker = await startTarget({ name: 'this', root: projectRoot, threads: 1 }, group)
 t.teardown(broker.stop)
 t.teardown(stopWarmTools)

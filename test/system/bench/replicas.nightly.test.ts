@@ -10,7 +10,6 @@ const groups = replicaGroups(true)
 /** A slow machine needs longer heartbeat intervals and election timeouts. */
 const flags = ['--raft-heartbeat-rtt', '8', '--raft-election-rtt', '20']
 
-t.setTimeout(1_800_000)
 const brokers = await startTarget({ name: 'this', root: projectRoot, threads: 1, flags, hasTlsLinks: true }, groups[0]!)
 t.teardown(brokers.stop)
 t.teardown(stopWarmTools)

@@ -24,8 +24,6 @@ const benches: Record<string, number> = {
   security: 6
 }
 
-t.setTimeout(600_000)
-
 for (const [name, count] of Object.entries(benches)) {
   t.test(name, async t => {
     const out = mkdtempSync(join(tmpdir(), 'ringmq-bench-'))

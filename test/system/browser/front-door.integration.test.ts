@@ -15,8 +15,6 @@ import { needsChromium, openBrowser, Tab } from './kit.ts'
 import { needsNginx, startNginx } from './nginx.ts'
 import { startProvider } from './provider.ts'
 
-t.setTimeout(600_000)
-
 t.test('the console behind a proxy', { skip: needsChromium.skip || needsNginx.skip, timeout: 600_000 }, async t => {
   const folder = await securityFolder(t)
   const { ca, adminPassword } = folder

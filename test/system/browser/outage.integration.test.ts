@@ -9,8 +9,6 @@ import { until } from '../../support/until.ts'
 import { apiOf, okOf } from '../../console/api/kit.ts'
 import { needsChromium, openBrowser, Tab } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('three brokers, then two, then one', needsChromium, async t => {
   const options = {
     replicaLagMsMax: 1000,

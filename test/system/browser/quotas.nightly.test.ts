@@ -3,8 +3,6 @@ import t from 'tap'
 import { openBroker } from '../../broker/kit.ts'
 import { needsChromium, openBrowser, Tab } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('without users, a new quota is for a client id', needsChromium, async t => {
   const broker = await openBroker(t, { threads: 1, httpConsole: 'on', monitorIntervalMs: 1000 })
   const tab = await Tab.open(t, await openBrowser(t), `http://${broker.address}`)

@@ -7,8 +7,6 @@ import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { needsChromium, openBrowser, Tab } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('tiered storage', { ...needsChromium, timeout: 600_000 }, async t => {
   const folder = await temporaryFolder(t)
   const archiveStore = join(folder, 'store')

@@ -7,8 +7,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
 import { needsChromium, openBrowser, Tab } from './kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('a cut list says so, and its filter searches the rest', needsChromium, async t => {
   const broker = await openBroker(t, { threads: 1, httpConsole: 'on', monitorIntervalMs: 10_000 })
   await using client = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })

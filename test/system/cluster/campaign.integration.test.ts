@@ -12,9 +12,6 @@ import { openNetwork } from '../../support/network.ts'
 import { type FaultOptions, faultOptions } from './options.ts'
 import { type Case, type RoundResult, Skipped } from './round.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const result: RoundResult = {
   operations: 10,
   records: 20,

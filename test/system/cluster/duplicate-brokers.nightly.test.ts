@@ -8,9 +8,6 @@ import { checkOut, hasCommit } from '../../support/earlier-commit.ts'
 import { openNetwork } from '../../support/network.ts'
 import { freePort } from '../../support/ports.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const release = 'b8a61d40'
 const flags = ['--threads', '1', '--jobs-port', '0']
 

@@ -9,9 +9,6 @@ import { Cluster } from '../../support/cluster.ts'
 import { SmallDisk } from './disks.ts'
 import { openNetwork } from '../../support/network.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const mib = 1 << 20
 const folder = await temporaryFolder(t)
 const disk = SmallDisk.mount(join(folder, 'small'), 32 * mib)

@@ -11,9 +11,6 @@ import { committedOffsets, commitOffset } from './group-offsets.ts'
 import { until } from '../../support/until.ts'
 import { openNetwork } from '../../support/network.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const topic = 'orders'
 const groups = Array.from({ length: 40 }, (_, index) => `group-${index}`)
 const firstLevel = new URL('first-level.ts', import.meta.url).href

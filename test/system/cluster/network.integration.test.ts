@@ -7,9 +7,6 @@ import { batchOf } from '../../broker/requests.ts'
 import { Pulse } from './pulse.ts'
 import { compareReplicas } from './replica-logs.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 for (const kind of ['proxy', 'namespaces']) {
   t.test(`what is blocked does not pass, until it is healed: ${kind}`, async t => {
     const { status, stdout, stderr } = spawnSync(process.execPath, [

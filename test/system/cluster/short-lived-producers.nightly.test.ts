@@ -9,8 +9,6 @@ import { Cluster } from '../../support/cluster.ts'
 import { ClusterClient } from '../../support/cluster-client.ts'
 import { openNetwork } from '../../support/network.ts'
 
-t.setTimeout(900_000)
-
 const [name, rounds, perRound, withinMs] = ['events', 200, 500, 120_000]
 /** The producers of these rounds are packed, but have not been evicted. */
 const rememberedRounds = 0.8 * producersMaxDefault / perRound

@@ -9,9 +9,6 @@ import { until } from '../../support/until.ts'
 import { Cluster } from '../../support/cluster.ts'
 import { openNetwork } from '../../support/network.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const topic = 'orders'
 const preload = `${process.env.NODE_OPTIONS ?? ''} --import ${new URL('stalled-syncs.ts', import.meta.url).href}`
 

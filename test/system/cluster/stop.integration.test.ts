@@ -9,9 +9,6 @@ import { openNetwork } from '../../support/network.ts'
 import { RawClient } from '../../support/raw-client.ts'
 import { until } from '../../support/until.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const topic = 'stop'
 const pauseMs = 10
 

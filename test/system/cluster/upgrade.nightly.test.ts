@@ -18,9 +18,6 @@ import { Load } from './load.ts'
 import { openNetwork } from '../../support/network.ts'
 import { until } from '../../support/until.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const topic = 'upgrade'
 const partitions = 3
 const goesOnMsMax = 120_000

@@ -4,7 +4,6 @@ import { override } from '../../support/override.ts'
 import { recovery } from './broken-parts.ts'
 import { cases } from './cases.ts'
 
-t.setTimeout(600_000)
 // On an overloaded machine, a new thread can take long to start. The trial checks the time.
 override(t, recovery, { msMax: 120_000 })
 

@@ -11,8 +11,6 @@ import { runProgram } from '../../support/process-stats.ts'
 import { ringmq } from './container.ts'
 import { chart, needs, run } from './tools.ts'
 
-t.setTimeout(600_000)
-
 const folder = t.testdir()
 const withHelm = needs('helm')
 const backup = { schedule: '@daily', claim: 'backups' }

@@ -8,8 +8,6 @@ import { loadConfig } from '../../../src/config/config.ts'
 import { version } from '../../../src/base/package-version.ts'
 import { chart, needs, run } from './tools.ts'
 
-t.setTimeout(900_000)
-
 for (const [name, program] of Object.entries({ compose: 'docker-compose', systemd: 'systemd-analyze' })) {
   t.test(`${name}: the rendered commands and settings work`, needs(program), async t => {
     const { stdout } = await runProgram(process.execPath, [join(import.meta.dirname, 'run.ts'), name], {

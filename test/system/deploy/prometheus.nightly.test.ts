@@ -3,8 +3,6 @@ import t from 'tap'
 import { testPrometheus } from './prometheus.ts'
 import { needs } from './tools.ts'
 
-t.setTimeout(900_000)
-
 t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
   await testPrometheus(t, {}, 5000)
 })

@@ -5,8 +5,6 @@ import t from 'tap'
 import { parse } from 'yaml'
 import { deployRoot, needs, run } from './tools.ts'
 
-t.setTimeout(600_000)
-
 /** The value of each series at a minute. It is undefined while the series does not exist. */
 type Series = Record<string, (minute: number) => number | undefined>
 

@@ -8,8 +8,6 @@ import { needsSeaweed } from '../../backup/seaweed.ts'
 import { until } from '../../support/until.ts'
 import { root } from './pages.ts'
 
-t.setTimeout(900_000)
-
 t.test('the table of requests', { ...needsSeaweed, timeout: 900_000 }, async t => {
   const { proxy, client } = await startS3Cluster(t, ['--archive-grace', '0'])
   const requests: string[] = []

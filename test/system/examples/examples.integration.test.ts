@@ -9,8 +9,6 @@ import { RedisServer, withoutRedis } from '../../jobs/redis-server.ts'
 import { expected } from './outputs.ts'
 import { withSources } from './sources.ts'
 
-t.setTimeout(600_000)
-
 const root = join(import.meta.dirname, '../../..')
 
 // The word count is a service, and has its own test.

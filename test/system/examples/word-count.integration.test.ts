@@ -11,8 +11,6 @@ import { recordsIn } from '../../client/transaction-kit.ts'
 import { until } from '../../support/until.ts'
 import { withSources } from './sources.ts'
 
-t.setTimeout(600_000)
-
 const source = withSources(readFileSync(join(import.meta.dirname, '../../../examples/word-count.mjs'), 'utf8'))
 const transactions = import.meta.resolve('../../../src/client/transactions/transaction-session.ts')
 const folder = t.testdir({

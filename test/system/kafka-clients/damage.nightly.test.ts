@@ -14,7 +14,6 @@ import { kafkaClasspath } from '../../support/programs/kafka.ts'
 import { eventually, until } from '../../support/until.ts'
 import { javaClasses } from './java.ts'
 
-t.setTimeout(1_800_000)
 const folder = t.testdir()
 const cluster = await Cluster.start({
   network: await openNetwork('plain', 3),

@@ -6,7 +6,6 @@ import { openNetwork } from '../../support/network.ts'
 import { until } from '../../support/until.ts'
 import { java } from './java.ts'
 
-t.setTimeout(900_000)
 t.capture(process, 'emitWarning')
 const keys = Array.from({ length: 100_000 }, (_, index) => `order-${index}`)
 const paid = keys.filter((_, index) => index % 2 === 0)

@@ -15,8 +15,6 @@ import { follow } from '../../cli/kit.ts'
 import { until } from '../../support/until.ts'
 import { root } from './kit.ts'
 
-t.setTimeout(300_000)
-
 const main = builtCommand()
 const args = ['broker', '--bind-port', '0', '--jobs-port', '0', '--threads', '1']
 const ready = /is ready on (\S+)\n/

@@ -7,8 +7,6 @@ import { installNode, oldestNode } from '../platforms/tools.ts'
 import { clientProject } from './client-project.ts'
 import { root, startBrokerProcess } from './kit.ts'
 
-t.setTimeout(1_200_000)
-
 const examples = Object.keys(expected)
   .map(name => [name, readFileSync(join(root, 'examples', name), 'utf8')] as const)
   .filter(([, code]) => !/startBroker|RedisStorage|from '(kafkajs|@opentelemetry)/.test(code))

@@ -7,8 +7,6 @@ import { installNode, oldestNode } from '../platforms/tools.ts'
 import { clientProject } from './client-project.ts'
 import { root, startBrokerProcess } from './kit.ts'
 
-t.setTimeout(900_000)
-
 const [project, oldNode, brokers] = await Promise.all([clientProject(), installNode(oldestNode), startBrokerProcess(t)])
 
 const steps = ['none', 'gzip', 'zstd', 'lz4', 'snappy', 'group', 'transaction', 'brokerJobs', 'cron', 'memoryJobs']

@@ -14,8 +14,6 @@ import { openRelease, withoutRelease } from '../../compat/0.6.0/release.ts'
 import { startRingmq } from '../../support/programs/subjects.ts'
 import { startCommand } from '../../support/start-command.ts'
 
-t.setTimeout(600_000)
-
 const rounds = 40
 
 t.test('a partition gets 512 KiB before each backup', { skip: withoutRelease }, async t => {

@@ -5,8 +5,6 @@ import { checkOut, hasCommit } from '../../support/earlier-commit.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { Accounts, type Made } from './accounts.ts'
 
-t.setTimeout(300_000)
-
 t.test('a store of be458845', { skip: !hasCommit('be458845') && 'the release is not in this clone' }, async t => {
   const [root, skewMs] = [checkOut('be458845'), 365 * 86_400_000]
   await using accounts = new Accounts(await temporaryFolder(t))

@@ -16,8 +16,6 @@ import { until } from '../../support/until.ts'
 import { intercepted } from '../../backup/copy/kit.ts'
 import { cutterOf, valuesOf } from '../../backup/cut-kit.ts'
 
-t.setTimeout(300_000)
-
 t.test('replicas are damaged in different places or the same, or a follower differs or compacts a cut', async t => {
   // The damage must stay, as it does until all brokers are upgraded.
   override(t, levelFor, { segmentRepair: Infinity })

@@ -1,8 +1,6 @@
 import t from 'tap'
 import { runTrial } from './trial.ts'
 
-t.setTimeout(600_000)
-
 t.test('an overloaded thread gives partitions away, and its producers notice nothing', async t => {
   t.match(await runTrial({ client: 'sdk', machine: 'free' }), /^spread .* messages in order$/)
 })

@@ -4,9 +4,6 @@ import { temporaryFolder } from '../../broker/kit.ts'
 import { eventually, until } from '../../support/until.ts'
 import { monthMs, Site } from './site.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 t.test('one clock is a month ahead: nothing goes or comes early, and its broker hands over and says why', async t => {
   await using site = await Site.start(await temporaryFolder(t), ['--monitor-interval', '1s'])
   const { cluster } = site

@@ -10,8 +10,6 @@ import { openBroker } from '../../broker/kit.ts'
 import { runsIn } from './kit.ts'
 import { runYear, zones } from './year.ts'
 
-t.setTimeout(600_000)
-
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000]
 const broker = await openBroker(t, { clock: 'manual' })
 const client = new RingMQ({ brokers: [broker.address] })

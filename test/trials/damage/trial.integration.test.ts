@@ -11,8 +11,6 @@ const pairs = 15
 /** A byte of a batch's term, which no checksum covers. */
 const termAt = 14
 
-t.setTimeout(300_000)
-
 for (const [index, [name, plan]] of Object.entries(plans).entries()) {
   t.test(`the scene "${name}" returns what is intact, and lists the rest`, async t => {
     const [trial, random] = [await Trial.open(plan, firstSeed + index), seededRandom(firstSeed + index)]

@@ -7,7 +7,6 @@ import { LoopDisk } from './loop-disk.ts'
 import { Rounds } from './rounds.ts'
 import { flushModes } from './subject.ts'
 
-t.setTimeout(600_000)
 t.jobs = flushModes.length
 
 const skip = await LoopDisk.problem()

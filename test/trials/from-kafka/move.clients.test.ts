@@ -13,8 +13,6 @@ import { refusesPartialLogins, refusesWriter } from './refusals.ts'
 import { moveShop, shopSettings } from './shop.ts'
 import { movesState } from './state-cases.ts'
 
-t.setTimeout(1_800_000)
-
 const security = await securityFolder(t)
 const kafka = await KafkaCluster.start(await temporaryFolder(t), security, { settings: shopSettings })
 t.teardown(async () => await kafka.close())

@@ -4,7 +4,6 @@ import { round } from './rounds.ts'
 import { trafficLoads } from './traffic-loads.ts'
 
 const timeout = 600_000
-t.setTimeout(timeout)
 const skip = process.platform !== 'linux' && 'it needs /proc'
 
 t.test('a broker of 512 MiB serves a healthy client beside clients that stall', { timeout, skip }, async t => {

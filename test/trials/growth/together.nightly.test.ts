@@ -7,7 +7,6 @@ import { stateLoads } from './state-loads.ts'
 import { trafficLoads } from './traffic-loads.ts'
 
 const timeout = 3_600_000
-t.setTimeout(timeout)
 const skip = process.platform !== 'linux' && 'it needs /proc'
 const loads: Record<string, Load> = { ...stateLoads, ...trafficLoads }
 const options = { memoryMib: 512, threads: 1, seconds: 48 }

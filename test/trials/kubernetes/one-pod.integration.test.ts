@@ -6,7 +6,6 @@ import { needs } from '../../system/deploy/tools.ts'
 import { withoutPods } from './node/network.ts'
 
 const withinMs = 600_000
-t.setTimeout(withinMs)
 
 t.test('one secured pod', { skip: needs('helm').skip || withoutPods(), timeout: withinMs }, async t => {
   const { stdout } = await runProgram(process.execPath, [join(import.meta.dirname, 'one-pod.ts')], { withinMs })

@@ -7,7 +7,6 @@ import { withoutRelease } from '../last-release.ts'
 import { withoutPods } from './node/network.ts'
 
 const withinMs = 1_140_000
-t.setTimeout(withinMs)
 const skip = needs('helm', 'micromamba').skip || withoutRelease || withoutPods()
 
 t.test('Kubernetes drives each rollout to its end, and no send fails', { skip, timeout: withinMs }, async t => {

@@ -3,8 +3,6 @@ import t from 'tap'
 import { spells } from './spells.ts'
 import { runTrial } from './trial.ts'
 
-t.setTimeout(600_000)
-
 const spellCount = Object.keys(spells).length
 const { ledger, throttles } = await runTrial(t, { spellCount, spellMsMax: 4000, seed: 1 })
 t.strictSame(Object.fromEntries(ledger.problems), {})

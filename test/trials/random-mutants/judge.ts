@@ -36,7 +36,6 @@ async function run (unit: Unit, cpuSecondsMax: number, env: NodeJS.ProcessEnv): 
     env: {
       ...process.env,
       CURRENT_RINGMQ_BUILD: undefined,
-      TAP_TIMEOUT: '0',
       TAP_CWD: scratch,
       TMPDIR: scratch,
       ...env

@@ -3,8 +3,6 @@ import t from 'tap'
 import { rollingRestart } from './rolling-restart.ts'
 import { backlogBytes, short } from './short-round.ts'
 
-t.setTimeout(900_000)
-
 t.test('a restarted broker is in sync and ready only when it has its backlog, which is read once', async t => {
   const root = process.argv[2]
   const report = await rollingRestart({ ...short, restarts: 1, before: root, after: root })

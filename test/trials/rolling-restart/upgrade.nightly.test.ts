@@ -5,8 +5,6 @@ import { openRelease, withoutRelease } from '../../compat/0.3.0/release.ts'
 import { rollingRestart } from './rolling-restart.ts'
 import { backlogBytes, short } from './short-round.ts'
 
-t.setTimeout(900_000)
-
 t.test('an upgrade from be458845 under load can go by the readiness probe', { skip: withoutRelease }, async t => {
   const { root, level } = openRelease()
   const report = await rollingRestart({ ...short, restarts: 3, before: root })

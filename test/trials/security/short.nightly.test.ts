@@ -10,7 +10,6 @@ import { largeRequests } from './large-requests.ts'
 import { secrets } from './secrets.ts'
 
 const timeout = 600_000
-t.setTimeout(5 * timeout)
 
 const isShort = true
 const withoutLinux = process.platform !== 'linux' && 'it needs /proc and all loopback addresses'

@@ -4,7 +4,6 @@ import { JobQueue, MySQLStorage } from '../../../src/jobs/index.ts'
 import { Detour, MySQLServer, withoutMySQL8 } from '../../jobs/mysql-server.ts'
 import { everyCall, Load } from './load.ts'
 
-t.setTimeout(3_600_000)
 const rounds = Number(process.env.FAULT_ROUNDS ?? 1)
 
 t.test('MySQL 8', { skip: withoutMySQL8 ?? false }, async t => {

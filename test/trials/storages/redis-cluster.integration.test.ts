@@ -12,7 +12,6 @@ import { type Member, RedisCluster } from '../../jobs/redis-cluster.ts'
 import { withoutRedis } from '../../jobs/redis-server.ts'
 import { everyCall, Load, ownTubes, sharedTubes } from './load.ts'
 
-t.setTimeout(3_600_000)
 t.jobs = 2
 const rounds = Number(process.env.FAULT_ROUNDS ?? 1)
 const skip = withoutRedis ?? false

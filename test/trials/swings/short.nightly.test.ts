@@ -3,8 +3,6 @@ import t from 'tap'
 import { openRelease, withoutRelease } from '../last-release.ts'
 import { runTrial } from './trial.ts'
 
-t.setTimeout(600_000)
-
 t.test('replicas move between threads beside a broker of the last release', { skip: withoutRelease }, async t => {
   const outcome = await runTrial({
     swings: 3,

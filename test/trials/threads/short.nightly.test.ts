@@ -3,7 +3,6 @@ import t from 'tap'
 import { roundMsMax, runTrial } from './trial.ts'
 
 const timeout = 2 * roundMsMax
-t.setTimeout(timeout)
 
 t.test('many threads', { timeout, skip: process.platform !== 'linux' && 'it needs /proc' }, async t => {
   await runTrial(t, [{ threads: 16, hasTls: false, isHeavy: true }, { threads: 3, hasTls: true, isHeavy: false }])

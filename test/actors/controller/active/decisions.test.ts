@@ -23,9 +23,6 @@ import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, member, members, node, registered, registration, topicId } from '../records.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 function cluster (count: number, change: (id: number) => Partial<BrokerRegistered> = () => ({})): MetadataState {
   const state = new MetadataState(founders(Math.min(count, 3)))
   for (let id = 1; id <= count; id++) state.apply(registered(id, change(id)))

@@ -9,9 +9,6 @@ import { seededRandom } from '../../../../src/base/prng.ts'
 import { LogEntries } from '../../../../src/replication/replica/log-entries.ts'
 import { batchOf, created, digest, founders, randomRecord, registered, topicId } from '../records.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 type Entries = LogEntries<MetadataRecord, Metadata>
 const empty = (): Entries => new LogEntries(new Metadata(founders(3)))
 

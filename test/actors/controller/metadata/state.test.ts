@@ -23,9 +23,6 @@ import {
   topicId
 } from '../records.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const brokers = 5
 
 function readBack (batch: Uint8Array): MetadataRecord[] {

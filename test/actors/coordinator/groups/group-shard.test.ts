@@ -17,9 +17,6 @@ import { Cluster, clientId, type ClusterOptions, controllerId, type Node } from 
 import { ActorKit, KitOutbox } from '../../../runtime/kit.ts'
 import { joinFields, text } from './group-kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 type State = LogEntries<GroupEntry, GroupTable>
 type GroupShard = CoordinatorShard<GroupEntry, GroupTable, GroupCoordinator>
 const topic = 't' as TopicId

@@ -18,9 +18,6 @@ import type { Outbox, Request } from '../../../../src/runtime/actor.ts'
 import { Cluster, clientId, controllerId, type Node } from '../../../replication/replica/kit.ts'
 import { parts } from './transaction-kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 type State = LogEntries<TransactionEntry, TransactionTable>
 const othersId = 6 as ActorId
 

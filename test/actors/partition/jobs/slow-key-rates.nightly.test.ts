@@ -2,8 +2,6 @@
 import t from 'tap'
 import { runCustomers } from './slow-key-rates-kit.ts'
 
-t.setTimeout(1_800_000)
-
 t.test('10,000 customers get 20 jobs an hour each, through a restart and a failover', async t => {
   await runCustomers(t, { keyCount: 10_000, rounds: 21 })
 })

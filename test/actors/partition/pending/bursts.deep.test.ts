@@ -14,9 +14,6 @@ import type { PartitionCluster, Replying } from '../replicated-kit.ts'
 import { override } from '../../../support/override.ts'
 import { append, ask, done, later, put, setUp, values } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(300_000)
-
 const mib = 1 << 20
 const hourMs = 3_600_000
 const large = 'x'.repeat(250_000)

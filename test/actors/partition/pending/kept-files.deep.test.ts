@@ -7,9 +7,6 @@ import { setUp as setUpJobs } from '../jobs/kit.ts'
 import type { PartitionCluster } from '../replicated-kit.ts'
 import { append, ask, done, later, put, setUp, values } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(300_000)
-
 const segmentBytesMax = 10_000
 const dayMs = 86_400_000
 const large = 'x'.repeat(4000)

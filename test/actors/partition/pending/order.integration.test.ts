@@ -4,9 +4,6 @@ import type { RecordInput } from '../../../../src/protocol/record/records.ts'
 import { type PartitionCluster, type Replying, wheelId } from '../replicated-kit.ts'
 import { done, put, setUp, values } from './kit.ts'
 
-// A busy machine is no failure.
-t.setTimeout(300_000)
-
 /** More than the timing wheel hands out in one turn. */
 const count = 12_000
 const at = (value: number | string, dueMs: number): RecordInput => ({

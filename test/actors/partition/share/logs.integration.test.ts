@@ -16,8 +16,6 @@ import { splitBatches } from '../../../storage/log/kit.ts'
 import { until } from '../../../support/until.ts'
 import { offsetsOf } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const member = { groupId: 'workers', memberId: 'first' }
 const topic = 'orders'
 const settings = {

@@ -3,7 +3,6 @@ import t from 'tap'
 import { scaledLimits, workOff } from './backlog.ts'
 import { lowerLimits } from './kit.ts'
 
-t.setTimeout(300_000)
 lowerLimits(t, scaledLimits)
 
 t.test('an outage that parks half of 800 unequally busy keys at most doubles the reads', async t => {

@@ -11,8 +11,6 @@ import { apis } from '../../../../src/protocol/apis.ts'
 import { openBroker, openClient } from '../../../broker/kit.ts'
 import { until } from '../../../support/until.ts'
 
-t.setTimeout(600_000)
-
 const broker = await openBroker(t)
 const [client, cluster] = [new RingMQ({ brokers: broker.address }), new Cluster(clusterAt({ brokers: broker.address }))]
 t.teardown(async () => {

@@ -2,5 +2,4 @@
 import t from 'tap'
 import { runContract } from './trial.ts'
 
-t.setTimeout(1_800_000)
 t.match(await runContract(2, 1), /\b[1-9]\d{2,} generated/, 'hundreds of generated requests pass all checks')

@@ -19,8 +19,6 @@ import { updateFeatures } from '../../../../src/protocol/apis/update-features.ts
 import type { RawClient } from '../../../support/raw-client.ts'
 import { type AnyMessage, brokerImage, NetworkKit } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 const {
   NONE,
   INVALID_REQUEST,

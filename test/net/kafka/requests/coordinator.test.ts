@@ -27,8 +27,6 @@ import {
   topicId
 } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 const { NONE, NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE } = ErrorCode
 
 async function open (

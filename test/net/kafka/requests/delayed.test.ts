@@ -23,8 +23,6 @@ import {
 } from '../../network-kit.ts'
 import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 
-t.setTimeout(600_000)
-
 const records = Uint8Array.of(1, 2, 3)
 const cluster = clusterImage([brokerImage(ownNode)], { featureLevel: levelFor.pending })
 

@@ -12,8 +12,6 @@ import type { Outage } from '../../../../src/replication/replica/link-messages.t
 import { until } from '../../../support/until.ts'
 import { brokerImage, clusterImage, NetworkKit, ownNode, partitionImage } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 const lookup = { topics: [{ name: 'new' }], allowAutoTopicCreation: false }
 const doubtful = {
   behind: clusterImage([brokerImage(1), brokerImage(2)], { isBehind: true }),

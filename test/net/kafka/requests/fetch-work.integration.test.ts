@@ -5,8 +5,6 @@ import { until } from '../../../support/until.ts'
 import { type AnyMessage, fetched, NetworkKit, partitionId, topic } from '../../network-kit.ts'
 import { batchOf, fetchFrom, partitionsOf, recordsIn } from '../../../broker/requests.ts'
 
-t.setTimeout(600_000)
-
 const forLong = { maxWaitMs: 300_000, minBytes: 2 ** 31 - 1 }
 /** Of this thread: a busy machine changes it little. */
 const cpuMs = (): number => {

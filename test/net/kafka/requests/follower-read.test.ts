@@ -18,8 +18,6 @@ import {
   topicId
 } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 const brokers = [
   brokerImage(1, { rack: 'a' }),
   brokerImage(2, { rack: 'b' }),

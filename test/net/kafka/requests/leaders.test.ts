@@ -21,8 +21,6 @@ import {
   topicId
 } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 const { NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH } = ErrorCode
 const brokers = [brokerImage(1), brokerImage(2, { rack: 'b' }), brokerImage(3), brokerImage(4, { fenced: true })]
 const images = [

@@ -7,8 +7,6 @@ import { syncGroup } from '../../../../src/protocol/apis/sync-group.ts'
 import { until } from '../../../support/until.ts'
 import { type AnyMessage, NetworkKit, topic } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('a question whose client has left is open no more', async t => {
   const requested: AnyMessage[] = []
   const react = (message: AnyMessage): void => {

@@ -7,8 +7,6 @@ import { alterReplicaLogDirs } from '../../../../src/protocol/apis/alter-replica
 import { describeLogDirs } from '../../../../src/protocol/apis/describe-log-dirs.ts'
 import { type AnyMessage, NetworkKit, partitionId, partitionImage, topic } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('sizes of the replicas on this broker, under its folder', async t => {
   let left = 2
   const kit = await NetworkKit.open(t, {

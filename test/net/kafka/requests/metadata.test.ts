@@ -11,8 +11,6 @@ import { describeTopicPartitions } from '../../../../src/protocol/apis/describe-
 import { metadata } from '../../../../src/protocol/apis/metadata.ts'
 import { brokerImage, clusterImage, networkId, NetworkKit, partitionImage, topic, topicId } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 const brokers = [brokerImage(3, { fenced: true, rack: 'c' }), brokerImage(2, { rack: 'b' }), brokerImage(1)]
 const cluster = clusterImage(brokers, { controller: 2 as never })
 const images = [

@@ -5,8 +5,6 @@ import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { listOffsets } from '../../../../src/protocol/apis/list-offsets.ts'
 import { type AnyMessage, NetworkKit, topic } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('clients that do not know of offsets that are not available yet are told of a leader that is not', async t => {
   const kit = await NetworkKit.open(t, {
     react: ({ replyTo, correlation }: AnyMessage, out) => {

@@ -5,8 +5,6 @@ import { metrics } from '../../../../src/runtime/metrics/metrics.ts'
 import { orderedSlots } from '../../../../src/protocol/apis/ordered-slots.ts'
 import { NetworkKit, topic } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 t.test('no majority gives a slot its partition', async t => {
   let errorCode: number = ErrorCode.NOT_CONTROLLER
   const kit = await NetworkKit.open(t, {

@@ -11,8 +11,6 @@ import { offsetFetch } from '../../../../src/protocol/apis/offset-fetch.ts'
 import { zeroUuid } from '../../../../src/protocol/schema.ts'
 import { type AnyMessage, NetworkKit, topic, topicId } from '../../network-kit.ts'
 
-t.setTimeout(600_000)
-
 const times = <T>(count: number, item: T): T[] => new Array(count).fill(item)
 
 t.test('Metadata', async t => {

@@ -8,8 +8,6 @@ import { placementRisks } from '../../../../src/protocol/domain/placement/risks.
 import assert from 'node:assert/strict'
 import fc from '../../../support/properties.ts'
 
-t.setTimeout(600_000)
-
 type Topic = Plan[number]
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index)

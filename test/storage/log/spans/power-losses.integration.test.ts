@@ -8,8 +8,6 @@ import { roundOf } from '../compaction-kit.ts'
 import type { LogHost } from '../kit.ts'
 import { hidden, Machine, messages, update } from './kit.ts'
 
-t.setTimeout(600_000)
-
 const lossCount = Number(process.env.POWER_LOSSES ?? 100)
 const keptOffsets = 300
 

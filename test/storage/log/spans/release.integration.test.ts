@@ -8,8 +8,6 @@ import { closeSegment, compact } from '../compaction-kit.ts'
 import type * as Kit from '../kit.ts'
 import { hidden, Machine, messages, update } from './kit.ts'
 
-t.setTimeout(600_000)
-
 async function append (host: Kit.LogHost): Promise<void> {
   for (const batch of [hidden, ...messages(40)]) host.append(batch)
   await host.flush()

@@ -20,7 +20,6 @@ const ordersEach = 25
 const callMs = 1000
 const timeout = 1_200_000
 
-t.setTimeout(timeout)
 t.jobs = 3
 
 const { code } = blocksOf('docs/guides/stopping.md', 'js').find(block => fileNameOf(block) === 'billing.mjs')!

@@ -8,7 +8,6 @@ import { installMsMax } from '../../../support/programs/install-once.ts'
 import { copySources, environment, run } from '../../package/kit.ts'
 import { blocksOf, root } from '../pages.ts'
 
-t.setTimeout(installMsMax)
 const folder = await temporaryFolder(t)
 const [shop, prefix] = [join(folder, 'shop'), join(folder, 'global')]
 const checkout = copySources(join(folder, 'checkout'))

@@ -5,7 +5,6 @@ import { examples, quickWorker } from '../../stream-processors/java.ts'
 import { classpathOf } from '../../stream-processors/libraries.ts'
 import { followGuide } from './follow.ts'
 
-t.setTimeout(1_200_000)
 const [libraries] = (await classpathOf('ecosystem')).split(':')
 const quickSettings = Object.entries(quickWorker).map(setting => setting.join('=')).join('\n')
 

@@ -36,8 +36,6 @@ const securedBroker = `
   $ ringmq acl grant --user shop --role producer --topic orders
   …`
 
-t.setTimeout(installMsMax)
-
 /**
  * Runs the page's installation outside the reader's terminal, which lacks the package managers' settings and caches.
  * @returns a script that gives a terminal the installed files and the variables

@@ -19,8 +19,6 @@ const small = `${noJobsPort}; export RINGMQ_THREADS=1`
 const cores = splitAt('docs/operations/cores.md', 'An address for each thread')
 const cluster = splitAt('docs/operations/cluster.md', 'Finding brokers through etcd')
 
-t.setTimeout(1_200_000)
-
 t.test('the security guides', needs('openssl', 'kcat'), async t => {
   await followGuide(t, 'docs/security/quick-start.md', {
     continuedBy: ['docs/security/clients.md', 'docs/security/rights.md', 'docs/guides/quotas.md'],

@@ -11,8 +11,6 @@ import { follow } from '../../../cli/kit.ts'
 import { blocksOf, fileNameOf, root } from '../pages.ts'
 import { readersProject } from './project.ts'
 
-t.setTimeout(600_000)
-
 t.test('no page or example stops listening after the first signal', async t => {
   const patterns = ['README.md', '{docs,deploy}/**/*.md', 'examples/**/*.{md,js,mjs,cjs,jsx,ts,mts,cts,tsx}']
   const files = globSync(patterns, { cwd: root, exclude: ['**/node_modules'] })

@@ -10,8 +10,6 @@ import { splitAt } from './page-parts.ts'
 import { saveSettings, startCluster, startThird } from './practice-cluster.ts'
 import { paused, tiered, withArchive } from './tiered-topic.ts'
 
-t.setTimeout(1_200_000)
-
 /** `damage TEXT FOLDER` changes one byte of that text in the files below the folder, and fails if none has it. */
 const damage = `damage () {
   local files=$(grep -rl "$1" "$2") file

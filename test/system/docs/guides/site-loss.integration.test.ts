@@ -3,8 +3,6 @@ import t from 'tap'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
 import { saveSettings } from './practice-cluster.ts'
 
-t.setTimeout(1_200_000)
-
 t.test('the loss of a site', needs('jq'), async t => {
   await followGuide(t, 'docs/operations/site-loss.md', {
     ...ownBrokers,

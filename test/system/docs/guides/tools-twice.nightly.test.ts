@@ -4,8 +4,6 @@ import { confluentPath, startApicurio } from '../../../console/schemas/apicurio.
 import { followTwice } from './follow.ts'
 import { followRegistryGuides } from './registry-guides.ts'
 
-t.setTimeout(1_200_000)
-
 followTwice()
 await t.test('with a schema registry', { timeout: 1_200_000 }, async t => {
   await followRegistryGuides(t, `http://127.0.0.1:${await startApicurio(t)}${confluentPath}`)

@@ -10,8 +10,6 @@ import { Consumer, prepareConsumers } from '../differential/consumers.ts'
 import { saveEvidence } from '../differential/evidence.ts'
 import { allBrokers } from '../differential/steps.ts'
 
-t.setTimeout(600_000)
-
 t.test("the evidence has the consumers' state and the brokers' views", async t => {
   const folder = t.testdir()
   const read = (name: string): string => readFileSync(join(folder, name), 'utf8')

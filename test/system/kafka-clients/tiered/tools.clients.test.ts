@@ -6,8 +6,6 @@ import { startOwnBroker } from '../own-broker.ts'
 import { responsesFile, toolResponses } from './tools.ts'
 import { quickRetention } from './trial.ts'
 
-t.setTimeout(1_800_000)
-
 /** docs/reference/compatibility.md explains these. */
 const differences = {
   'empty: get-offsets --topic t0 --time earliest-pending-upload': 't0:0:0',

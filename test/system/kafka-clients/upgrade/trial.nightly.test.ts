@@ -5,8 +5,6 @@ import { firstSeed } from '../../../support/seeds.ts'
 import { kafkaJs } from '../kafkajs.ts'
 import { upgradeTrial } from './trial.ts'
 
-t.setTimeout(600_000)
-
 t.test('consumers wait through a rolling upgrade', { skip: withoutRelease }, async t => {
   await upgradeTrial(t, { release: openRelease(), clients: [kafkaJs], round: firstSeed, isShort: true })
 })

@@ -6,9 +6,6 @@ import { loadPending } from './machine.ts'
 import { explore, type Outcome } from './model.ts'
 import { scenarios } from './scenarios.ts'
 
-// A busy machine is no failure.
-t.setTimeout(600_000)
-
 const told = ({ violation, states }: Outcome): string =>
   violation === undefined ? `nothing within ${states} states` : `${violation.what}\n${violation.trace.join('\n')}`
 
