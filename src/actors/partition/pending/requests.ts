@@ -1,7 +1,7 @@
 /** The requests and replies for undelivered messages, which are delayed or await their producer's commit. */
-import type { PendingStatus } from '../../protocol/domain/pending-status.ts'
-import type { ActorId, TopicId } from '../../base/ids.ts'
-import type { Message, Reply, Request } from '../../runtime/actor.ts'
+import type { PendingStatus } from '../../../protocol/domain/pending-status.ts'
+import type { ActorId, TopicId } from '../../../base/ids.ts'
+import type { Message, Reply, Request } from '../../../runtime/actor.ts'
 
 /** Identifies a pending message by its offset or, if that is -1, by its idempotency key (`ownId`). */
 export interface PendingName {

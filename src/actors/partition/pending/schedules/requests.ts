@@ -1,9 +1,9 @@
 /** The requests for the schedules of a partition or of the job queue. Each gets {@link SchedulesFound}. */
-import type { JobFields } from '../../protocol/domain/job-fields.ts'
-import type { Owner } from '../../protocol/domain/owner.ts'
-import type { Timing } from '../../protocol/domain/schedules/timing.ts'
-import type { Reply, Request } from '../../runtime/actor.ts'
-import type { FromClient, NewJob } from './jobs/messages.ts'
+import type { JobFields } from '../../../../protocol/domain/job-fields.ts'
+import type { Owner } from '../../../../protocol/domain/owner.ts'
+import type { Timing } from '../../../../protocol/domain/schedules/timing.ts'
+import type { Reply, Request } from '../../../../runtime/actor.ts'
+import type { FromClient, NewJob } from '../../jobs/messages.ts'
 
 /**
  * The message or job that a schedule creates each time it runs. A message has no `tube`, and a job has no `key` or
