@@ -1,6 +1,6 @@
 import t from 'tap'
 import { levelFor } from '../../src/protocol/domain/versions.ts'
-import { readRetries } from '../../src/broker/reactor/retry-readings.ts'
+import { readRetries } from '../../src/broker/sampling/retry-readings.ts'
 import { ErrorCode } from '../../src/protocol/domain/error-code.ts'
 import type { Gateway } from '../../src/net/gateway/gateway.ts'
 import { undeliverable } from '../../src/runtime/actor.ts'

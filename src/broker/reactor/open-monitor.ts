@@ -5,7 +5,7 @@ import { gaugesOf } from '../monitor/gauges.ts'
 import { Monitor } from '../monitor/monitor.ts'
 import { MonitorFiles } from '../monitor/monitor-files.ts'
 import type { MonitorQuery } from '../../net/gateway/monitor-queries.ts'
-import { Sampler, type SamplerDependencies } from './sampler.ts'
+import { Sampler, type SamplerDependencies } from '../sampling/sampler.ts'
 
 export interface OpenMonitor {
   respond(query: MonitorQuery): Promise<object>
