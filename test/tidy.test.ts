@@ -180,7 +180,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   '@tanstack/virtual-core': ['src/console/ui/components/table.tsx'],
   uplot: ['src/console/ui/components/plot.tsx'],
   commander: ['src/cli/'],
-  'cli-table3': ['src/cli/'],
+  'string-width': ['src/cli/terminal/table.ts'],
   'cli-progress': ['src/cli/'],
   '@peculiar/x509': ['src/cli/security/authority.ts'],
   'reflect-metadata': ['src/cli/security/authority.ts'],
@@ -491,7 +491,7 @@ function loadedWith (paths: readonly string[]): Map<string, string> {
 
 t.test('a broker loads nothing that only clients use', async t => {
   const loaded = loadedWith(['src/cli/program.ts', 'src/broker/broker.ts', 'src/broker/reactor-thread.ts'])
-  for (const name of ['src/client/cluster/cluster.ts', 'croner', 'cli-progress', 'cli-table3']) {
+  for (const name of ['src/client/cluster/cluster.ts', 'croner', 'cli-progress', 'string-width']) {
     t.equal(loaded.get(name), undefined, name)
   }
   t.same([...loaded.keys()].filter(path => path.startsWith('src/jobs/')), [], 'the job library is apart')
@@ -531,7 +531,7 @@ t.test('a client command loads only what it needs, so that it answers at once', 
   t.ok(commands.length >= 4)
   const loaded = loadedWith(['src/cli/program.ts', 'src/client/cluster/cluster.ts', ...commands])
   const packages = [...loaded].filter(([name]) => !name.startsWith('src/') && !isBuiltin(name))
-  const cheap = ['commander', 'valibot', 'cli-table3', 'lz4-napi', 'snappy', '@node-rs/crc32']
+  const cheap = ['commander', 'valibot', 'string-width', 'lz4-napi', 'snappy', '@node-rs/crc32']
   t.same(packages.filter(([name]) => !cheap.includes(name)), [], 'packages beyond those that load within milliseconds')
   t.equal(loaded.get('src/protocol/apis.ts'), undefined, 'of the APIs those that the commands use')
 })

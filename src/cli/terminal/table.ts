@@ -1,5 +1,5 @@
 /** Formats tables and counts for all commands. */
-import CliTable from 'cli-table3'
+import stringWidth from 'string-width'
 import { printable } from '../../base/text/printable.ts'
 
 /** A table that escapes unprintable characters, so that user input stays within its cell. */
@@ -44,11 +44,8 @@ export function tableText<Row> (
 
 const padded = (text: string, width: number): string => text + ' '.repeat(width - widthOf(text))
 
-/** The library knows which characters are wide. It draws only single cells, because its layout takes quadratic time. */
-function widthOf (text: string): number {
-  if (/^[ -~]*$/.test(text)) return text.length
-  return new CliTable({ head: [text], style: { head: [], border: [] } }).width - '│  │'.length
-}
+/** Most cells are ASCII, and are spared the library's search for emoji and wide characters. */
+const widthOf = (text: string): number => /^[ -~]*$/.test(text) ? text.length : stringWidth(text)
 
 export const plural = (count: number, noun: string, nouns = `${noun}s`): string =>
   `${count} ${count === 1 ? noun : nouns}`

@@ -5,7 +5,7 @@ import { Table } from '../../../src/cli/terminal/table.ts'
 
 const head = ['name', '', 'count']
 
-t.test('a table looks as the library draws it', async t => {
+t.test('a table looks as cli-table3 draws it', async t => {
   for (const rows of [[], [['a', '', 1], ['注文の一覧', '', 1234567], ['e\u0301 🙂 …', '', '']]]) {
     const table = new Table(head)
     const expected = new CliTable({ head, style: { head: [], border: [], compact: true } })
