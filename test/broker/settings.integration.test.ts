@@ -83,7 +83,7 @@ t.test("what a topic's log does follows its settings", t => {
 t.test('delays: off, and up to 40 days, unless the topic says otherwise', t => {
   t.match(partitionConfig(brokerConfig(), {}), {
     delaysByHeaders: false,
-    forwardsSignals: false,
+    forwardsConditions: false,
     delayMsMax: 40 * 86_400_000,
     pendingMax: 1_000_000
   })

@@ -54,7 +54,7 @@ import { SameTable } from './invariants/same-table.ts'
 import { SameTransactions } from './invariants/same-transactions.ts'
 import { SavedSlots } from './invariants/saved-slots.ts'
 import { SequencesKept } from './invariants/sequences-kept.ts'
-import { SignalsInOrder } from './invariants/signals-in-order.ts'
+import { ConditionsInOrder } from './invariants/conditions-in-order.ts'
 import { SingleLeaderPerTerm } from './invariants/single-leader-per-term.ts'
 import { SlotsStay } from './invariants/slots-stay.ts'
 import { SnapshotsKeepUp } from './invariants/snapshots-keep-up.ts'
@@ -113,7 +113,7 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new PauseIsCommitted(violate, promises),
     new JobsKept(violate),
     new OneOfEachId(violate),
-    new SignalsInOrder(violate, promises),
+    new ConditionsInOrder(violate, promises),
     new OneRunPerTick(violate, promises),
     new ChildrenFirst(violate),
     new CancelledAtOnce(violate, promises),

@@ -14,7 +14,7 @@ import { NewestPutRuns } from './invariants/newest-put-runs.ts'
 import { undoneIn } from './invariants/nothing-stuck.ts'
 import { OneRunPerTick } from './invariants/one-run-per-tick.ts'
 import { ResultStands } from './invariants/result-stands.ts'
-import { SignalsInOrder } from './invariants/signals-in-order.ts'
+import { ConditionsInOrder } from './invariants/conditions-in-order.ts'
 import { WithinLimits } from './invariants/within-limits.ts'
 import { PlainSlots } from './pending-view.ts'
 import { plainPromises } from './plain-promises.ts'
@@ -59,8 +59,8 @@ function play<I extends Invariant> (Kind: new(violate: Violate, promises: Promis
   return { invariant, group, found, slots: plain.slots }
 }
 
-t.test('SignalsInOrder', async t => {
-  const { invariant, group, found } = play(SignalsInOrder)
+t.test('ConditionsInOrder', async t => {
+  const { invariant, group, found } = play(ConditionsInOrder)
   const batch = { producerId: 1, producerEpoch: 0, baseSequence: 0, messages: [] }
   invariant.conditionalsSent(batch)
   invariant.workflowsEnded({ messages: group, undone: undefined })

@@ -4,7 +4,7 @@ import type { GroupView } from './group-view.ts'
 
 /** A message as its producer means it. Absent fields are headers that it lacks. */
 export interface Conditional {
-  /** Null for a record that is only a signal. */
+  /** Null for a record that is only a condition. */
   readonly value: string | null
   readonly delayMs?: number
   readonly holdMs?: number
@@ -12,7 +12,7 @@ export interface Conditional {
   readonly ownId?: string
   /** Whether it takes `ownId` from the message that has it. */
   readonly replaces?: boolean
-  readonly signal?: { readonly action: 'cancel' | 'release', readonly target: string }
+  readonly condition?: { readonly action: 'cancel' | 'release', readonly target: string }
 }
 
 export interface ConditionalBatch {

@@ -1,28 +1,28 @@
 /** The schemas of the messages with which a broker asks about a partition that another broker leads. */
 import { type Guard, integerOf, isBoolean, listOf, objectOf, optional } from '../../base/encoding/guards.ts'
-import { SignalAction } from '../../protocol/domain/conditions.ts'
+import { ConditionAction } from '../../protocol/domain/conditions.ts'
 import type { RemoteKinds } from '../../replication/replica/link-messages.ts'
 import { isErrorCode, remoteKind } from '../../replication/replica/remote-kind.ts'
 import {
   type CountPending,
   type FindPendingKeys,
   forwardedMax,
-  type ForwardedSignal,
-  type ForwardedSignals,
+  type ForwardedCondition,
+  type ForwardedConditions,
   type ListedOffset,
   type ListOffset,
   offsetQuery,
   type PendingCounted,
   type PendingKeysFound,
-  type SignalsTried,
+  type ConditionsTried,
   Tried
 } from './messages.ts'
 import { isQuotaUse, type MeasureQuotas, type QuotasMeasured, quotaUsesMax } from '../common/quota-messages.ts'
 
 const isNull: Guard<null> = value => value === null
-const isForwardedSignal = objectOf<ForwardedSignal>({
+const isForwardedCondition = objectOf<ForwardedCondition>({
   from: integerOf(0),
-  action: integerOf(SignalAction.cancel, SignalAction.release),
+  action: integerOf(ConditionAction.cancel, ConditionAction.release),
   target: (value): value is string => typeof value === 'string' && value !== '',
   keyHash: integerOf(1),
   arrivedMs: integerOf(1)
@@ -60,10 +60,10 @@ export const remotePartitionKinds: RemoteKinds = new Map([
   ['pending-keys-found', remoteKind<PendingKeysFound>({ errorCode: isErrorCode, hasKeys: isBoolean })],
   [
     'forwarded-signals',
-    remoteKind<ForwardedSignals>({ signals: listOf(isForwardedSignal, forwardedMax) }, 'signals-tried')
+    remoteKind<ForwardedConditions>({ signals: listOf(isForwardedCondition, forwardedMax) }, 'signals-tried')
   ],
   [
     'signals-tried',
-    remoteKind<SignalsTried>({ errorCode: isErrorCode, results: listOf(integerOf(0, Tried.found), forwardedMax) })
+    remoteKind<ConditionsTried>({ errorCode: isErrorCode, results: listOf(integerOf(0, Tried.found), forwardedMax) })
   ]
 ])

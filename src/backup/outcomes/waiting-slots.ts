@@ -2,7 +2,7 @@
  * Finds the delayed messages, half messages, jobs and schedules whose end may lie in lost offsets.
  *
  * If a later slot takes the idempotency key or name of a waiting one, the earlier one has ended, and the restore
- * appends its `end`. It also ends a signal whose key is used again, or that would cancel the new message.
+ * appends its `end`. It also ends a condition whose key is used again, or that would cancel the new message.
  */
 import { asRanges, type Loss } from '../../backup/losses.ts'
 import type { Outcomes } from '../../backup/manifest.ts'
@@ -22,7 +22,7 @@ const job = 'any completion, deletion or change of these jobs, which may run aga
 const lossTexts: Partial<Record<number, string>> = {
   [SlotState.waiting]: delayed,
   [SlotState.held]: delayed,
-  [SlotState.signal]: 'any effect of the conditions at these offsets, which apply again',
+  [SlotState.condition]: 'any effect of the conditions at these offsets, which apply again',
   [SlotState.prepared]: half,
   [SlotState.inDoubt]: half,
   [SlotState.job]: job,
@@ -44,14 +44,14 @@ export async function checkWaitingSlots (
   let holeCount = 0
   /** For each slot, the number of holes before the last entry that named it. */
   const seenAfter = new PagedNumbers()
-  /** The slots that held each unique name at the last hole, by id. A signal holds the key of its target. */
+  /** The slots that held each unique name at the last hole, by id. A condition holds the key of its target. */
   let holders = new Map<string | undefined, number[]>()
   const superseded = new Set<number>()
   store.watcher = {
     set (slot) {
       seenAfter.set(slot, holeCount)
       superseded.delete(slots.id(slot))
-      if (holders.size === 0 || slots.state(slot) === SlotState.signal) return
+      if (holders.size === 0 || slots.state(slot) === SlotState.condition) return
       const ids = holders.get(uniqueNameOf(slots, slot))
       if (ids?.includes(slots.id(slot)) === false) { for (const id of ids.splice(0)) superseded.add(id) }
     },
@@ -89,7 +89,8 @@ function uniqueNameOf (slots: PendingSlots, slot: number): string | undefined {
   const tube = slots.jobs?.tube(slot)
   const label = labelOf(slots, slot)
   if (label !== undefined) return JSON.stringify([state, tube, label])
-  const key = (state === SlotState.signal && slots.optional.text(slot, 'target')) || slots.columns(slot).idempotencyKey
+  const key = (state === SlotState.condition && slots.optional.text(slot, 'target')) ||
+    slots.columns(slot).idempotencyKey
   return key === '' || !(state in lossTexts) ? undefined : JSON.stringify([lossTexts[state] === half, tube, key])
 }
 

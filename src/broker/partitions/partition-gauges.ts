@@ -122,7 +122,7 @@ export class PartitionGauges {
     const { metrics: counters } = this.#options
     const topics = new Map<TopicCounts, { bytes: number, pending: number }>()
     const sum = { logBytes: 0, leaderless: 0, messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0, hanging: 0 }
-    const conditions = { held: 0, signals: 0 }
+    const conditions = { held: 0, waiting: 0 }
     const dateMs = this.#options.clock.dueMs()
     let overdueMs = 0
     let neededBytes = 0
@@ -138,7 +138,7 @@ export class PartitionGauges {
       sum.messages += messages
       sum.inDoubt += inDoubt
       conditions.held += size.held
-      conditions.signals += size.signals
+      conditions.waiting += size.conditions
       sum.bytes += bytes
       sum.keptBytes += keptBytes
       unrepaired += log.damage.count
@@ -173,7 +173,7 @@ export class PartitionGauges {
     counters.set(metrics.pendingMessages, sum.messages)
     counters.set(metrics.halfMessagesInDoubt, sum.inDoubt)
     counters.set(metrics.pendingHeld, conditions.held)
-    counters.set(metrics.signalsWaiting, conditions.signals)
+    counters.set(metrics.signalsWaiting, conditions.waiting)
     counters.set(metrics.pendingOverdueSeconds, overdueMs / 1000)
     counters.set(metrics.diskNeededBytes, neededBytes)
     counters.set(metrics.pendingBytes, sum.bytes)

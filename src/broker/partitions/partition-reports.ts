@@ -1,7 +1,7 @@
 /** Turns what happens to the partitions of a reactor thread into counters and log lines. */
 import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
 import type { ScheduleSupport } from '../../actors/partition/pending/pending.ts'
-import { SignalAction } from '../../protocol/domain/conditions.ts'
+import { ConditionAction } from '../../protocol/domain/conditions.ts'
 import { debouncedKickText } from '../../protocol/domain/debounced-kicks.ts'
 import { jobsTopic } from '../../protocol/domain/internal-topics.ts'
 import { PendingStatus } from '../../protocol/domain/pending-status.ts'
@@ -136,9 +136,9 @@ export class PartitionReports {
         if (outcome === PendingStatus.replaced) counters.add(metrics.pendingReplaced)
         else counters.add(outcome === PendingStatus.expired ? metrics.pendingExpired : metrics.pendingCancelled)
       },
-      signalled: (action, hasTarget) => {
+      carriedOut: (action, hasTarget) => {
         counters.add(metrics.signals)
-        if (!hasTarget && action !== SignalAction.replace) counters.add(metrics.signalsUnmatched)
+        if (!hasTarget && action !== ConditionAction.replace) counters.add(metrics.signalsUnmatched)
       },
       undelivered: count => counters.add(metrics.pendingRetried, count),
       abortedLost: (producerId, epoch) =>

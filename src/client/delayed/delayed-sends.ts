@@ -9,7 +9,7 @@ import { systemClock } from '../../base/clock.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
-import { Match, SignalAction } from '../../protocol/domain/conditions.ts'
+import { Match, ConditionAction } from '../../protocol/domain/conditions.ts'
 import type { Admission } from '../admission.ts'
 import { durationMs } from '../arguments.ts'
 import { hasTimeToRetry } from '../deadlines.ts'
@@ -137,7 +137,7 @@ export class DelayedSends {
   ): Promise<boolean | undefined> {
     const { messages } = this.#writer
     const topic = this.#router.get(topicName) ?? await this.#router.findFor('Write', topicName, false)
-    const verb = action === SignalAction.release ? 'release' : 'cancel'
+    const verb = action === ConditionAction.release ? 'release' : 'cancel'
     const name = { topic: topicName, ownId, partitionBy }
     const isDone = ({ state }: DelayedMessage): boolean => state === (verb === 'cancel' ? 'cancelled' : 'waiting')
     const tryIn = async (partition: number | undefined): Promise<boolean> =>

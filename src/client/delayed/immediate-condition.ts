@@ -1,5 +1,5 @@
 /** The options with which a message without a delay cancels or releases a delayed one. */
-import { SignalAction } from '../../protocol/domain/conditions.ts'
+import { ConditionAction } from '../../protocol/domain/conditions.ts'
 import { type Bytes, type RawMessage, topicProblem } from '../arguments.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { partitionText } from '../producer/serializers.ts'
@@ -19,7 +19,7 @@ export interface CancelOption {
 export interface ImmediateCondition {
   readonly topic: string
   readonly target: string
-  readonly action: typeof SignalAction['cancel' | 'release']
+  readonly action: typeof ConditionAction['cancel' | 'release']
   /** Whether any partition may have the target. If not, it is where `partitionBy` or its name puts it. */
   readonly isAnywhere: boolean
   readonly partitionBy?: string | undefined
@@ -46,7 +46,7 @@ export function checkedCancellation ({ cancelDelayed: named, key, delay }: Messa
   if (delay !== undefined) {
     throw new RingMQError('INVALID_ARGUMENT', 'cancelDelayed acts at once, so it needs a message without a delay')
   }
-  return { topic, target, action: SignalAction.cancel, isAnywhere: true, key: copyOf(key), index: -1 }
+  return { topic, target, action: ConditionAction.cancel, isAnywhere: true, key: copyOf(key), index: -1 }
 }
 
 /**
@@ -60,7 +60,7 @@ export function conditionOf (message: Message): [ImmediateCondition, fields: str
   if (!isName(target)) return undefined
   const { topic, key } = message
   const partitionBy = [message.partitionBy, (message as { [partitionText]?: string })[partitionText]].find(isName)
-  const action = SignalAction[name]
+  const action = ConditionAction[name]
   return [{ topic, target, action, isAnywhere: false, partitionBy, key: copyOf(key), index: -1 }, [name, 'partitionBy']]
 }
 

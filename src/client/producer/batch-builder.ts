@@ -115,9 +115,9 @@ export class BatchBuilder {
   }
 
   /** Attaches a cancel or release to the last record. */
-  attach (signal: ImmediateCondition): void {
-    signal.index = this.#count - 1
-    ;(this.signals ??= []).push(signal)
+  attach (condition: ImmediateCondition): void {
+    condition.index = this.#count - 1
+    ;(this.signals ??= []).push(condition)
   }
 
   /** Splits the records into two new batches, of which the first gets `count` records. */
@@ -137,7 +137,7 @@ export class BatchBuilder {
       new BatchBuilder(this.targetBytes, base)
     ]
     const block = new HeaderBlock()
-    const signals = new Map(this.signals?.map(signal => [signal.index, signal]))
+    const signals = new Map(this.signals?.map(condition => [condition.index, condition]))
     for (const [index, { key, value, timestampMs, headers }] of this.records().entries()) {
       const part = parts[isFirst(index) ? 0 : 1]
       part.append(key, value, timestampMs, block.fillFrom(headers))

@@ -1,6 +1,6 @@
 /** Appends messages to the batches of their partitions, in the order of the calls. */
 import { systemClock } from '../../base/clock.ts'
-import { attachedSignalsMax } from '../../protocol/domain/conditions.ts'
+import { attachedConditionsMax } from '../../protocol/domain/conditions.ts'
 import { isError } from '../../base/host/realms.ts'
 import type { Admission } from '../admission.ts'
 import type { BatchBuilder } from './batch-builder.ts'
@@ -281,7 +281,9 @@ export class MessageWriter {
     if (headers !== undefined && topic.ignoresIds === true) warnOfIgnoredId(message)
     const accumulator = this.#options.accumulatorOf(topic, chosen)
     let queued = accumulator.filling
-    if (queued.batch.signals?.length === attachedSignalsMax || !queued.batch.append(key, value, timestampMs, block)) {
+    if (
+      queued.batch.signals?.length === attachedConditionsMax || !queued.batch.append(key, value, timestampMs, block)
+    ) {
       queued = accumulator.next()
       queued.batch.append(key, value, timestampMs, block)
     }

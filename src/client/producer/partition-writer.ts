@@ -345,10 +345,10 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
 
   #onResult (batch: OpenBatch, result = noResponse(this.#session.acks)): void {
     const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } = result
-    for (const signal of batch.batch.signals ?? []) {
-      const match = result.matches?.[signal.index]
-      // An earlier attempt may have stored the signal too.
-      signal.match = batch.mayBeStored && match !== Match.found ? Match.unknown : match
+    for (const condition of batch.batch.signals ?? []) {
+      const match = result.matches?.[condition.index]
+      // An earlier attempt may have stored the condition too.
+      condition.match = batch.mayBeStored && match !== Match.found ? Match.unknown : match
     }
     // The batch is a retry of one that was stored so long ago that the partition no longer knows its offset.
     if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return this.#onStored(batch, -1)

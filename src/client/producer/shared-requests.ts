@@ -19,7 +19,7 @@
  * The size limit is that of a full batch, so a shared request asks no more of the link than a busy partition does.
  */
 import { realTimers } from '../../base/host/real-timers.ts'
-import type { AttachedSignal } from '../../protocol/domain/conditions.ts'
+import type { AttachedCondition } from '../../protocol/domain/conditions.ts'
 import type { HashedOver } from '../../protocol/domain/key-partitions.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -36,7 +36,7 @@ export interface ReadyBatch extends HashedOver {
   /** The size limit for a request that combines this batch with others. With 0 it is sent alone and at once. */
   readonly sharedBytesMax: number
   /** The fields of these names in Produce. */
-  readonly signals?: readonly AttachedSignal[] | undefined
+  readonly signals?: readonly AttachedCondition[] | undefined
   readonly delays?: boolean
 }
 

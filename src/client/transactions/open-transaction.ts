@@ -230,7 +230,7 @@ export class OpenTransaction implements Transaction {
         const { errorCode, errorMessage, baseOffset, matches } = (await this.#requests.request(connection, ready))!
         if (errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) check(errorCode, null, this.#session.needs)
         checkTopic(topic, errorCode, errorMessage, 'Write', this.#router.cluster.username)
-        for (const signal of signals ?? []) signal.match = matches?.[signal.index]
+        for (const condition of signals ?? []) condition.match = matches?.[condition.index]
         return baseOffset
       })
       if (this.#delayed?.mayHide(topic) !== true) this.#stored ??= { topic, partition, offset: baseOffset }

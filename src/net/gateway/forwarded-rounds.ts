@@ -1,15 +1,17 @@
 /**
- * Takes the signals that this thread's partitions forward to the other partitions of their topic; see
+ * Takes the conditions that this thread's partitions forward to the other partitions of their topic; see
  * partition/pending/forwards.ts. They are merged into rounds, so that a topic's cost does not grow with the square of
  * its partitions.
  */
-import { forwardedMax, type ForwardSignals, type SignalsTried, Tried } from '../../actors/partition/messages.ts'
+import { forwardedMax, type ForwardConditions, type ConditionsTried, Tried } from '../../actors/partition/messages.ts'
 import type { TopicId } from '../../base/ids.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { forward, type Router } from './leader-requests.ts'
 
-/** How long a round waits for a leader. It is short, because a failed broker delays the signals for all partitions. */
+/**
+ * How long a round waits for a leader. It is short, because a failed broker delays the conditions of all partitions.
+ */
 const waitMs = 1500
 const pauseMs = 20
 /** The most partitions that are asked at once. */
@@ -22,13 +24,13 @@ interface Host extends Router {
 export class ForwardedRounds {
   readonly #gateway: Host
   /** The requests for the next rounds of each topic that has a round running. Each partition has at most one. */
-  readonly #waiting = new Map<TopicId, ForwardSignals[]>()
+  readonly #waiting = new Map<TopicId, ForwardConditions[]>()
 
   constructor (gateway: Host) {
     this.#gateway = gateway
   }
 
-  add (request: ForwardSignals): void {
+  add (request: ForwardConditions): void {
     const { topicId } = request
     const waiting = this.#waiting.get(topicId)?.filter(({ replyTo }) => replyTo !== request.replyTo)
     this.#waiting.set(topicId, [...waiting ?? [], request])
@@ -44,7 +46,7 @@ export class ForwardedRounds {
       const isStuck = results.includes(Tried.unsettled)
       for (const { replyTo, correlation, signals } of requests) {
         const own = results.splice(0, signals.length)
-        const reply: SignalsTried = { kind: 'signals-tried', correlation, errorCode: ErrorCode.NONE, results: own }
+        const reply: ConditionsTried = { kind: 'signals-tried', correlation, errorCode: ErrorCode.NONE, results: own }
         this.#gateway.tell(replyTo, reply)
       }
       await new Promise<void>(resolve => this.#gateway.onTimer(isStuck ? 10 * pauseMs : pauseMs, { timeUp: resolve }))
@@ -52,17 +54,17 @@ export class ForwardedRounds {
     this.#waiting.delete(topicId)
   }
 
-  async #round (topicId: TopicId, all: ForwardSignals['signals']): Promise<number[]> {
+  async #round (topicId: TopicId, all: ForwardConditions['signals']): Promise<number[]> {
     const topic = this.#gateway.metadata.byId(topicId)
     const results = all.map((): number => topic === undefined ? Tried.unsettled : Tried.missed)
     const ask = async (partition: number): Promise<void> => {
-      const signals = all.filter(({ from }) => from !== partition)
-      if (signals.length === 0) return
+      const conditions = all.filter(({ from }) => from !== partition)
+      if (conditions.length === 0) return
       // An `undeliverable` reply has no results.
       const reply = await new Promise<Reply>(resolve => {
-        const body = { kind: 'forwarded-signals', signals }
+        const body = { kind: 'forwarded-signals', signals: conditions }
         forward(this.#gateway, { place: { topicId, partition }, body, waitMs }, resolve)
-      }) as Partial<SignalsTried>
+      }) as Partial<ConditionsTried>
       let at = 0
       for (const [index, { from }] of all.entries()) {
         if (from !== partition) results[index] = Math.max(results[index]!, reply.results?.[at++] ?? Tried.unsettled)

@@ -28,7 +28,7 @@ export const AppendProblem = {
   tooLargeUncompressed: 18,
   conditionsLevel: 19,
   targetMalformed: 20,
-  severalSignals: 21,
+  severalConditions: 21,
   severalKeys: 22,
   priorityMalformed: 23,
   holdMalformed: 24,
@@ -37,8 +37,8 @@ export const AppendProblem = {
   holdTooLong: 27,
   delayMissing: 28,
   valueMissing: 29,
-  keySignalled: 30,
-  tooManySignals: 31
+  keyHasCondition: 30,
+  tooManyConditions: 31
 } as const
 export type AppendProblem = typeof AppendProblem[keyof typeof AppendProblem]
 

@@ -22,20 +22,20 @@ export const conditionHeaders = {
 } as const
 
 /** What a header does to the delayed message it names. The values of `cancel` and `release` are stored in logs. */
-export const SignalAction = { none: 0, cancel: 1, release: 2, replace: 3 } as const
-export type SignalAction = typeof SignalAction[keyof typeof SignalAction]
+export const ConditionAction = { none: 0, cancel: 1, release: 2, replace: 3 } as const
+export type ConditionAction = typeof ConditionAction[keyof typeof ConditionAction]
 
 /**
  * A cancel or release that a Produce request states beside a record, instead of in its headers. The record is stored as
  * it is, so a broker that ignores the request changes nothing else.
  */
-export interface AttachedSignal {
+export interface AttachedCondition {
   /** The record's index in its batch. */
   readonly index: number
   readonly action: number
   readonly target: string
 }
-export const attachedSignalsMax = 500
+export const attachedConditionsMax = 500
 
 /**
  * What a leader reports about a record's cancel, release or replacement. If the named message is just changing, the

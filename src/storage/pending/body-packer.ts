@@ -23,7 +23,7 @@ interface Entry extends Columns {
 
 /** Whether a body may be compressed. Schedules and messages that await a commit are read too often for that. */
 const isPackable = (state: number): boolean =>
-  state === SlotState.waiting || state === SlotState.held || state === SlotState.signal
+  state === SlotState.waiting || state === SlotState.held || state === SlotState.condition
 
 /** Returns the batch with its bodies compressed. `frame` must hold the header fields that it was built with. */
 export function packBodies (batch: Uint8Array, codec: Codec, frame: HiddenFrame): Uint8Array {

@@ -3,16 +3,16 @@
  *
  * | message | state | columns |
  * |---|---|---|
- * | cancels or releases at once | `signal` | `action`, `target`; the body is empty |
- * | may be forwarded | `signal` | also its key's hash in `token`, its arrival in `due`; a miss sets `attempts` |
+ * | cancels or releases at once | `condition` | `action`, `target`; the body is empty |
+ * | may be forwarded | `condition` | also its key's hash in `token`, its arrival in `due`; a miss sets `attempts` |
  * | has a name, in a topic that forwards | its own | `token`, its arrival |
  * | cancels or releases when it is delivered | its own | `action`, `target` |
- * | replaces | `signal` | the idempotency key that it will take |
+ * | replaces | `condition` | the idempotency key that it will take |
  * | is held | `held` | `due` is the expiry; `afterReleaseMs` |
  *
  * A stored 0 means "not set", so 1 is added to the priority and to `afterReleaseMs` before they are stored.
  *
- * A delayed message that cancels or releases must have a value, because the id of its signal's slot is the offset at
+ * A delayed message that cancels or releases must have a value, because the id of its condition's slot is the offset at
  * which the message is delivered.
  */
 import { murmur2 } from '../../base/encoding/murmur2.ts'
@@ -21,7 +21,7 @@ import {
   conditionHeaders,
   defaultMessagePriority,
   messagePriorityMax,
-  SignalAction
+  ConditionAction
 } from '../../protocol/domain/conditions.ts'
 import { next, varint } from '../../protocol/record/record-parts.ts'
 import { bodyHeadBytes, finishBody } from './body.ts'
@@ -31,8 +31,8 @@ import { type PendingSlots, SlotState } from './slots.ts'
 import { type Deadline, type Due, fixedDeadline } from './deadlines.ts'
 
 /** A request to cancel, release or replace the pending message whose idempotency key is `target`. */
-export interface Signal {
-  readonly action: SignalAction
+export interface Condition {
+  readonly action: ConditionAction
   readonly target: string
 }
 
@@ -57,15 +57,15 @@ const names = {
 /** The parsed cancel, release, replace, hold and priority headers of one message. */
 export class Conditions {
   /** Set if this message cancels or releases another pending message. */
-  signal: Signal | undefined
+  condition: Condition | undefined
   #replaces = ''
   #holdMs = none
   #priority = none
 
   /** Parses a cancel, release, replace, hold or priority header. Any other name is reported as unknown. */
   take (header: Header): AppendProblem {
-    if (header.is(names.cancel)) return this.#takeSignal(SignalAction.cancel, header.idempotencyKey())
-    if (header.is(names.release)) return this.#takeSignal(SignalAction.release, header.idempotencyKey())
+    if (header.is(names.cancel)) return this.#takeCondition(ConditionAction.cancel, header.idempotencyKey())
+    if (header.is(names.release)) return this.#takeCondition(ConditionAction.release, header.idempotencyKey())
     if (header.is(names.replace)) {
       if (this.#replaces !== '') return AppendProblem.severalKeys
       this.#replaces = header.idempotencyKey()
@@ -99,7 +99,7 @@ export class Conditions {
       const needsDelay = this.#replaces !== '' || this.#priority !== none || idempotencyKey !== ''
       return needsDelay ? AppendProblem.delayMissing : AppendProblem.none
     }
-    if (this.signal !== undefined && !hasValue) return AppendProblem.valueMissing
+    if (this.condition !== undefined && !hasValue) return AppendProblem.valueMissing
     if (this.#replaces !== '' && idempotencyKey !== '' && this.#replaces !== idempotencyKey) {
       return AppendProblem.severalKeys
     }
@@ -116,33 +116,33 @@ export class Conditions {
   columns (headers: ScheduleHeaders, dueAfter: (delayMs: number) => Due): Columns & Due {
     const { dueMs, delayMs, idempotencyKey } = headers
     const isHeld = this.#holdMs !== none
-    const hasOptional = isHeld || this.signal !== undefined
+    const hasOptional = isHeld || this.condition !== undefined
     const { due, optional } = isHeld ? dueAfter(this.#holdMs) : { due: dueMs, optional: headers.optional }
     return {
       due,
-      state: this.#replaces !== '' ? SlotState.signal : isHeld ? SlotState.held : SlotState.waiting,
+      state: this.#replaces !== '' ? SlotState.condition : isHeld ? SlotState.held : SlotState.waiting,
       priority: this.#priority + 1,
       attempts: 0,
       token: 0,
       idempotencyKey: this.#replaces || idempotencyKey,
       optional: hasOptional
-        ? { ...optional, ...this.signal, afterReleaseMs: isHeld ? Math.max(0, delayMs) + 1 : 0 }
+        ? { ...optional, ...this.condition, afterReleaseMs: isHeld ? Math.max(0, delayMs) + 1 : 0 }
         : optional
     }
   }
 
-  #takeSignal (action: SignalAction, target: string): AppendProblem {
-    if (this.signal !== undefined) return AppendProblem.severalSignals
-    this.signal = { action, target }
+  #takeCondition (action: ConditionAction, target: string): AppendProblem {
+    if (this.condition !== undefined) return AppendProblem.severalConditions
+    this.condition = { action, target }
     return target === '' ? AppendProblem.targetMalformed : AppendProblem.none
   }
 }
 
 /** Stores a cancel or release request. It gets an empty body so that it can be moved in the log like any message. */
-export function putSignal (
+export function putCondition (
   entries: EntryWriter,
   index: number,
-  { action, target }: Signal,
+  { action, target }: Condition,
   nowMs: number,
   keyHash = 0
 ): void {
@@ -151,7 +151,7 @@ export function putSignal (
   entries.end += bodyHeadBytes
   entries.put(index, {
     due: keyHash === 0 ? 0 : fixedDeadline(nowMs),
-    state: SlotState.signal,
+    state: SlotState.condition,
     priority: 0,
     attempts: 0,
     token: keyHash,
@@ -168,31 +168,31 @@ export function keyHashAt (bytes: Uint8Array, keyAt: number): number {
 
 /** Whether the slot is a cancel or release that has missed here, and has yet to be tried in the other partitions. */
 export const isForwarded = (slots: PendingSlots, slot: number): boolean =>
-  slots.state(slot) === SlotState.signal && slots.rare(slot).attempts === 1
+  slots.state(slot) === SlotState.condition && slots.rare(slot).attempts === 1
 
 /** A pending message can ask to cancel or release another one. Returns that request, if this message has one. */
-export function carriedSignalOf ({ optional }: PendingSlots, slot: number): Signal | undefined {
-  const action = optional.number(slot, 'action') as SignalAction
-  return action === SignalAction.none ? undefined : { action, target: optional.text(slot, 'target') }
+export function carriedConditionOf ({ optional }: PendingSlots, slot: number): Condition | undefined {
+  const action = optional.number(slot, 'action') as ConditionAction
+  return action === ConditionAction.none ? undefined : { action, target: optional.text(slot, 'target') }
 }
 
-const delayedStates: readonly number[] = [SlotState.waiting, SlotState.held, SlotState.signal, SlotState.open]
+const delayedStates: readonly number[] = [SlotState.waiting, SlotState.held, SlotState.condition, SlotState.open]
 
 /** Whether any delayed message has an idempotency key, or will cancel or release one. It may scan all slots. */
 export function dependsOnKeys (slots: PendingSlots): boolean {
   for (let slot = 0; slot < slots.end; slot++) {
     if (!delayedStates.includes(slots.state(slot))) continue
-    if (slots.rare(slot).idempotencyKey !== '' || carriedSignalOf(slots, slot) !== undefined) return true
+    if (slots.rare(slot).idempotencyKey !== '' || carriedConditionOf(slots, slot) !== undefined) return true
   }
   return false
 }
 
 /** Reads a stored request to cancel, release or replace a message: the action, and its target's idempotency key. */
-export function signalOf (slots: PendingSlots, slot: number): Signal {
+export function conditionOf (slots: PendingSlots, slot: number): Condition {
   const { idempotencyKey } = slots.rare(slot)
   return idempotencyKey === ''
-    ? carriedSignalOf(slots, slot)!
-    : { action: SignalAction.replace, target: idempotencyKey }
+    ? carriedConditionOf(slots, slot)!
+    : { action: ConditionAction.replace, target: idempotencyKey }
 }
 
 /** Returns the state that a message enters after it has replaced an older message with the same key. */

@@ -7,17 +7,17 @@
  *  entries          put 1, put 3
  *  rest             0 now   3 (was 2)           the last record has the batch's last offset, as clients expect
  * ```
- * A record may have a header that cancels or releases another message at once. That request is stored as a `signal`
+ * A record may have a header that cancels or releases another message at once. That request is stored as a `condition`
  * entry. Unless the record's value is null, the record also stays in the batch, without the header.
  */
 import { AppendProblem } from '../../protocol/domain/append-problem.ts'
-import { SignalAction } from '../../protocol/domain/conditions.ts'
+import { ConditionAction } from '../../protocol/domain/conditions.ts'
 import { baseTimestampOf, recordCountOf } from '../../protocol/record/record-batch.ts'
 import { frameKept, next, RecordParts, varint } from '../../protocol/record/record-parts.ts'
 import { RecordError } from '../../protocol/record/records.ts'
 import { varintLength, writeVarint } from '../../protocol/record/varint.ts'
 import { bodyHeadBytes, createdName, finishBody } from './body.ts'
-import { type Conditions, keyHashAt, putSignal, type Signal } from './conditions.ts'
+import { type Conditions, keyHashAt, putCondition, type Condition } from './conditions.ts'
 import type { Columns, EntryWriter } from './entries.ts'
 import { Header } from './header.ts'
 import { SlotState } from './slots.ts'
@@ -28,11 +28,11 @@ export interface DelayLimits {
   /** The longest allowed delay. */
   readonly delayMsMax: number
   /** Whether a cancel or release that misses is tried in other partitions, for which it needs its record's key. */
-  readonly forwardsSignals?: boolean
+  readonly forwardsConditions?: boolean
 }
 
 /** A request to cancel, release or replace a pending message, with the index of its record in the batch. */
-export interface BatchSignal extends Signal {
+export interface BatchCondition extends Condition {
   readonly index: number
 }
 
@@ -57,9 +57,9 @@ export class DelayedBatch {
   /** The earliest due time among them. */
   firstDueMs = Infinity
   /** The batch's immediate cancels and releases, and its replacements. Replacements also count in `delayed`. */
-  signals: BatchSignal[] = []
+  conditions: BatchCondition[] = []
   /** The cancels and releases that messages with a delay carry, if those are due already. */
-  carried: BatchSignal[] = []
+  carried: BatchCondition[] = []
   /** Whether any record has a cancel, release, replace, hold or priority header. */
   hasConditions = false
   /** The idempotency keys of the batch's delayed records. No other pending message may have one of them. */
@@ -99,14 +99,14 @@ export class DelayedBatch {
   clear (): void {
     this.idempotencyKeys = []
     this.idempotencyKeyRecords = []
-    this.signals = []
+    this.conditions = []
     this.carried = []
     this.rest = this.#edited = undefined
     this.#entries.clear()
   }
 
   #split (batch: Uint8Array, payload: Uint8Array, nowMs: number, limits: DelayLimits, terms: Terms): AppendProblem {
-    const { delayMsMax, forwardsSignals } = limits
+    const { delayMsMax, forwardsConditions } = limits
     const count = recordCountOf(batch, 0)
     const baseMs = baseTimestampOf(batch, 0)
     this.delayed = 0
@@ -141,12 +141,18 @@ export class DelayedBatch {
             kept.push(start, this.#rewrite(payload, start, headers, body + bodyHeadBytes + fields))
             youngestMs = Math.max(youngestMs, recordMs)
           }
-          putSignal(this.#entries, index, conditions.signal!, nowMs, forwardsSignals ? keyHashAt(payload, keyAt) : 0)
-          this.signals.push({ ...conditions.signal!, index })
+          putCondition(
+            this.#entries,
+            index,
+            conditions.condition!,
+            nowMs,
+            forwardsConditions ? keyHashAt(payload, keyAt) : 0
+          )
+          this.conditions.push({ ...conditions.condition!, index })
           continue
         }
-        if (conditions.signal !== undefined && conditions.isDue(this.schedule, nowMs)) {
-          this.carried.push({ ...conditions.signal, index })
+        if (conditions.condition !== undefined && conditions.isDue(this.schedule, nowMs)) {
+          this.carried.push({ ...conditions.condition, index })
         }
       } else if (terms.dueMs < 0) {
         if (terms.idempotencyKey !== '') return AppendProblem.malformed
@@ -161,7 +167,7 @@ export class DelayedBatch {
       finishBody(bytes, body, bodyEnd, recordMs < 0 ? nowMs : recordMs, headers, fields)
       this.#entries.end = bodyEnd
       const columns = conditions === undefined ? columnsOf(terms) : this.#columnsOf(conditions, nowMs)
-      const isDated = forwardsSignals === true && columns.idempotencyKey !== ''
+      const isDated = forwardsConditions === true && columns.idempotencyKey !== ''
       this.#put(index, isDated ? { ...columns, token: nowMs } : columns, bodyEnd - body)
     }
     if (at !== payload.length) throw new RecordError('more bytes than records')
@@ -180,8 +186,9 @@ export class DelayedBatch {
     this.#entries.put(index, columns, bodyBytes)
     this.delayed++
     this.firstDueMs = Math.min(this.firstDueMs, columns.due)
-    if (state === SlotState.signal) this.signals.push({ action: SignalAction.replace, target: idempotencyKey, index })
-    else if (idempotencyKey !== '') {
+    if (state === SlotState.condition) {
+      this.conditions.push({ action: ConditionAction.replace, target: idempotencyKey, index })
+    } else if (idempotencyKey !== '') {
       this.idempotencyKeys.push(idempotencyKey)
       this.idempotencyKeyRecords.push(index)
     }

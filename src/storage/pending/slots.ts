@@ -38,7 +38,7 @@ export const SlotState = {
   /** A message that is delivered only if a client releases it. The due time says when the message expires. */
   held: 9,
   /** A cancellation, release or replacement that the leader has not applied to its target yet. */
-  signal: 10,
+  condition: 10,
   /** A schedule of messages or jobs. Its due time is that of its next run. */
   schedule: 11,
   /** A finished job. The body holds the job's result, and the due time says when the result expires. */

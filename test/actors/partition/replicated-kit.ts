@@ -131,8 +131,8 @@ export class PartitionCluster extends Cluster<PartitionState> {
   readonly ticks: Array<[runs: number, dropped: number]> = []
   /** How late each pending message was delivered. */
   readonly lateness: number[] = []
-  /** Whether each signal has found its message. */
-  readonly signalTargets: boolean[] = []
+  /** Whether each condition has found its message. */
+  readonly conditionTargets: boolean[] = []
   /** How many attempts it takes to load the code of schedules. */
   loadsNeeded = 0
   readonly partitions = new Map<MemberId, Partition>()
@@ -164,7 +164,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
             halfChecksMax: 2,
             transactionTimeoutMsMax: 900_000,
             delaysByHeaders: options.delays === true,
-            forwardsSignals: false,
+            forwardsConditions: false,
             dedup: options.dedup,
             waitingCodec: partitionConfig(brokerConfig(), more).waitingCodec,
             delayMsMax: Infinity,
@@ -223,7 +223,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
               },
               cancelled: () => {},
               undelivered: () => {},
-              signalled: (_action, hasTarget) => this.signalTargets.push(hasTarget),
+              carriedOut: (_action, hasTarget) => this.conditionTargets.push(hasTarget),
               abortedLost: producerId => {
                 this.lost.push(producerId)
               },

@@ -1,10 +1,10 @@
-/** Draws messages that race each other: short delays and holds, and signals for the newest few keys. */
+/** Draws messages that race each other: short delays and holds, and conditions for the newest few keys. */
 import { conditionHeaders } from '../../../src/protocol/domain/conditions.ts'
 import type { RecordInput } from '../../../src/protocol/record/records.ts'
 import type { Conditional } from '../workflow-observations.ts'
 import type { SimClient } from './sim-client.ts'
 
-/** Signals choose among this many of the newest ids. */
+/** Conditions choose among this many of the newest ids. */
 const recentMax = 4
 const hourMs = 3_600_000
 
@@ -16,13 +16,24 @@ export class ConditionalMessages {
 
   draw (client: SimClient): Conditional {
     const value = `${this.#count++} ${'x'.repeat(client.below(300))}`
-    const kind = client.pick('signal', 'signal', 'signal', 'put', 'put', 'hold', 'hold', 'replace', 'replace', 'chain')
-    if (kind === 'signal') return { value: client.pick(value, null), signal: this.#drawSignal(client) }
+    const kind = client.pick(
+      'condition',
+      'condition',
+      'condition',
+      'put',
+      'put',
+      'hold',
+      'hold',
+      'replace',
+      'replace',
+      'chain'
+    )
+    if (kind === 'condition') return { value: client.pick(value, null), condition: this.#drawCondition(client) }
     // A message that waits for an hour makes the leader relocate it.
     const drawMs = (): number =>
       client.random.next() < 0.08 ? hourMs : client.pick(0, client.below(300), client.below(1000))
     const isHeld = kind === 'hold' || (kind === 'replace' && client.random.next() < 0.25)
-    const signal = kind === 'chain' || client.random.next() < 0.15 ? { signal: this.#drawSignal(client) } : {}
+    const condition = kind === 'chain' || client.random.next() < 0.15 ? { condition: this.#drawCondition(client) } : {}
     const ownId = kind === 'replace' || client.random.next() < 0.03 ? recentIn(this.#ids, client) : `id ${this.#count}`
     this.#ids.push(ownId)
     if (isHeld) this.#heldIds.push(ownId)
@@ -30,14 +41,14 @@ export class ConditionalMessages {
       value,
       ownId,
       replaces: kind === 'replace',
-      ...signal,
+      ...condition,
       ...isHeld && { holdMs: 100 + drawMs() },
       ...(!isHeld || client.random.next() < 0.5) && { delayMs: drawMs() },
       ...client.random.next() < 0.3 && { priority: client.pick(0, 5, 2000) }
     }
   }
 
-  #drawSignal (client: SimClient): NonNullable<Conditional['signal']> {
+  #drawCondition (client: SimClient): NonNullable<Conditional['condition']> {
     const action = client.pick('cancel', 'release')
     return { action, target: recentIn(action === 'cancel' ? this.#ids : this.#heldIds, client) }
   }
@@ -45,13 +56,13 @@ export class ConditionalMessages {
 
 const recentIn = (ids: readonly string[], client: SimClient): string => client.pick(...ids.slice(-recentMax))
 
-export function recordOf ({ value, delayMs, holdMs, priority, ownId, replaces, signal }: Conditional): RecordInput {
+export function recordOf ({ value, delayMs, holdMs, priority, ownId, replaces, condition }: Conditional): RecordInput {
   const headers = [
     ['ringmq-delay-ms', delayMs],
     [conditionHeaders.hold, holdMs],
     [conditionHeaders.priority, priority],
     [replaces === true ? conditionHeaders.replace : 'ringmq-delay-id', ownId],
-    [conditionHeaders[signal?.action ?? 'cancel'], signal?.target]
+    [conditionHeaders[condition?.action ?? 'cancel'], condition?.target]
   ] as const
   return {
     value,

@@ -19,7 +19,7 @@ export class DeliveredInOrder implements Invariant {
   readonly #last = new Map<string, number>()
   /** Messages that others may have passed, because they got their time later. */
   readonly #rescheduled = new Set<string>()
-  /** Idempotency keys that a signal has named, which holds their messages back. */
+  /** Idempotency keys that a condition has named, which holds their messages back. */
   readonly #named = new Set<string>()
   #previous: Counted | undefined
 
@@ -34,7 +34,7 @@ export class DeliveredInOrder implements Invariant {
 
   #check ({ name }: GroupView, counted: Counted): void {
     const { type, id, slot, state, ownId, optional, entry } = counted
-    if (type === ControlType.put && (optional.target !== undefined || state === SlotState.signal)) {
+    if (type === ControlType.put && (optional.target !== undefined || state === SlotState.condition)) {
       this.#named.add(optional.target ?? ownId).add(ownId)
     }
     if (type === ControlType.change || type === ControlType.commit) this.#rescheduled.add(`${name}/${id}`)

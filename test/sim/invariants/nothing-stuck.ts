@@ -1,6 +1,6 @@
 /**
- * After the faults, and with a worker waiting at each tube, a moment comes at which no work is left: no signal or open
- * slot remains, nothing is overdue, no job could be reserved, and no cancellation of a flow is half done.
+ * After the faults, and with a worker waiting at each tube, a moment comes at which no work is left: no condition or
+ * open slot remains, nothing is overdue, no job could be reserved, and no cancellation of a flow is half done.
  */
 import { SlotState } from '../../../src/storage/pending/slots.ts'
 import { holdMsMax } from '../clients/flow-worker.ts'
@@ -38,7 +38,7 @@ export function undoneIn (slots: Step['slots'], tubes: readonly string[], dateMs
 
 function problemOf (id: number, slot: PlainSlot, slots: Step['slots'], dateMs: number): string | undefined {
   const { state, due, optional } = slot
-  if (state === SlotState.signal || state === SlotState.open || state === SlotState.reserved) return 'is unresolved'
+  if (state === SlotState.condition || state === SlotState.open || state === SlotState.reserved) return 'is unresolved'
   // A receipt has no rule, and is removed up to a minute after it has expired.
   if (state === SlotState.schedule && (optional.isPaused === 1 || optional.rule === undefined)) return undefined
   if (state === SlotState.schedule && optional.sinceMs! > dateMs + aheadMsMax) return 'is hours ahead of the clock'

@@ -60,7 +60,7 @@ function wrongIn (store: PendingStore, id: number, right: PlainSlot | undefined)
   const wrong = difference(id, found, right)
   if (wrong !== undefined || found === undefined || found.ownId === '') return wrong
   // A replacement owns its id only once it is resolved, and may be in an open transaction.
-  if (found.state === SlotState.signal || found.state === SlotState.open) return undefined
+  if (found.state === SlotState.condition || found.state === SlotState.open) return undefined
   const { jobs } = store.slots
   const isHalf = found.state === SlotState.prepared || found.state === SlotState.inDoubt
   const own = jobs === undefined

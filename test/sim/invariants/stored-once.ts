@@ -10,7 +10,7 @@ import { type PlainSlot, PlainSlots } from '../pending-view.ts'
 
 /** A replacement takes its id only when it is resolved. */
 const ownsId = (slot: PlainSlot | undefined): boolean =>
-  slot !== undefined && slot.ownId !== '' && slot.state !== SlotState.signal && slot.state !== SlotState.open
+  slot !== undefined && slot.ownId !== '' && slot.state !== SlotState.condition && slot.state !== SlotState.open
 
 export class StoredOnce implements Invariant {
   readonly #violate: Violate

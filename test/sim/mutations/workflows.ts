@@ -1,4 +1,4 @@
-/** Bugs in signals, schedules, flows, results and limits. */
+/** Bugs in conditions, schedules, flows, results and limits. */
 import { Cancellations } from '../../../src/actors/partition/jobs/flows/cancellations.ts'
 import { Claims } from '../../../src/actors/partition/jobs/queue/claims.ts'
 import { Debounces } from '../../../src/actors/partition/jobs/limits/debounces.ts'
@@ -13,8 +13,8 @@ import { Placement } from '../../../src/actors/partition/jobs/queue/placement.ts
 import { Receipts } from '../../../src/actors/partition/jobs/queue/receipts.ts'
 import { Results } from '../../../src/actors/partition/jobs/flows/results.ts'
 import { Tubes } from '../../../src/actors/partition/jobs/queue/tubes.ts'
-import { SignalQueues } from '../../../src/actors/partition/pending/signal-queues.ts'
-import { Signals } from '../../../src/actors/partition/pending/signals.ts'
+import { ConditionQueues } from '../../../src/actors/partition/pending/condition-queues.ts'
+import { WaitingConditions } from '../../../src/actors/partition/pending/waiting-conditions.ts'
 import { Timetable } from '../../../src/protocol/domain/schedules/timetable.ts'
 import { EntryCursor, EntryWriter } from '../../../src/storage/pending/entries.ts'
 import { ControlType } from '../../../src/protocol/record/control-types.ts'
@@ -24,34 +24,34 @@ import { type Mutation, override, overrideWithin } from './mutation.ts'
 
 const nothing = (): void => {}
 
-function ignoreOpenSignals (): () => void {
+function ignoreOpenConditions (): () => void {
   let lastKey = ''
   return undoAll(
-    override(SignalQueues.prototype, 'of', truth =>
-      function (this: SignalQueues, key) {
+    override(ConditionQueues.prototype, 'of', truth =>
+      function (this: ConditionQueues, key) {
         lastKey = key
         return truth.call(this, key)
       }),
-    override(Signals.prototype, 'blocks', truth =>
-      function (this: Signals, slot) {
+    override(WaitingConditions.prototype, 'blocks', truth =>
+      function (this: WaitingConditions, slot) {
         return truth.call(this, slot) && !this.awaitsTransaction(lastKey)
       })
   )
 }
 
-/** A new signal goes before those that wait for a transaction. */
-function overtakeOpenSignals (): () => void {
+/** A new condition goes before those that wait for a transaction. */
+function overtakeOpenConditions (): () => void {
   let isOvertaking = false
   return undoAll(
-    override(Signals.prototype, 'add', truth =>
-      function (this: Signals, id, signal) {
-        isOvertaking = this.awaitsTransaction(signal.target)
-        truth.call(this, id, signal)
+    override(WaitingConditions.prototype, 'add', truth =>
+      function (this: WaitingConditions, id, condition) {
+        isOvertaking = this.awaitsTransaction(condition.target)
+        truth.call(this, id, condition)
       }),
-    override(SignalQueues.prototype, 'add', truth =>
-      function (this: SignalQueues, id, signal) {
-        truth.call(this, id, signal)
-        const { actions } = this.of(signal.target)!
+    override(ConditionQueues.prototype, 'add', truth =>
+      function (this: ConditionQueues, id, condition) {
+        truth.call(this, id, condition)
+        const { actions } = this.of(condition.target)!
         for (const [earlier, action] of isOvertaking ? [...actions].slice(0, -1) : []) {
           actions.delete(earlier)
           actions.set(earlier, action)
@@ -60,20 +60,24 @@ function overtakeOpenSignals (): () => void {
   )
 }
 
-/** The signals end in one batch, and their targets change in the next. */
+/** The conditions end in one batch, and their targets change in the next. */
 function splitSteps (): () => void {
-  return override(Signals.prototype, 'appendStep', truth =>
-    function (this: Signals, entries, timestampMs, out) {
-      const { type } = entries
-      const batch = entries.frame(0, { type, offsets: 1, timestampMs })
-      const [signals, targets, cursor] = [new EntryWriter(), new EntryWriter(), new EntryCursor()]
-      cursor.open(type, batch, hiddenValueAt(batch, 0), 0)
-      while (cursor.next()) {
-        if (cursor.type === ControlType.change) targets.change(cursor.id, cursor.which, cursor)
-        else (cursor.outcome === 0 ? signals : targets).finish(cursor.id, cursor.outcome, cursor.token)
+  return override(
+    WaitingConditions.prototype,
+    'appendStep',
+    truth =>
+      function (this: WaitingConditions, entries, timestampMs, out) {
+        const { type } = entries
+        const batch = entries.frame(0, { type, offsets: 1, timestampMs })
+        const [conditions, targets, cursor] = [new EntryWriter(), new EntryWriter(), new EntryCursor()]
+        cursor.open(type, batch, hiddenValueAt(batch, 0), 0)
+        while (cursor.next()) {
+          if (cursor.type === ControlType.change) targets.change(cursor.id, cursor.which, cursor)
+          else (cursor.outcome === 0 ? conditions : targets).finish(cursor.id, cursor.outcome, cursor.token)
+        }
+        for (const part of [conditions, targets]) if (part.count > 0) truth.call(this, part, timestampMs, out)
       }
-      for (const part of [signals, targets]) if (part.count > 0) truth.call(this, part, timestampMs, out)
-    })
+  )
 }
 
 function refundTwice (): () => void {
@@ -103,28 +107,28 @@ export const workflows: readonly Mutation[] = [
   {
     name: 'deliver-without-recheck',
     bug: 'a message is delivered although a cancel was appended while its body was read',
-    scenario: 'signal-races',
+    scenario: 'condition-races',
     seed: 1,
-    inject: () => override(Signals.prototype, 'blocksAppend', () => () => false)
+    inject: () => override(WaitingConditions.prototype, 'blocksAppend', () => () => false)
   },
   {
-    name: 'ignore-open-signals',
-    bug: 'a signal holds its target back only once its transaction has committed',
-    scenario: 'signal-races',
+    name: 'ignore-open-conditions',
+    bug: 'a condition holds its target back only once its transaction has committed',
+    scenario: 'condition-races',
     seed: 1,
-    inject: ignoreOpenSignals
+    inject: ignoreOpenConditions
   },
   {
-    name: 'overtake-open-signals',
-    bug: 'signals are resolved without waiting for an open transaction before them',
-    scenario: 'signal-races',
+    name: 'overtake-open-conditions',
+    bug: 'conditions are resolved without waiting for an open transaction before them',
+    scenario: 'condition-races',
     seed: 1,
-    inject: overtakeOpenSignals
+    inject: overtakeOpenConditions
   },
   {
     name: 'split-step',
-    bug: 'a signal ends in another batch than the one that changes its target',
-    scenario: 'signal-races',
+    bug: 'a condition ends in another batch than the one that changes its target',
+    scenario: 'condition-races',
     seed: 1,
     inject: splitSteps
   },

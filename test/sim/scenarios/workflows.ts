@@ -31,8 +31,8 @@ const only = (changes: Partial<WorkflowsShape>): Partial<Shape> => ({
 })
 
 export const workflows = {
-  'signal-races': {
-    story: 'signals arrive, also in transactions, while the bodies of their targets are read',
+  'condition-races': {
+    story: 'conditions arrive, also in transactions, while the bodies of their targets are read',
     subject: 'conditions',
     shape: { ...only({ bodiesMs: 100, pauseMs: 100 }), ...alone },
     script: [{ waitMs: 1500 }]

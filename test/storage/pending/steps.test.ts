@@ -35,7 +35,7 @@ t.test('a step delivers, changes and puts together with its data batch, or not a
     const first = log.put([10, 21, 31])
     log.write(ControlType.step, entries => {
       entries.deliver(first)
-      entries.put(0, { ...columns, state: SlotState.signal, optional: { action: 1, target: '\ufeffb é' } }, 0)
+      entries.put(0, { ...columns, state: SlotState.condition, optional: { action: 1, target: '\ufeffb é' } }, 0)
       entries.change(first + 2, Changed.due, { due: fixedDeadline(7), optional: { afterReleaseMs: 2 ** 40 } })
       entries.deliver(first + 1)
       t.equal(entries.type, ControlType.step)
@@ -137,7 +137,7 @@ t.test('a replacement owns its key once it waits, and keeps it when its predeces
   const log = new WrittenLog()
   const old = log.put([10])
   const next = log.write(ControlType.put, entries => {
-    entries.put(0, { ...columns, state: SlotState.signal, idempotencyKey: 'own-10' }, 0)
+    entries.put(0, { ...columns, state: SlotState.condition, idempotencyKey: 'own-10' }, 0)
     entries.put(1, { ...columns, state: SlotState.prepared, idempotencyKey: 'own-10' }, 0)
   }, { offsets: 2 })
   const owners = (): number[] => {

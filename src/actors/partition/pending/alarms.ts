@@ -42,7 +42,7 @@ interface PortionEnd {
 
 /** Whether a stored item in this state needs a timer in the timing wheel. Schedules use a separate timer. */
 const isTimed = (state: number): boolean =>
-  state !== 0 && state !== SlotState.inDoubt && state !== SlotState.open && state !== SlotState.signal &&
+  state !== 0 && state !== SlotState.inDoubt && state !== SlotState.open && state !== SlotState.condition &&
   state !== SlotState.schedule
 
 export class Alarms {

@@ -19,20 +19,20 @@ import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
 import type { Message } from '../../../base/effect.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import { bodyHeadBytes, createdMsOf, recordBytesMax, writeRecord } from '../../../storage/pending/body.ts'
-import { carriedSignalOf, dueRankOf, keyHashAt, putSignal } from '../../../storage/pending/conditions.ts'
+import { carriedConditionOf, dueRankOf, keyHashAt, putCondition } from '../../../storage/pending/conditions.ts'
 import { EntryWriter, joinedFlag } from '../../../storage/pending/entries.ts'
 import { isDelayed } from '../../../storage/pending/listing.ts'
 import { SlotState } from '../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import { frameRecords } from '../../../protocol/record/frame-records.ts'
 import { batchHeaderBytes, setLogAppendTime } from '../../../protocol/record/record-batch.ts'
-import type { PendingReplica, PendingState, SignalMetrics } from './io.ts'
+import type { PendingReplica, PendingState, ConditionMetrics } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { BusySlots } from './busy-slots.ts'
 import type { PendingReads } from './reads.ts'
 import type { DiskSpace } from './disk-space.ts'
 import { readBodies, reportUnread, retryLater, type SlotBodies } from './slot-bodies.ts'
-import type { Signals } from './signals.ts'
+import type { WaitingConditions } from './waiting-conditions.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
 
@@ -66,7 +66,7 @@ export interface PendingDeliver extends Message {
   readonly kind: 'pending-deliver'
 }
 
-export interface PendingMetrics extends SignalMetrics {
+export interface PendingMetrics extends ConditionMetrics {
   /** Records that a pending message was delivered `lateMs` milliseconds after it was due. */
   delivered(lateMs: number): void
   /** Records that a pending message was cancelled, rolled back or replaced, or has expired. */
@@ -78,7 +78,7 @@ export interface PendingMetrics extends SignalMetrics {
 export interface DeliverySettings {
   /** Whether delivered batches get the timestamp type LogAppendTime. Their timestamp is the broker's either way. */
   readonly usesAppendTime?: boolean
-  readonly forwardsSignals?: boolean
+  readonly forwardsConditions?: boolean
 }
 
 export interface DeliveriesOptions {
@@ -99,7 +99,7 @@ export class Deliveries {
   readonly #reads: PendingReads
   readonly #busy: BusySlots
   readonly #space: DiskSpace
-  readonly #signals: Signals
+  readonly #conditions: WaitingConditions
   readonly #share: TurnShare
   /** Returns a slot's due time by the date for deliveries. */
   readonly #dueOf: (slot: number) => number
@@ -119,12 +119,12 @@ export class Deliveries {
     options: DeliveriesOptions,
     busy: BusySlots,
     space: DiskSpace,
-    signals: Signals,
+    conditions: WaitingConditions,
     dueOf: (slot: number) => number
   ) {
     this.#dueOf = dueOf
     const { replica, state, reads, metrics, share, limits } = options
-    this.#signals = signals
+    this.#conditions = conditions
     this.window = new WriteWindow(replica.log, share)
     this.#space = space
     this.#state = state
@@ -262,7 +262,7 @@ export class Deliveries {
       // Skip a message that is gone, was rescheduled, or is queued twice. Also skip one that a client has asked to
       // cancel or release, because that request may wait for a transaction. The message is queued again afterwards.
       const isStale = !isDelayed(table.state(slot)) || table.id(slot) !== id || table.due(slot) !== due.subrank ||
-        slots.at(-1) === slot || this.#signals.blocks(slot)
+        slots.at(-1) === slot || this.#conditions.blocks(slot)
       // If a change to this message is being written, stop here so that later messages cannot overtake it. It may still
       // be due afterwards, for example if the change only moves its body.
       if (!isStale && this.#busy.has(slot)) break
@@ -296,7 +296,7 @@ export class Deliveries {
     for (const [i, slot] of slots.entries()) {
       const body = bodies[i]
       if (body === undefined) continue
-      if (this.#signals.blocksAppend(slot)) {
+      if (this.#conditions.blocksAppend(slot)) {
         this.#busy.free(slot, out)
         continue
       }
@@ -305,12 +305,18 @@ export class Deliveries {
         continue
       }
       entries.deliver(table.id(slot))
-      const signal = carriedSignalOf(table, slot)
-      if (signal !== undefined) {
-        putSignal(entries, count, signal, wallMs, this.#limits().forwardsSignals ? keyHashAt(body, bodyHeadBytes) : 0)
+      const condition = carriedConditionOf(table, slot)
+      if (condition !== undefined) {
+        putCondition(
+          entries,
+          count,
+          condition,
+          wallMs,
+          this.#limits().forwardsConditions ? keyHashAt(body, bodyHeadBytes) : 0
+        )
         // This message cancels or releases another one. Register that now, under the offset that this message will get,
         // because the other message may come later in the same batch and must then be held back.
-        this.#signals.add(this.#replica.log.logEndOffset + 1 + count, signal)
+        this.#conditions.add(this.#replica.log.logEndOffset + 1 + count, condition)
       }
       at = writeRecord(body, count++, this.#messages, at)
       // Record how late the delivery is. For a delayed message, count from its due time, or from its creation if that

@@ -1,9 +1,14 @@
 /** Describes a pending message to a client: its current state, or what became of it if it is no longer pending. */
-import { SignalAction } from '../../../protocol/domain/conditions.ts'
+import { ConditionAction } from '../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import { bodyHeadBytes } from '../../../storage/pending/body.ts'
-import { afterReleaseMsOf, carriedSignalOf, priorityOf, replacingStateOf } from '../../../storage/pending/conditions.ts'
+import {
+  afterReleaseMsOf,
+  carriedConditionOf,
+  priorityOf,
+  replacingStateOf
+} from '../../../storage/pending/conditions.ts'
 import { type PendingSlots, SlotState } from '../../../storage/pending/slots.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { PendingMessage } from '../messages.ts'
@@ -19,7 +24,7 @@ export function statusOf (slots: PendingSlots, slot: number, state = slots.state
       return PendingStatus.prepared
     case SlotState.inDoubt:
       return PendingStatus.inDoubt
-    case SlotState.signal:
+    case SlotState.condition:
       return slots.rare(slot).idempotencyKey === '' ? undefined : statusOf(slots, slot, replacingStateOf(slots, slot))
     case 0:
     case SlotState.open:
@@ -40,7 +45,7 @@ export function statusOf (slots: PendingSlots, slot: number, state = slots.state
 export function describeSlot (slot: number, { slots }: PendingStore): PendingMessage {
   const { idempotencyKey, attempts, priority } = slots.rare(slot)
   const state = statusOf(slots, slot)!
-  const signal = carriedSignalOf(slots, slot)
+  const condition = carriedConditionOf(slots, slot)
   return {
     errorCode: ErrorCode.NONE,
     offset: slots.id(slot),
@@ -52,7 +57,8 @@ export function describeSlot (slot: number, { slots }: PendingStore): PendingMes
     deliveredOffset: -1,
     ...priority !== 0 && { priority: priorityOf(slots, slot) },
     ...state === PendingStatus.held && { afterReleaseMs: afterReleaseMsOf(slots, slot) },
-    ...signal && (signal.action === SignalAction.cancel ? { cancels: signal.target } : { releases: signal.target })
+    ...condition &&
+      (condition.action === ConditionAction.cancel ? { cancels: condition.target } : { releases: condition.target })
   }
 }
 

@@ -3,23 +3,23 @@
  * added, a Kafka client sends them where their key belongs now, while their targets wait where it belonged before.
  *
  * ```
- *  signal misses -> marked in the log -> gateway -> every other leader has replied -> removed from the log
+ *  condition misses -> marked in the log -> gateway -> every other leader has replied -> removed from the log
  * ```
- * The mark is replicated, so a new leader tries the signal again. A signal in a transaction can miss only after the
- * commit.
+ * The mark is replicated, so a new leader tries the condition again. A condition in a transaction can miss only after
+ * the commit.
  */
 import type { Message } from '../../../base/effect.ts'
 import type { ActorId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import type { Outbox, Undeliverable } from '../../../runtime/actor.ts'
-import { signalOf } from '../../../storage/pending/conditions.ts'
+import { conditionOf } from '../../../storage/pending/conditions.ts'
 import { EntryWriter } from '../../../storage/pending/entries.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
-import { forwardedMax, type ForwardSignals, type SignalsTried, Tried } from '../messages.ts'
+import { forwardedMax, type ForwardConditions, type ConditionsTried, Tried } from '../messages.ts'
 import type { BusySlots } from './busy-slots.ts'
-import type { PendingReplica, SignalMetrics } from './io.ts'
+import type { PendingReplica, ConditionMetrics } from './io.ts'
 
-/** While another partition has no leader, this many signals wait for it. Further ones count as misses at once. */
+/** While another partition has no leader, this many conditions wait for it. Further ones count as misses at once. */
 const waitingMax = 50_000
 const replyMs = 60_000
 const retryMs = 200
@@ -34,14 +34,14 @@ export interface ForwardsOptions {
   /** The network actor of this thread, which knows the other partitions' leaders. */
   readonly leaders: ActorId
   readonly replica: PendingReplica
-  readonly metrics: SignalMetrics
+  readonly metrics: ConditionMetrics
 }
 
 export class Forwards {
   readonly #options: ForwardsOptions
   readonly #busy: BusySlots
-  /** What is known about each marked signal, by its id. An unsettled one goes to the back, so that all get a turn. */
-  readonly #signals = new Map<number, number>()
+  /** What is known of each marked condition, by its id. An unsettled one goes to the back, so that all get a turn. */
+  readonly #conditions = new Map<number, number>()
   #request: { readonly correlation: number, readonly ids: readonly number[] } | undefined
   #isPaused = false
 
@@ -51,54 +51,58 @@ export class Forwards {
   }
 
   get isFull (): boolean {
-    return this.#signals.size >= waitingMax
+    return this.#conditions.size >= waitingMax
   }
 
   get isDue (): boolean {
-    return this.#signals.size > 0 && this.#request === undefined && !this.#isPaused
+    return this.#conditions.size > 0 && this.#request === undefined && !this.#isPaused
   }
 
   has (id: number): boolean {
-    return this.#signals.has(id)
+    return this.#conditions.has(id)
   }
 
   add (id: number): void {
-    if (!this.has(id)) this.#signals.set(id, Tried.unsettled)
+    if (!this.has(id)) this.#conditions.set(id, Tried.unsettled)
   }
 
   ended (id: number): void {
-    if (this.#signals.size > 0) this.#signals.delete(id)
+    if (this.#conditions.size > 0) this.#conditions.delete(id)
   }
 
-  /** Removes the settled signals from the log, and sends the next unsettled ones. Call it if {@link isDue}. */
+  /** Removes the settled conditions from the log, and sends the next unsettled ones. Call it if {@link isDue}. */
   advance ({ slots }: PendingStore, timestampMs: number, out: Outbox): void {
     const { topicId, partition: from, leaders, replica, metrics } = this.#options
     const entries = new EntryWriter()
     const ids: number[] = []
-    for (const [id, result] of this.#signals) {
+    for (const [id, result] of this.#conditions) {
       const slot = slots.find(id)
       if (result === Tried.unsettled) {
         if (ids.push(id) === forwardedMax) break
       } else if (replica.canAppend && !this.#busy.has(slot)) {
-        metrics.signalled(signalOf(slots, slot).action, result === Tried.found)
+        metrics.carriedOut(conditionOf(slots, slot).action, result === Tried.found)
         this.#busy.add(slot)
         entries.finish(id, PendingStatus.unknown, 0)
       }
     }
     if (entries.count > 0) replica.append(entries.frame(0, { type: entries.type, offsets: 1, timestampMs }), out)
     if (ids.length === 0) return this.#pause(out)
-    const signals = ids.map(id => slots.find(id)).map(slot => ({
-      ...signalOf(slots, slot),
+    const conditions = ids.map(id => slots.find(id)).map(slot => ({
+      ...conditionOf(slots, slot),
       from,
       keyHash: slots.rare(slot).token,
       arrivedMs: slots.due(slot)
     }))
-    const correlation = out.ask<ForwardSignals>(leaders, { kind: 'forward-signals', topicId, signals }, replyMs)
+    const correlation = out.ask<ForwardConditions>(
+      leaders,
+      { kind: 'forward-signals', topicId, signals: conditions },
+      replyMs
+    )
     this.#request = { correlation, ids }
   }
 
   /** Returns false if the reply belongs to another request. */
-  onReply (reply: SignalsTried | Undeliverable, out: Outbox): boolean {
+  onReply (reply: ConditionsTried | Undeliverable, out: Outbox): boolean {
     if (reply.correlation !== this.#request?.correlation) return false
     const { ids } = this.#request
     this.#request = undefined
@@ -106,8 +110,8 @@ export class Forwards {
     else {
       for (const [index, id] of ids.entries()) {
         const result = reply.results[index]!
-        if (result === Tried.unsettled) this.#signals.delete(id)
-        this.#signals.set(id, result)
+        if (result === Tried.unsettled) this.#conditions.delete(id)
+        this.#conditions.set(id, result)
       }
     }
     return true
@@ -118,7 +122,7 @@ export class Forwards {
   }
 
   stop (): void {
-    this.#signals.clear()
+    this.#conditions.clear()
     this.#request = undefined
   }
 

@@ -2,7 +2,7 @@
  * The parts of a partition's replica and log that pending messages use. The model checker in
  * `test/actors/partition/pending/model` substitutes both.
  */
-import type { SignalAction } from '../../../protocol/domain/conditions.ts'
+import type { ConditionAction } from '../../../protocol/domain/conditions.ts'
 import type { Log } from '../../../storage/log/log.ts'
 import type { Replica } from '../../../replication/replica/replica.ts'
 
@@ -42,9 +42,9 @@ export interface PendingState {
   remember(batch: Uint8Array, offset: number): void
 }
 
-export interface SignalMetrics {
+export interface ConditionMetrics {
   /** Counts a processed cancellation, release or replacement. `hasTarget` says whether it found its message. */
-  signalled(action: SignalAction, hasTarget: boolean): void
+  carriedOut(action: ConditionAction, hasTarget: boolean): void
 }
 
 export interface PendingReplica extends

@@ -40,10 +40,10 @@ import type { PendingReplica } from './io.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { BusySlots } from './busy-slots.ts'
 import type { Contents } from './contents.ts'
-import { type Command, type CommandDone, tryForwarded } from './forwarded-signals.ts'
+import { type Command, type CommandDone, tryForwarded } from './forwarded-conditions.ts'
 import type { IntakeLimits } from './intake.ts'
 import { describeGone, describeSlot, statusOf } from './describe-slot.ts'
-import type { Signals } from './signals.ts'
+import type { WaitingConditions } from './waiting-conditions.ts'
 import { fixedDeadline, machineColumns } from '../../../storage/pending/deadlines.ts'
 import type { QueueTime } from './queue-time.ts'
 
@@ -83,7 +83,7 @@ export class Queries {
   readonly #busy: BusySlots
   readonly #limits: () => Pick<IntakeLimits, 'delayMsMax'>
   readonly #deliver: (slot: number) => void
-  readonly #signals: Signals
+  readonly #conditions: WaitingConditions
   readonly #contents: Contents
   /** The time of the last call of {@link respond}, or a later one. Requests that resume after a wait use it too. */
   #time!: QueueTime
@@ -97,7 +97,7 @@ export class Queries {
   constructor (
     { replica, limits }: QueriesOptions,
     busy: BusySlots,
-    signals: Signals,
+    conditions: WaitingConditions,
     contents: Contents,
     deliver: (slot: number) => void
   ) {
@@ -105,7 +105,7 @@ export class Queries {
     this.#replica = replica
     this.#waiting = new ReadIndexQueue(replica, queriesMax)
     this.#busy = busy
-    this.#signals = signals
+    this.#conditions = conditions
     this.#contents = contents
     this.#deliver = deliver
   }
@@ -190,8 +190,8 @@ export class Queries {
     if (request.messages.length === 0) this.#settle(open, out)
   }
 
-  /** Handles one message of a request, once cancellations and releases logged before `signalsEnd` have applied. */
-  #one (open: Open, index: number, signalsEnd: number, store: PendingStore, out: Outbox): void {
+  /** Handles one message of a request, once cancellations and releases logged before `conditionsEnd` have applied. */
+  #one (open: Open, index: number, conditionsEnd: number, store: PendingStore, out: Outbox): void {
     const { action, messages } = open.request
     const { offset, ownId } = messages[index]!
     const { slots } = store
@@ -201,13 +201,13 @@ export class Queries {
     const key = isHalf(slots, slot) ? '' : ownId ?? (isGone ? '' : slots.rare(slot).idempotencyKey)
     // Earlier cancels, releases and replacements for this idempotency key must take effect first. If this message is
     // itself waiting to replace another, wait for the later ones too.
-    if (this.#signals.names(key, slots.state(slot) === SlotState.signal ? Infinity : signalsEnd)) {
+    if (this.#conditions.names(key, slots.state(slot) === SlotState.condition ? Infinity : conditionsEnd)) {
       // Do not wait for an open transaction, or `delay why` would hang just when it is needed.
-      if (this.#signals.awaitsTransaction(key)) {
+      if (this.#conditions.awaitsTransaction(key)) {
         const errorCode = action === 'query' ? ErrorCode.NONE : ErrorCode.CONCURRENT_TRANSACTIONS
         return this.#respondOne(open, index, { ...describe(), errorCode, awaitsTransaction: true }, out)
       }
-      return this.#signals.wait(key, out => this.#one(open, index, signalsEnd, store, out))
+      return this.#conditions.wait(key, out => this.#one(open, index, conditionsEnd, store, out))
     }
     if (ownId !== null && slots.state(slot) === SlotState.open) {
       return this.#respondOne(open, index, { ...describe(), awaitsTransaction: true }, out)
@@ -218,7 +218,7 @@ export class Queries {
       const id = slots.id(slot)
       return this.#busy.wait(slot, (outcome, out) => {
         if (!this.#open.has(open)) return
-        if (outcome === undefined) this.#one(open, index, signalsEnd, store, out)
+        if (outcome === undefined) this.#one(open, index, conditionsEnd, store, out)
         // The message was replaced, so apply the request to the new message with the same idempotency key.
         else if (outcome === PendingStatus.replaced && ownId !== null) this.#one(open, index, store.end, store, out)
         else this.#respondOne(open, index, describeGone(id, ownId, store), out)
@@ -289,7 +289,7 @@ export class Queries {
     const dueOf = (slot: number): number => this.#time.shownDueOf(store.slots, slot)
     const messages = firstDue(store.slots, range, Math.min(range.limit, listedMax), dueOf).map(slot => {
       const message = this.#describe(slot, store)
-      return this.#signals.awaitsTransaction(message.ownId ?? '') ? { ...message, awaitsTransaction: true } : message
+      return this.#conditions.awaitsTransaction(message.ownId ?? '') ? { ...message, awaitsTransaction: true } : message
     })
     out.tell<PendingListed>(replyTo, {
       kind: 'pending-listed',

@@ -107,37 +107,39 @@ export interface PendingKeysFound extends Reply {
 }
 
 /** A cancel or release that has found no message in the partition `from`. */
-export interface ForwardedSignal {
+export interface ForwardedCondition {
   readonly from: number
   readonly action: number
   readonly target: string
   /** The hash of the record's key, which the target must share. */
   readonly keyHash: number
-  /** When the signal reached its leader, in milliseconds since 1970. It must not act on a later message. */
+  /** When the condition reached its leader, in milliseconds since 1970. It must not act on a later message. */
   readonly arrivedMs: number
 }
 export const forwardedMax = 2000
 
-/** What has become of a forwarded signal. If several partitions report on it, the highest value counts. */
+/** What has become of a forwarded condition. If several partitions report on it, the highest value counts. */
 export const Tried = { missed: 0, unsettled: 1, found: 2 } as const
 
-/** Asks the gateway to try the signals in the topic's other partitions. The reply is {@link SignalsTried}. */
-export interface ForwardSignals extends Request {
+/** Asks the gateway to try the conditions in the topic's other partitions. The reply is {@link ConditionsTried}. */
+export interface ForwardConditions extends Request {
   readonly kind: 'forward-signals'
   readonly topicId: TopicId
-  readonly signals: readonly ForwardedSignal[]
+  readonly signals: readonly ForwardedCondition[]
 }
 
-/** Carries out the signals whose targets wait here. A repetition is harmless. The reply is {@link SignalsTried}. */
-export interface ForwardedSignals extends Request {
+/**
+ * Carries out the conditions whose targets wait here. A repetition is harmless. The reply is {@link ConditionsTried}.
+ */
+export interface ForwardedConditions extends Request {
   readonly kind: 'forwarded-signals'
-  readonly signals: readonly ForwardedSignal[]
+  readonly signals: readonly ForwardedCondition[]
 }
 
-export interface SignalsTried extends Reply {
+export interface ConditionsTried extends Reply {
   readonly kind: 'signals-tried'
   readonly errorCode: number
-  /** A {@link Tried} for each signal. */
+  /** A {@link Tried} for each condition. */
   readonly results: readonly number[]
 }
 
@@ -185,4 +187,10 @@ export interface HalfPollEnd extends Message {
   readonly correlation: number
 }
 
-export type PendingRequest = PendingCommand | PendingList | CountPending | FindPendingKeys | ForwardedSignals | HalfList
+export type PendingRequest =
+  PendingCommand |
+  PendingList |
+  CountPending |
+  FindPendingKeys |
+  ForwardedConditions |
+  HalfList

@@ -5,7 +5,7 @@
 export interface AppendMetrics {
   /**
    * Reports the totals that the leader appended in one event loop turn.
-   * @param arrived  the records that are neither delayed nor half messages, nor mere signals
+   * @param arrived  the records that are neither delayed nor half messages, nor mere conditions
    */
   appended(batches: number, records: number, bytes: number, arrived: number): void
   duplicate(): void

@@ -12,7 +12,7 @@ import { assert } from '../../../base/assert.ts'
 import { BoundedMap } from '../../../base/collections/bounded.ts'
 import { type Dates, expiryMsOf } from '../../../base/timing/dates.ts'
 import { AppendProblem, type AppendRejection, appendRejection } from '../../../protocol/domain/append-problem.ts'
-import type { AttachedSignal } from '../../../protocol/domain/conditions.ts'
+import type { AttachedCondition } from '../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import type { ActorId, Offset } from '../../../base/ids.ts'
 import { isUint8Array } from '../../../base/host/realms.ts'
@@ -205,12 +205,12 @@ export class Appends {
     const attachable = delayed === undefined && append.signals ? this.#attachable(append, append.signals) : undefined
     if (typeof attachable === 'number') return this.#reject(append, attachable, out)
 
-    // Attached signals take one offset before the batch. They are left out if all its messages are duplicates.
+    // Attached conditions take one offset before the batch. They are left out if all its messages are duplicates.
     const { logEndOffset } = this.#replica.log
     const nextOffset = attachable === undefined ? logEndOffset : logEndOffset + 1 as Offset
     const repeated = delayed === undefined && !inTransaction ? this.#deduplicate(records, nextOffset, now) : undefined
-    const signals = repeated?.original === undefined ? attachable : undefined
-    const baseOffset = delayed?.baseOffset ?? (signals === undefined ? logEndOffset : nextOffset)
+    const conditions = repeated?.original === undefined ? attachable : undefined
+    const baseOffset = delayed?.baseOffset ?? (conditions === undefined ? logEndOffset : nextOffset)
     const duplicateCount = repeated?.count ?? 0
     const batch = repeated === undefined ? records : repeated.batch
     if (batch === undefined) return this.#respondStored(append, repeated!.original!, duplicateCount, out)
@@ -219,9 +219,11 @@ export class Appends {
     // case if deduplication rewrote the batch, or if it was buffered to wait for its transaction coordinator.
     const canLend = batch === records && !inTransaction
     this.#reused.stored(producerIdOf(records, 0), content)
-    const matches = signals === undefined ? delayed?.matches : this.#options.pending.attach(batch, signals, now, out)
+    const matches = conditions === undefined
+      ? delayed?.matches
+      : this.#options.pending.attach(batch, conditions, now, out)
     // Only RingMQ's own client may get `matches`.
-    if (matches !== undefined && (delays === true || signals !== undefined)) {
+    if (matches !== undefined && (delays === true || conditions !== undefined)) {
       ;(this.#matches ??= new BoundedMap(matchedBatchesMax)).set(baseOffset, matches)
     }
     const end = this.#store(batch, baseOffset, delayed, canLend, out)
@@ -239,14 +241,17 @@ export class Appends {
     waiting.push(end, replyOffset, append.replyTo, append.correlation, duplicateCount, appendTimeMs)
   }
 
-  /** Returns the signals if they can be stored with the batch, or an error code if the batch must be rejected. */
-  #attachable ({ records, acks }: Append, signals: readonly AttachedSignal[]): typeof signals | ErrorCode | undefined {
+  /** Returns the conditions if they can be stored with the batch, or an error code if the batch must be rejected. */
+  #attachable (
+    { records, acks }: Append,
+    conditions: readonly AttachedCondition[]
+  ): typeof conditions | ErrorCode | undefined {
     // A reported cancellation must outlast this leader.
-    if (signals.length === 0 || acks !== -1) return undefined
-    if (signals.at(-1)!.index > lastOffsetDeltaOf(records, 0)) return ErrorCode.INVALID_REQUEST
-    const readiness = this.#options.pending.canAttach(signals.length)
+    if (conditions.length === 0 || acks !== -1) return undefined
+    if (conditions.at(-1)!.index > lastOffsetDeltaOf(records, 0)) return ErrorCode.INVALID_REQUEST
+    const readiness = this.#options.pending.canAttach(conditions.length)
     if (readiness === 'soon') return ErrorCode.LEADER_NOT_AVAILABLE
-    return readiness === 'now' && !this.#options.limits().compaction.isEnabled ? signals : undefined
+    return readiness === 'now' && !this.#options.limits().compaction.isEnabled ? conditions : undefined
   }
 
   /** Returns whether the batch's producer may write it next. If not, this method takes care of the reply. */

@@ -191,7 +191,7 @@ t.test('a slot that no time can make due gets no timer, and causes no scan', asy
   for (const hasScanned of [false, true]) {
     const leader = new Leader()
     if (hasScanned) leader.settle()
-    for (const state of [SlotState.inDoubt, SlotState.open, SlotState.signal, SlotState.schedule]) {
+    for (const state of [SlotState.inDoubt, SlotState.open, SlotState.condition, SlotState.schedule]) {
       for (const ms of [1000, hourMs]) leader.put(leader.nowMs + ms, state)
     }
     leader.settle()

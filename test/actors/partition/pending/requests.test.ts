@@ -1,7 +1,7 @@
 /** What a leader says about its pending messages, and which requests and batches it refuses. */
 import t from 'tap'
 import { spaceLimits } from '../../../../src/actors/partition/pending/disk-space.ts'
-import { signalLimits } from '../../../../src/actors/partition/pending/signals.ts'
+import { conditionLimits } from '../../../../src/actors/partition/pending/waiting-conditions.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { AppendProblem } from '../../../../src/protocol/domain/append-problem.ts'
@@ -76,7 +76,7 @@ t.test('a list has the conditions of each message, and counts what has become of
   const bytes = [...messages, ...halves.messages].reduce((sum, one) => sum + one.bytes + bodyHeadBytes, 0)
   t.same(
     [totals.pendingBytes, partition.pendingSize],
-    [bytes, { messages: 5, inDoubt: 0, held: 1, signals: 0, bytes, keptBytes: 0 }]
+    [bytes, { messages: 5, inDoubt: 0, held: 1, conditions: 0, bytes, keptBytes: 0 }]
   )
   t.same(
     [(await call({ ...list, limit: 2 })).messages.length, (await call({ kind: 'find-pending-keys' })).hasKeys],
@@ -292,8 +292,8 @@ t.test('a delivery is late from its due time on, and has the timestamp type of i
   await done(cluster)
 })
 
-t.test('a turn carries out a bounded number of signals', async t => {
-  override(t, signalLimits, { turnMax: 2 })
+t.test('a turn carries out a bounded number of conditions', async t => {
+  override(t, conditionLimits, { turnMax: 2 })
   const { cluster, leader } = await open()
   const offsets = await put(cluster, leader, ...[...'aabbcc'].map(cancel => record(null, { cancel })))
   await cluster.run(100)

@@ -147,7 +147,7 @@ export class Placement {
       case SlotState.inDoubt:
       case SlotState.open:
       case SlotState.held:
-      case SlotState.signal:
+      case SlotState.condition:
         return undefined
       default:
         return state satisfies never

@@ -340,7 +340,7 @@ export class Site implements PendingReplica {
       leaders: 0 as ActorId,
       limits: () => limits,
       wallMs: now => now,
-      metrics: { delivered: () => {}, cancelled: () => {}, undelivered: () => {}, signalled: () => {} },
+      metrics: { delivered: () => {}, cancelled: () => {}, undelivered: () => {}, carriedOut: () => {} },
       reads: {
         batches: ({ segmentBase, position, bytes }, _bytesMax, done) =>
           done(this.log.readFile(segmentBase, position, bytes), position),

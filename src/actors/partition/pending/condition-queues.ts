@@ -1,17 +1,17 @@
 /**
- * Indexes the signals (cancels, releases and replacements of pending messages) that the leader has yet to carry out, by
- * the idempotency key of their target. A signal is indexed once it is appended, before it reaches the store.
+ * Indexes the conditions (cancels, releases and replacements of pending messages) that the leader has yet to carry out,
+ * by the idempotency key of their target. A condition is indexed once it is appended, before it reaches the store.
  */
 import { assert } from '../../../base/assert.ts'
-import { SignalAction } from '../../../protocol/domain/conditions.ts'
-import type { Signal } from '../../../storage/pending/conditions.ts'
+import { ConditionAction } from '../../../protocol/domain/conditions.ts'
+import type { Condition } from '../../../storage/pending/conditions.ts'
 import { SlotState } from '../../../storage/pending/slots.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 
-export class SignalQueue {
+export class ConditionQueue {
   readonly target: string
   /** The waiting requests to cancel, release or replace the target message, keyed by id and in log order. */
-  readonly actions = new Map<number, SignalAction>()
+  readonly actions = new Map<number, ConditionAction>()
   /** How many of `actions` are cancels or replacements, both of which remove the target message. */
   endings = 0
   /** Whether the last of those is a replacement, so that the key has a message afterwards. */
@@ -38,46 +38,46 @@ export class SignalQueue {
   }
 }
 
-export class SignalQueues {
-  readonly #byTarget = new Map<string, SignalQueue>()
-  readonly #byId = new Map<number, SignalQueue>()
+export class ConditionQueues {
+  readonly #byTarget = new Map<string, ConditionQueue>()
+  readonly #byId = new Map<number, ConditionQueue>()
   /** The queues that have changed since the leader last tried to apply their cancels, releases and replacements. */
-  readonly changed = new Set<SignalQueue>()
+  readonly changed = new Set<ConditionQueue>()
 
   get isEmpty (): boolean {
     return this.#byTarget.size === 0
   }
 
-  of (target: string): SignalQueue | undefined {
+  of (target: string): ConditionQueue | undefined {
     return this.#byTarget.get(target)
   }
 
-  holding (id: number): SignalQueue | undefined {
+  holding (id: number): ConditionQueue | undefined {
     return this.#byId.get(id)
   }
 
-  /** Signals must be added in offset order. */
-  add (id: number, { action, target }: Signal): void {
+  /** Conditions must be added in offset order. */
+  add (id: number, { action, target }: Condition): void {
     let queue = this.#byTarget.get(target)
-    if (queue === undefined) this.#byTarget.set(target, queue = new SignalQueue(target))
+    if (queue === undefined) this.#byTarget.set(target, queue = new ConditionQueue(target))
     queue.actions.set(id, action)
     this.#byId.set(id, queue)
-    if (action === SignalAction.release) return
+    if (action === ConditionAction.release) return
     queue.endings++
-    queue.endsWithMessage = action === SignalAction.replace
+    queue.endsWithMessage = action === ConditionAction.replace
   }
 
   /** Removes the cancellation, release or replacement with this id, if any. Its queue stays until {@link drop}. */
   remove (id: number): void {
     const queue = this.#byId.get(id)
     if (queue === undefined) return
-    if (queue.actions.get(id) !== SignalAction.release) queue.endings--
+    if (queue.actions.get(id) !== ConditionAction.release) queue.endings--
     queue.actions.delete(id)
     this.#byId.delete(id)
     this.changed.add(queue)
   }
 
-  drop (queue: SignalQueue): void {
+  drop (queue: ConditionQueue): void {
     if (this.#byTarget.get(queue.target) === queue) this.#byTarget.delete(queue.target)
   }
 
@@ -86,14 +86,17 @@ export class SignalQueues {
     for (const queue of this.#byTarget.values()) {
       let [previous, endings] = [-1, 0]
       for (const [id, action] of queue.actions) {
-        assert(previous < id && this.#byId.get(id) === queue, 'the signals of a key ascend, and are found by their ids')
+        assert(
+          previous < id && this.#byId.get(id) === queue,
+          'the conditions of a key ascend, and are found by their ids'
+        )
         previous = id
-        if (action !== SignalAction.release) endings++
+        if (action !== ConditionAction.release) endings++
       }
-      assert(queue.endings === endings, 'a queue counts the signals that end its target')
+      assert(queue.endings === endings, 'a queue counts the conditions that end its target')
       assert(queue.actions.size > 0 || this.changed.has(queue), 'an empty queue is about to be dropped')
       count += queue.actions.size
     }
-    assert(this.#byId.size === count, 'each signal is in the queue of its target')
+    assert(this.#byId.size === count, 'each condition is in the queue of its target')
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Deliveries, cancellations, releases and expiries equal a sequential reading of the committed log, in which each
- * signal acts at its own offset, and aborted transactions never happened. The reading takes the meaning of each
+ * condition acts at its own offset, and aborted transactions never happened. The reading takes the meaning of each
  * message from its producer, and from the log only the order. It runs at the end, when all transactions are decided.
  */
 import { PendingStatus } from '../../../src/protocol/domain/pending-status.ts'
@@ -26,7 +26,7 @@ const isPending = ({ fate }: Message): boolean => fate === 'waiting' || fate ===
 const keyOf = (batch: ConditionalBatch | Entry): string =>
   `${batch.producerId}/${batch.producerEpoch}/${batch.baseSequence}`
 
-export class SignalsInOrder implements Invariant {
+export class ConditionsInOrder implements Invariant {
   readonly #violate: Violate
   readonly #promises: Promises
   readonly #sent = new Map<string, ConditionalBatch>()
@@ -41,7 +41,7 @@ export class SignalsInOrder implements Invariant {
   }
 
   workflowsEnded ({ messages: group }: WorkflowsEnded): void {
-    const fail = (what: string): void => this.#violate('SignalsInOrder', `${group.name}: ${what}`)
+    const fail = (what: string): void => this.#violate('ConditionsInOrder', `${group.name}: ${what}`)
     new Reading(group, new Map(this.#sent), !this.#promises.hasClockStepped(), fail).read()
   }
 }
@@ -55,9 +55,9 @@ class Reading {
   readonly #messages = new Map<number, Message>()
   /** The last message with each idempotency key. */
   readonly #owners = new Map<string, Message>()
-  /** By a signal's offset, the message that it has changed. */
+  /** By a condition's offset, the message that it has changed. */
   readonly #targets = new Map<number, Message>()
-  /** The offsets of those signals that are releases. */
+  /** The offsets of those conditions that are releases. */
   readonly #releases = new Set<number>()
 
   constructor (
@@ -93,9 +93,11 @@ class Reading {
     }
     for (const { id, slot, after } of entries) {
       const target = this.#targets.get(id)
-      if (target === undefined || slot?.state !== SlotState.signal || after?.state === SlotState.signal) continue
+      if (target === undefined || slot?.state !== SlotState.condition || after?.state === SlotState.condition) continue
       const isUnchanged = this.#releases.has(id) ? slots.get(target.id)?.state === SlotState.held : slots.has(target.id)
-      if (isUnchanged) this.#fail(`the step at ${entry.base} ends signal ${id} without changing message ${target.id}`)
+      if (isUnchanged) {
+        this.#fail(`the step at ${entry.base} ends condition ${id} without changing message ${target.id}`)
+      }
     }
   }
 
@@ -115,7 +117,7 @@ class Reading {
       if (!isDelayed && message.value !== null) this.#checkRecord(id, message.value, visible.shift())
       if (isAborted) continue
       if (isDelayed) this.#add(id, message, dateOf(entry))
-      else this.#signal(id, message, dateOf(entry))
+      else this.#condition(id, message, dateOf(entry))
     }
     if (visible.length > 0) this.#fail(`consumers see ${visible[0]!.value} at ${visible[0]!.offset} at once`)
   }
@@ -143,10 +145,10 @@ class Reading {
     this.#targets.set(id, owner)
   }
 
-  #signal (offset: number, { signal }: Conditional, dateMs: number): void {
-    const target = signal === undefined ? undefined : this.#owners.get(signal.target)
+  #condition (offset: number, { condition }: Conditional, dateMs: number): void {
+    const target = condition === undefined ? undefined : this.#owners.get(condition.target)
     if (target === undefined || !isPending(target)) return
-    if (signal!.action === 'cancel') target.fate = 'cancelled'
+    if (condition!.action === 'cancel') target.fate = 'cancelled'
     else if (target.fate === 'held') {
       target.fate = 'waiting'
       target.dueMs = dateMs + (target.sent.delayMs ?? 0)
@@ -164,7 +166,7 @@ class Reading {
     if (slot?.priority !== (priority ?? -1) + 1) this.#fail(`message ${id} has lost its priority ${priority}`)
     this.#checkRecord(seen.offset, value, seen)
     this.#finish(message, 'delivered', entry)
-    this.#signal(seen.offset, message.sent, dateOf(entry))
+    this.#condition(seen.offset, message.sent, dateOf(entry))
   }
 
   #end ({ id, entry, outcome }: Counted): void {

@@ -1,12 +1,12 @@
 /**
- * Applies the cancel, release and replace requests ("signals") for one idempotency key in offset order. Each affected
+ * Applies the conditions (cancels, releases and replacements) for one idempotency key in offset order. Each affected
  * message gets only one log entry, however many requests act on it. In this example, message A has the key at first:
  *
  * ```
  *  owner A    replace B    replace C    release      ->   end A, end B, end the release, change C
  * ```
  */
-import { SignalAction } from '../../../protocol/domain/conditions.ts'
+import { ConditionAction } from '../../../protocol/domain/conditions.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import { afterReleaseMsOf, replacingStateOf } from '../../../storage/pending/conditions.ts'
 import { Changed, type EntryWriter } from '../../../storage/pending/entries.ts'
@@ -23,7 +23,7 @@ export interface StepDependencies {
   readonly mayForward: boolean
 }
 
-export class SignalStep {
+export class ConditionStep {
   readonly #dependencies: StepDependencies
   /** The store index of the message that now has the key, or -1. `#state` and `#due` are the values to save for it. */
   #owner = -1
@@ -37,9 +37,9 @@ export class SignalStep {
   }
 
   /** Marks a request that has no message to act on for the topic's other partitions. Returns whether it did so. */
-  forward (slot: number, action: SignalAction): boolean {
+  forward (slot: number, action: ConditionAction): boolean {
     const { slots, entries, busy, mayForward } = this.#dependencies
-    if (this.#owner !== -1 || action === SignalAction.replace || slots.rare(slot).token === 0) return false
+    if (this.#owner !== -1 || action === ConditionAction.replace || slots.rare(slot).token === 0) return false
     if (!mayForward) return false
     busy.add(slot)
     entries.change(slots.id(slot), Changed.attempts, { attempts: 1 })
@@ -47,17 +47,17 @@ export class SignalStep {
   }
 
   /** Carries out one stored request, which must not be locked. Returns whether there was a message to act on. */
-  apply (slot: number, action: SignalAction): boolean {
+  apply (slot: number, action: ConditionAction): boolean {
     const { slots, dueAfter } = this.#dependencies
     const owner = this.#owner
-    if (action === SignalAction.replace) {
+    if (action === ConditionAction.replace) {
       if (owner !== -1) this.#end(owner, PendingStatus.replaced)
       this.#own(slot, replacingStateOf(slots, slot))
       return owner !== -1
     }
     this.#end(slot, PendingStatus.unknown)
     if (owner === -1) return false
-    if (action === SignalAction.cancel) {
+    if (action === ConditionAction.cancel) {
       this.#end(owner, PendingStatus.cancelled)
       this.#owner = -1
     } else if (this.#state === SlotState.held) {

@@ -1,19 +1,19 @@
 /**
- * Carries out *signals* on the leader: records that cancel, release or replace the pending message with a given
- * idempotency key. That message may be locked or in a transaction, and the client's batch cannot wait, so a signal is
- * stored first. A later atomic write (a *step*) removes it and changes the message, so a new leader sees both effects
- * or neither.
+ * Carries out *conditions* on the leader: records that cancel, release or replace the pending message with a given
+ * idempotency key. That message may be locked or in a transaction, and the client's batch cannot wait, so a condition
+ * is stored first. A later atomic write (a *step*) removes it and changes the message, so a new leader sees both
+ * effects or neither.
  *
  * ```
  *  appended ---------> applied, committed ---------> step appended ---------> applied
  *  |<------------------ the target is neither delivered nor expired ------------------>|
  * ```
- * The signals for a key are carried out in offset order. A slot that is locked or in an open transaction delays the
- * later signals. Consumers therefore get the same result as from a sequential reading of the committed log.
+ * The conditions for a key are carried out in offset order. A slot that is locked or in an open transaction delays the
+ * later conditions. Consumers therefore get the same result as from a sequential reading of the committed log.
  */
 import { assert } from '../../../base/assert.ts'
 import { Match } from '../../../protocol/domain/conditions.ts'
-import { isForwarded, type Signal, signalOf } from '../../../storage/pending/conditions.ts'
+import { isForwarded, type Condition, conditionOf } from '../../../storage/pending/conditions.ts'
 import { EntryWriter } from '../../../storage/pending/entries.ts'
 import { isDelayed } from '../../../storage/pending/listing.ts'
 import { SlotState } from '../../../storage/pending/slots.ts'
@@ -21,31 +21,31 @@ import type { PendingStore } from '../../../storage/pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { BusySlots } from './busy-slots.ts'
 import type { Forwards } from './forwards.ts'
-import type { PendingReplica, SignalMetrics } from './io.ts'
-import { type SignalQueue, SignalQueues } from './signal-queues.ts'
-import { SignalStep, type StepDependencies } from './signal-step.ts'
+import type { PendingReplica, ConditionMetrics } from './io.ts'
+import { type ConditionQueue, ConditionQueues } from './condition-queues.ts'
+import { ConditionStep, type StepDependencies } from './condition-step.ts'
 
 /** Limits how many requests and keys one event loop turn handles, so that it takes only a few ms. Tests lower it. */
-export const signalLimits = { turnMax: 4096 }
+export const conditionLimits = { turnMax: 4096 }
 
-export interface SignalsOptions {
+export interface WaitingConditionsOptions {
   readonly replica: PendingReplica
-  readonly metrics: SignalMetrics
+  readonly metrics: ConditionMetrics
   readonly busy: BusySlots
   readonly forwards: Forwards
-  /** Returns the store of pending messages. It is created lazily, but always exists once a signal has been stored. */
+  /** Returns the store of pending messages. It is created lazily, but exists once a condition has been stored. */
   readonly store: () => PendingStore
   /** Queues a due message again, after its delivery had to wait for a cancel, release or replacement. */
   readonly unblocked: (slot: number) => void
 }
 
-export class Signals {
-  readonly #options: SignalsOptions
-  /** The signals that have yet to be carried out. Undefined if there are none, which keeps the common case cheap. */
-  #queues: SignalQueues | undefined
+export class WaitingConditions {
+  readonly #options: WaitingConditionsOptions
+  /** The conditions that have yet to be carried out. Undefined if there are none, which keeps the common case cheap. */
+  #queues: ConditionQueues | undefined
   #entries: EntryWriter | undefined
 
-  constructor (options: SignalsOptions) {
+  constructor (options: WaitingConditionsOptions) {
     this.#options = options
   }
 
@@ -54,34 +54,34 @@ export class Signals {
     return this.#queues !== undefined && this.#queues.changed.size > 0 && this.#options.replica.canAppend
   }
 
-  /** Queues the signals that earlier leaders stored but did not carry out. */
+  /** Queues the conditions that earlier leaders stored but did not carry out. */
   begin (): void {
     const store = this.#options.store()
     const { slots } = store
-    if (slots.countIn(SlotState.signal) + slots.countIn(SlotState.open) === 0) return
+    if (slots.countIn(SlotState.condition) + slots.countIn(SlotState.open) === 0) return
     const found: number[] = []
     for (let slot = 0; slot < slots.end; slot++) {
       const state = slots.state(slot)
-      if ((state === SlotState.open ? store.stateAtCommit(slot) : state) === SlotState.signal) found.push(slot)
+      if ((state === SlotState.open ? store.stateAtCommit(slot) : state) === SlotState.condition) found.push(slot)
     }
     for (const slot of found.sort((a, b) => slots.id(a) - slots.id(b))) {
       // The operation is already queued if this leader appended it itself, before the store was created.
-      if (this.#queues?.holding(slots.id(slot)) === undefined) this.add(slots.id(slot), signalOf(slots, slot))
+      if (this.#queues?.holding(slots.id(slot)) === undefined) this.add(slots.id(slot), conditionOf(slots, slot))
       this.changed(slot)
     }
   }
 
   /** Tracks a request to cancel, release or replace a pending message, which is being stored under `id`. */
-  add (id: number, signal: Signal): void {
-    ;(this.#queues ??= new SignalQueues()).add(id, signal)
+  add (id: number, condition: Condition): void {
+    ;(this.#queues ??= new ConditionQueues()).add(id, condition)
   }
 
   /**
-   * Returns the {@link Match} of the next signal for this key. Signals act in log order and hold up their target, so
-   * the result is known long before they are carried out, unless the target is just being delivered or changed.
+   * Returns the {@link Match} of the next condition for this key. Conditions act in log order and hold up their target,
+   * so the result is known long before they are carried out, unless the target is just being delivered or changed.
    *
    * @param isInFlight  whether a message with the key is in the log, but not yet in the store
-   * @param actsNow     false if the signal will be stored a little later, so that its target may be delivered first
+   * @param actsNow     false if the condition will be stored a little later, so that its target may be delivered first
    */
   predict (key: string, isInFlight: boolean, store: PendingStore | undefined, actsNow: boolean): number {
     const queue = this.#queues?.of(key)
@@ -102,7 +102,7 @@ export class Signals {
 
   /**
    * Whether a due message must not be delivered or expire yet, because a request to cancel, release or replace it is in
-   * progress. If the message still exists afterwards, it is passed to {@link SignalsOptions.unblocked}.
+   * progress. If the message still exists afterwards, it is passed to {@link WaitingConditionsOptions.unblocked}.
    */
   blocks (slot: number): boolean {
     if (this.#queues === undefined) return false
@@ -114,8 +114,8 @@ export class Signals {
   }
 
   /**
-   * Repeats {@link blocks} just before a message is delivered, because a signal such as a cancel may have arrived while
-   * its body was read. It is a separate method so that the simulator can disable this second check.
+   * Repeats {@link blocks} just before a message is delivered, because a condition such as a cancel may have arrived
+   * while its body was read. It is a separate method so that the simulator can disable this second check.
    */
   blocksAppend (slot: number): boolean {
     return this.blocks(slot)
@@ -142,7 +142,7 @@ export class Signals {
     this.#queues!.of(key)!.waiters.push(retry)
   }
 
-  /** Called when a message or signal is stored or changed. Marks the signals for its key to be tried again. */
+  /** Called when a message or condition is stored or changed. Marks the conditions for its key to be tried again. */
   changed (slot: number): void {
     const queues = this.#queues
     if (queues === undefined) return
@@ -176,7 +176,7 @@ export class Signals {
     const entries = this.#entries ??= new EntryWriter()
     const { store, busy, forwards } = this.#options
     const dependencies = { slots: store().slots, busy, entries, dueAfter, mayForward: !forwards.isFull }
-    let left = signalLimits.turnMax
+    let left = conditionLimits.turnMax
     for (const queue of queues.changed) {
       if (left <= 0) break
       queues.changed.delete(queue)
@@ -207,18 +207,18 @@ export class Signals {
   checkInvariants (): void {
     const { slots } = this.#options.store()
     this.#queues?.checkInvariants()
-    for (let slot = 0; slot < slots.end && slots.countIn(SlotState.signal) > 0; slot++) {
-      if (slots.state(slot) !== SlotState.signal) continue
+    for (let slot = 0; slot < slots.end && slots.countIn(SlotState.condition) > 0; slot++) {
+      if (slots.state(slot) !== SlotState.condition) continue
       const id = slots.id(slot)
       const isQueued = isForwarded(slots, slot)
         ? this.#options.forwards.has(id)
         : this.#queues?.holding(id) !== undefined
-      assert(isQueued, 'each stored signal is queued')
+      assert(isQueued, 'each stored condition is queued')
     }
   }
 
   /** Applies up to `limit` cancels, releases or replacements for one idempotency key, and returns how many. */
-  #resolveQueue (queue: SignalQueue, dependencies: StepDependencies, limit: number): number {
+  #resolveQueue (queue: ConditionQueue, dependencies: StepDependencies, limit: number): number {
     const { slots } = dependencies
     const { metrics, unblocked } = this.#options
     const owner = slots.findByKey(queue.target)
@@ -228,12 +228,12 @@ export class Signals {
       if (owner !== -1) unblocked(owner)
     }
     if (queue.actions.size === 0 || !this.#isFree(owner, queue)) return 0
-    const step = new SignalStep(dependencies, owner)
+    const step = new ConditionStep(dependencies, owner)
     let count = 0
     for (const [id, action] of queue.actions) {
       const slot = slots.find(id)
       if (count === limit || slot === -1 || !this.#isFree(slot, queue)) break
-      if (!step.forward(slot, action)) metrics.signalled(action, step.apply(slot, action))
+      if (!step.forward(slot, action)) metrics.carriedOut(action, step.apply(slot, action))
       count++
     }
     step.finish()
@@ -246,7 +246,7 @@ export class Signals {
   }
 
   /** Whether a message may be changed now. If it is locked or in an open transaction, the queue is retried later. */
-  #isFree (slot: number, queue: SignalQueue): boolean {
+  #isFree (slot: number, queue: ConditionQueue): boolean {
     const { busy } = this.#options
     if (slot === -1 || !busy.has(slot)) return !this.#isOpen(slot)
     if (queue.isWaiting) return false

@@ -1,9 +1,9 @@
 /** Cancels, releases and replacements by header, holds, chains and priorities, on a partition's leader. */
 import t from 'tap'
 import type { PendingCommand } from '../../../../src/actors/partition/messages.ts'
-import { signalLimits } from '../../../../src/actors/partition/pending/signals.ts'
+import { conditionLimits } from '../../../../src/actors/partition/pending/waiting-conditions.ts'
 import { AppendProblem } from '../../../../src/protocol/domain/append-problem.ts'
-import { Match, SignalAction } from '../../../../src/protocol/domain/conditions.ts'
+import { Match, ConditionAction } from '../../../../src/protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../../src/protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../../src/protocol/domain/pending-status.ts'
 import { levelFor } from '../../../../src/protocol/domain/versions.ts'
@@ -33,8 +33,8 @@ async function failOver (cluster: PartitionCluster, leader: Replying): Promise<R
   return await cluster.elected()
 }
 
-t.test('the signals of a batch act in order, also across turns, and leave no slots', async t => {
-  override(t, signalLimits, { turnMax: 2 })
+t.test('the conditions of a batch act in order, also across turns, and leave no slots', async t => {
+  override(t, conditionLimits, { turnMax: 2 })
   const { cluster, leader } = await setUp()
   const offsets = await put(
     cluster,
@@ -50,7 +50,7 @@ t.test('the signals of a batch act in order, also across turns, and leave no slo
   await cluster.run(2000)
   t.same(values(leader), ['paid', 'third'])
   // The second replacement and the last cancel find no message. Nor does the second release, a turn after the delivery.
-  t.same(cluster.signalTargets.toSorted(), [false, false, false, true, true, true])
+  t.same(cluster.conditionTargets.toSorted(), [false, false, false, true, true, true])
   t.same(
     await statesOf(cluster, leader, offsets),
     ['replaced', 'cancelled', 'unknown', 'delivered', 'unknown', 'unknown', 'unknown']
@@ -120,7 +120,7 @@ t.test('a backlog is delivered by priority, and its chains and expiries by time'
 })
 
 for (const isCommit of [true, false]) {
-  t.test(`signals of a transaction hold their targets through a failover; commit: ${isCommit}`, async t => {
+  t.test(`conditions of a transaction hold their targets through a failover; commit: ${isCommit}`, async t => {
     const { cluster, leader: first } = await setUp({ initial: [1, 2, 3] })
     const [timeout] = await put(
       cluster,
@@ -156,10 +156,10 @@ for (const isCommit of [true, false]) {
   })
 }
 
-t.test('a new leader carries out signals in the order of the log, whichever slots they have got', async t => {
+t.test('a new leader carries out conditions in the order of the log, whichever slots they have got', async t => {
   for (const delays of [[10, 20, 30], [30, 20, 10], [20, 30, 10]]) {
     const { cluster, leader: first } = await setUp({ initial: [1, 2, 3] })
-    // The signals reuse the slots of these messages, in an order that depends on their deliveries.
+    // The conditions reuse the slots of these messages, in an order that depends on their deliveries.
     await put(cluster, first, ...delays.map(ms => record('early', { ms })), record('old', { ms: 60_000, id: 'a' }))
     await cluster.run(500)
     await cluster.begin(first, 1, { records: ['1', '2', '3'].map(text => record(text, { ms: 0, replace: 'a' })) })
@@ -179,7 +179,7 @@ t.test('a cancel waits for the earlier put of an open transaction', async t => {
   await cluster.begin(leader, 1, { records: [record('timeout', { ms: 0, id: 'a' })] })
   await put(cluster, leader, record('paid', { cancel: 'a' }))
   await cluster.run(100)
-  t.match(cluster.partitions.get(leader.member)!.pendingSize, { signals: 1 })
+  t.match(cluster.partitions.get(leader.member)!.pendingSize, { conditions: 1 })
   await cluster.errorOf(leader, cluster.mark(leader, 1))
   await cluster.run(100)
   t.same(values(leader), ['paid'])
@@ -211,7 +211,7 @@ t.test('a full partition takes cancels, and a key that its batch has named is re
   await cluster.run(2000)
   t.match(await cluster.call(leader, append(record(null, { cancel: 'b' }), record('y', { ms: 0, id: 'b' }))), {
     errorCode: ErrorCode.DUPLICATE_RESOURCE,
-    problem: AppendProblem.keySignalled,
+    problem: AppendProblem.keyHasCondition,
     badRecords: [1]
   })
   t.same(values(leader), [])
@@ -226,7 +226,7 @@ t.test('bad conditions reject the whole batch', async t => {
   const cases: ReadonlyArray<readonly [AppendProblem, RecordInput]> = [
     [AppendProblem.targetMalformed, record('x', { cancel: '' })],
     [AppendProblem.targetMalformed, record('x', { ms: 1, replace: 'a'.repeat(256) })],
-    [AppendProblem.severalSignals, record('x', { cancel: 'a', release: 'b' })],
+    [AppendProblem.severalConditions, record('x', { cancel: 'a', release: 'b' })],
     [AppendProblem.severalKeys, record('x', { ms: 1, id: 'a', replace: 'b' })],
     [AppendProblem.priorityMalformed, record('x', { ms: 1, priority: -1 })],
     [AppendProblem.priorityMalformed, record('x', { ms: 1, priority: 2 ** 31 })],
@@ -256,7 +256,7 @@ t.test('bad conditions reject the whole batch', async t => {
 /** An ordinary message, with a cancellation beside it. */
 const payment = (target: string): object => ({
   ...append({ value: 'paid' }),
-  signals: [{ index: 0, action: SignalAction.cancel, target }]
+  signals: [{ index: 0, action: ConditionAction.cancel, target }]
 })
 
 t.test('an attached cancellation and its message both outlast a failover, or neither does', async t => {

@@ -1,5 +1,5 @@
 /** Carries out the cancels and releases that other partitions have forwarded; see forwards.ts. */
-import { SignalAction } from '../../../protocol/domain/conditions.ts'
+import { ConditionAction } from '../../../protocol/domain/conditions.ts'
 import { ErrorCode } from '../../../protocol/domain/error-code.ts'
 import { PendingStatus } from '../../../protocol/domain/pending-status.ts'
 import { batchHeaderBytes } from '../../../protocol/record/record-batch.ts'
@@ -8,10 +8,10 @@ import type { Outbox } from '../../../runtime/actor.ts'
 import { keyHashAt } from '../../../storage/pending/conditions.ts'
 import type { PendingStore } from '../../../storage/pending/store.ts'
 import {
-  type ForwardedSignals,
+  type ForwardedConditions,
   type PendingCommand,
   type PendingMessage,
-  type SignalsTried,
+  type ConditionsTried,
   Tried
 } from '../messages.ts'
 
@@ -22,16 +22,18 @@ const wanted = { cancel: PendingStatus.cancelled, release: PendingStatus.waiting
 
 /** @param run  runs a command on this partition's messages */
 export function tryForwarded (
-  { signals, replyTo, correlation }: ForwardedSignals,
+  { signals: conditions, replyTo, correlation }: ForwardedConditions,
   { slots }: PendingStore,
   run: (command: Command, done: CommandDone, out: Outbox) => void,
   out: Outbox
 ): void {
-  const results = signals.map(({ target }): number => slots.findByKey(target) === -1 ? Tried.missed : Tried.unsettled)
+  const results = conditions.map(({ target }): number =>
+    slots.findByKey(target) === -1 ? Tried.missed : Tried.unsettled
+  )
   const named = [...results.keys()].filter(index => results[index] === Tried.unsettled)
   const targets = new Map<number, number>()
   const act = (action: 'cancel' | 'release', out: Outbox, then: (out: Outbox) => void): void => {
-    const own = [...targets].filter(([index]) => signals[index]!.action === SignalAction[action])
+    const own = [...targets].filter(([index]) => conditions[index]!.action === ConditionAction[action])
     run({ action, messages: own.map(([, offset]) => ({ offset, ownId: null })) }, (changed, out) => {
       for (const [at, [index]] of own.entries()) {
         const { errorCode, state } = changed[at]!
@@ -41,14 +43,14 @@ export function tryForwarded (
     }, out)
   }
   const respond = (out: Outbox): void =>
-    out.tell<SignalsTried>(replyTo, { kind: 'signals-tried', correlation, errorCode: ErrorCode.NONE, results })
-  const messages = named.map(index => ({ offset: -1, ownId: signals[index]!.target }))
+    out.tell<ConditionsTried>(replyTo, { kind: 'signals-tried', correlation, errorCode: ErrorCode.NONE, results })
+  const messages = named.map(index => ({ offset: -1, ownId: conditions[index]!.target }))
   run({ action: 'query', withContent: true, messages }, (found, out) => {
     for (const [at, index] of named.entries()) {
       const { content, offset } = found[at]!
-      // The signal stays unsettled if the message is in an open transaction, or its key did not fit into this read.
+      // The condition stays unsettled if the message is in an open transaction, or its key did not fit into this read.
       if (content === undefined) continue
-      const { keyHash, arrivedMs } = signals[index]!
+      const { keyHash, arrivedMs } = conditions[index]!
       const slot = slots.find(offset)
       // A message from before the partitions were added has 0 as the time of its arrival.
       if (slot !== -1 && slots.rare(slot).token < arrivedMs && keyHashOf(content) === keyHash) {

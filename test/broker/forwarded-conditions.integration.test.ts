@@ -1,4 +1,6 @@
-/** After partitions were added, a Kafka client's cancel or release reaches the message where its key belonged before. */
+/**
+ * After partitions were added, a Kafka client's cancel or release reaches the message where its key belonged before.
+ */
 import t from 'tap'
 import { type OutgoingMessage, RingMQ } from '../../src/index.ts'
 import { numbers } from '../client/consumer-kit.ts'
@@ -30,7 +32,7 @@ async function grow (topic: string, messages: OutgoingMessage[], replicas = 3): 
   await send(messages)
   await admin.addPartitions(topic, 6)
 }
-/** A signal has a few bytes in its partition until it is settled. */
+/** A condition has a few bytes in its partition until it is settled. */
 const settled = (topic: string) =>
   until(async () => {
     const { pendingBytes } = await delayed.stats({ topic })
@@ -43,7 +45,7 @@ const indexOfLeader = async (topic: string, partition: number): Promise<number> 
   return Number(all.find(({ nodeId }) => nodeId === leader)!.name.at(-1))
 }
 
-t.test('a signal acts only on a message with its key and name that was sent before it', async t => {
+t.test('a condition acts only on a message with its key and name that was sent before it', async t => {
   const topic = 'kinds'
   const large = keys.map(key => ({ ...reminder(topic, `large-${key}`), value: 'x'.repeat(400_000) }))
   await grow(topic, [
@@ -72,7 +74,7 @@ t.test('a signal acts only on a message with its key and name that was sent befo
   t.equal(misses, 3)
 })
 
-t.test('a signal spares a message that has arrived after it, whatever its timestamp', async t => {
+t.test('a condition spares a message that has arrived after it, whatever its timestamp', async t => {
   const topic = 'later'
   await grow(topic, [reminder(topic, 'pin')])
   for (const key of keys) {
@@ -83,7 +85,7 @@ t.test('a signal spares a message that has arrived after it, whatever its timest
   t.equal((await delayed.stats({ topic })).pending, keys.length + 1)
 })
 
-t.test('a signal in a transaction is forwarded at the commit, and never after an abort', async t => {
+t.test('a condition in a transaction is forwarded at the commit, and never after an abort', async t => {
   const topic = 'transactions'
   await grow(topic, ['aborted', 'committed'].map(key => reminder(topic, key)))
   const producer = client.producer({ transactionalId: 'shop' })
@@ -100,7 +102,7 @@ t.test('a signal in a transaction is forwarded at the commit, and never after an
   t.equal(await waiting(topic), 'aborted waiting')
 })
 
-t.test('a signal waits for a target whose own transaction is open', async t => {
+t.test('a condition waits for a target whose own transaction is open', async t => {
   const topic = 'open'
   await grow(topic, [reminder(topic, 'pin')])
   await client.producer({ transactionalId: 'slow' }).transaction(async tx => {
@@ -111,7 +113,7 @@ t.test('a signal waits for a target whose own transaction is open', async t => {
   await eventually(t, async () => (await delayed.stats({ topic })).pendingBytes, 0)
 })
 
-t.test('a signal outlasts the restart of its leader while the partition of its target is down', async t => {
+t.test('a condition outlasts the restart of its leader while the partition of its target is down', async t => {
   const topic = 'outage'
   await grow(topic, keys.map(key => reminder(topic, key)), 1)
   const target = await indexOfLeader(topic, oldPartition)
@@ -124,7 +126,7 @@ t.test('a signal outlasts the restart of its leader while the partition of its t
   const lookup = await delayed.queryNamed({ topic, delayName: '1' })
   t.match([lookup.state, lookup.unsearched?.[0]], ['unknown', oldPartition], 'a lookup names what it could not ask')
   await send([{ ...reminder(topic, '1'), partition, key: 'another' }])
-  t.pass('a waiting signal does not hold up its name')
+  t.pass('a waiting condition does not hold up its name')
 
   await brokers.stop(source)
   await Promise.all([brokers.start(source), brokers.start(target)])
