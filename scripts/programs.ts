@@ -482,10 +482,6 @@ const docs: Choices = {
     about: 'writes the Prometheus rules and the Grafana dashboard in deploy/',
     command: 'scripts/monitoring/files.ts'
   },
-  promises: {
-    about: "lists the last release's promises that have been removed or changed, and how the manual has grown",
-    command: 'scripts/promises/run.ts'
-  },
   site: { about: "builds the manual's site, and serves it on 127.0.0.1", command: 'scripts/site/run.ts' },
   pictures: {
     about: "retakes the console's screenshots in two minutes; use a quiet machine",

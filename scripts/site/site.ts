@@ -9,7 +9,6 @@ import { serveStatic } from '@hono/node-server/serve-static'
 import { Hono } from 'hono'
 import { sitePathOf } from './contents.ts'
 import { adapt } from './markdown.ts'
-import { redirectPages } from './redirects.ts'
 import { readSections } from './search/sections.ts'
 
 export const htmlFolder = 'site/dist/html'
@@ -40,7 +39,6 @@ export function buildSite (base: string, repository?: string): void {
   write('site/dist/sections.json', JSON.stringify(readSections()))
   const vitepress = 'site/node_modules/vitepress/bin/vitepress.js'
   execFileSync(process.execPath, [vitepress, 'build', 'site', '--base', base], { stdio: 'inherit' })
-  for (const [address, html] of redirectPages()) write(join(htmlFolder, address), html)
 }
 
 /** VitePress has a server too, but it listens on every interface. */

@@ -1,6 +1,5 @@
 /** The settings of VitePress. scripts/site/site.ts prepares its pages, and runs it from the repository's root. */
-import { addressOf, anchorOf, entriesIn, readParts, sitePathOf } from '../../scripts/site/contents.ts'
-import { readMoves } from '../../scripts/site/redirects.ts'
+import { anchorOf, entriesIn, readParts, sitePathOf } from '../../scripts/site/contents.ts'
 import { fitToPage } from './fit.js'
 import { themeEdits } from './theme-edits.js'
 
@@ -69,7 +68,6 @@ export default {
     sidebar,
     outline: [2, 3],
     // The dialog uses theme/search-index.js, so VitePress's own index stays empty.
-    search: { provider: 'local', options: { _render: () => '' } },
-    moved: Object.fromEntries(readMoves().map(move => move.map(addressOf)))
+    search: { provider: 'local', options: { _render: () => '' } }
   }
 }

@@ -12,7 +12,6 @@ import {
   type TaskRun
 } from '../../src/jobs/index.ts'
 import { TurnBatch } from '../../src/jobs/queue/turn-batch.ts'
-import { NamedTask } from '../compat/0.2.0/task-types.ts'
 import { until } from '../support/until.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
@@ -284,7 +283,10 @@ t.test('wrong arguments of the control calls name their cause', async t => {
 
 t.test('a subclass may have its own topic, and results takes only tasks', async t => {
   await using queue = await new JobQueue().start()
-  const child = new NamedTask<void, number>(queue, { topic: 'a', handler: () => 7 })
+  class NamedTask extends Task<void, number> {
+    protected readonly topic = 'own'
+  }
+  const child = new NamedTask(queue, { topic: 'a', handler: () => 7 })
   const handler = async (_: void, { results }: TaskContext): Promise<number[]> => {
     await t.rejects(results('a' as never), { code: 'INVALID_ARGUMENT' })
     return await results(child)

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { SecurityFolder, securityFolder } from '../../security/kit.ts'
 import * as earlier from '../0.1.0-second/checks.ts'
 import { Archive } from '../kit/archive.ts'
-import { checkCopies, type Checks, type Holds, type Roots } from '../kit/copies.ts'
+import { checkCopies, type Checks, type Holds } from '../kit/copies.ts'
 import { install } from '../kit/installation.ts'
 import { accessAtOnce } from './access.ts'
 import { type Handles, readContents } from './contents.ts'
@@ -25,19 +25,19 @@ const twoDaysLater: Checks<Handles> = {
   }
 }
 
-export async function open (t: Test, name: 'one' | 'three', roots?: Roots): Promise<void> {
+export async function open (t: Test, name: 'one' | 'three'): Promise<void> {
   const brokers = name === 'one' ? await install(t, 1) : await install(t, 3, new SecurityFolder(dir))
   const holds = archive.readJson<Holds<Handles> & { readonly busyCount: number }>(name)
   archive.unpack(name, brokers.folder)
   const atOnce: Checks<Handles> = {
     ...earlier.atOnce,
     ...messagesAtOnce,
-    ...endsAtOnce(roots === undefined),
+    ...endsAtOnce,
     ...name === 'three' ? { ...accessAtOnce, ...journalsAtOnce(holds.busyCount) } : {},
     async 'results, flows, schedules and limits of jobs go on' (t, { jobs, prefix, handles }) {
       await checkWorkflows(t, jobs, prefix, handles.workflows)
       await checkLimits(t, jobs, prefix)
     }
   }
-  await checkCopies(t, brokers, { holds, readContents, atOnce, twoDaysLater, roots })
+  await checkCopies(t, brokers, { holds, readContents, atOnce, twoDaysLater })
 }

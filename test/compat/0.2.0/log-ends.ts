@@ -71,16 +71,15 @@ async function untilEndsFall ({ raw }: Clients, { ends, unfinished }: EndHandles
   }
 }
 
-/** @param isUpgraded  false while a broker of the release holds the feature level back */
-export const endsAtOnce = (isUpgraded: boolean): Checks<EndHandles> => ({
+export const endsAtOnce: Checks<EndHandles> = {
   async 'a group at the old end offset gets exactly the next messages' (t, copy) {
     const { sdk, raw, prefix, handles: { ends, unfinished } } = copy
     const topics = Object.keys(ends)
-    if (isUpgraded) await untilEndsFall(copy, copy.handles)
+    await untilEndsFall(copy, copy.handles)
     for (const [topic, { reported }] of Object.entries(ends)) {
       const batches = await fetchAt(raw, placeOf(topic), reported)
       t.ok(batches, `offset ${reported} of ${topic} is in range`)
-      if (isUpgraded && !topic.endsWith('open')) t.equal(batches?.length, 0, 'and no batch follows it')
+      if (!topic.endsWith('open')) t.equal(batches?.length, 0, 'and no batch follows it')
       await sdk.producer().send({ topic, value: 'next' })
     }
     await raw.ask(apis.endTxn, 5, { transactionalId: `${prefix}-unfinished`, ...unfinished, committed: true }, isAccepted)
@@ -94,4 +93,4 @@ export const endsAtOnce = (isUpgraded: boolean): Checks<EndHandles> => ({
     }, 'the group has the new messages')
     t.same(received.sort(), expected.sort())
   }
-})
+}

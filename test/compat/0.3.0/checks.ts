@@ -12,7 +12,7 @@ import { sharesAtOnce, sharesRestored, sharesTwoDaysLater } from './share-groups
 
 /** The checks of what was new in the release. */
 export const atOnce: Checks<Handles> =
-  { ...endsAtOnce(true), ...jobsAndSchedulesAtOnce, ...rebalanceAtOnce, ...sharesAtOnce }
+  { ...endsAtOnce, ...jobsAndSchedulesAtOnce, ...rebalanceAtOnce, ...sharesAtOnce }
 export const twoDaysLater: Checks<Handles> = {
   ...sharesTwoDaysLater,
   async 'schedules put their jobs, kept jobs expire, and a debounced one runs' (t, { jobs, prefix, handles }) {

@@ -4,7 +4,7 @@ import { accessAtOnce } from '../0.2.0/access.ts'
 import { readContents } from '../0.2.0/contents.ts'
 import { journalsAtOnce } from '../0.2.0/journals.ts'
 import { Archive } from '../kit/archive.ts'
-import { checkCopies, type Holds, type Roots } from '../kit/copies.ts'
+import { checkCopies, type Holds } from '../kit/copies.ts'
 import { install } from '../kit/installation.ts'
 import type { Stores } from '../kit/stores.ts'
 import { atOnce, twoDaysLater } from './checks.ts'
@@ -13,7 +13,7 @@ import type { Handles } from './contents.ts'
 export const archive = new Archive(import.meta.dirname)
 export const three = archive.readJson<Holds<Handles> & { readonly busyCount: number }>('three')
 
-export async function checkThree (t: Test, stores: Stores, roots?: Roots): Promise<void> {
+export async function checkThree (t: Test, stores: Stores): Promise<void> {
   const brokers = await install(t, 3, stores.security)
   archive.unpack('three', brokers.folder)
   await checkCopies<Handles>(t, brokers, {
@@ -21,7 +21,6 @@ export async function checkThree (t: Test, stores: Stores, roots?: Roots): Promi
     readContents,
     first: async (t, clients) => await stores.extend(t, clients),
     atOnce: { ...atOnce, ...accessAtOnce, ...journalsAtOnce(three.busyCount) },
-    twoDaysLater,
-    roots
+    twoDaysLater
   })
 }

@@ -7,7 +7,7 @@ import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { accessAtOnce } from '../0.2.0/access.ts'
 import { journalsAtOnce } from '../0.2.0/journals.ts'
 import { Archive } from '../kit/archive.ts'
-import { checkCopies, type Holds, type Roots } from '../kit/copies.ts'
+import { checkCopies, type Holds } from '../kit/copies.ts'
 import { type Clients, install } from '../kit/installation.ts'
 import type { Stores } from '../kit/stores.ts'
 import { atOnce, type Handles, readContents, twoDaysLater } from './contents.ts'
@@ -22,7 +22,7 @@ async function notedBackups ({ options }: Clients): Promise<string[]> {
   return notes.map(({ id }) => id)
 }
 
-export async function checkThree (t: Test, stores: Stores, roots?: Roots): Promise<void> {
+export async function checkThree (t: Test, stores: Stores): Promise<void> {
   const brokers = await install(t, 3, stores.security)
   archive.unpack('three', brokers.folder)
   await checkCopies<Handles>(t, brokers, {
@@ -36,7 +36,6 @@ export async function checkThree (t: Test, stores: Stores, roots?: Roots): Promi
       t.equal((await clients.sdk.admin().getTopicInfo('new')).replicas, 3, 'the cluster keeps its default')
     },
     atOnce: { ...atOnce, ...accessAtOnce, ...journalsAtOnce(three.busyCount) },
-    twoDaysLater,
-    roots
+    twoDaysLater
   })
 }

@@ -15,7 +15,6 @@ import { setDate } from '../kit/shifted-date.ts'
 import { Stores } from '../kit/stores.ts'
 import { atOnce, type Handles, readContents, restored, twoDaysLater } from './contents.ts'
 import { finishMoves } from './moves.ts'
-import { openRelease, withoutRelease } from './release.ts'
 
 const archive = new Archive(import.meta.dirname)
 const three = archive.readJson<Holds<Handles> & { readonly busyCount: number }>('three')
@@ -32,8 +31,7 @@ t.test('what one broker stored', async t => {
   })
 })
 
-t.test('two of three secured brokers are upgraded; one of them goes back', { skip: withoutRelease }, async t => {
-  const { root } = openRelease()
+t.test('what three secured brokers stored', async t => {
   const [history, brokers] = [await temporaryFolder(t), await install(t, 3, stores.security)]
   archive.unpack('three', brokers.folder)
   archive.unpack('history', history)
@@ -46,7 +44,6 @@ t.test('two of three secured brokers are upgraded; one of them goes back', { ski
     },
     atOnce: { ...atOnce, ...accessAtOnce, ...journalsAtOnce(three.busyCount) },
     twoDaysLater,
-    roots: [[root], [root, root]],
     env: { RINGMQ_ARCHIVE_STORE: history }
   })
 })

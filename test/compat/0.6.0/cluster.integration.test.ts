@@ -14,7 +14,6 @@ import { install } from '../kit/installation.ts'
 import { Stores } from '../kit/stores.ts'
 import { atOnce, type Handles, readContents, readHolds, restored, twoDaysLater } from './contents.ts'
 import { checkGrace } from './grace.ts'
-import { openRelease, withoutRelease } from './release.ts'
 
 const archive = new Archive(import.meta.dirname)
 const three = readHolds<{ readonly busyCount: number }>(archive, 'three')
@@ -25,8 +24,7 @@ for (const prefix of prefixes) {
 }
 const stores = await Stores.open(t, archive)
 
-t.test('two of three killed and secured brokers are upgraded; one of them goes back', { skip: withoutRelease }, async t => {
-  const { root } = openRelease()
+t.test('what three killed and secured brokers stored', async t => {
   const [history, brokers] = [await temporaryFolder(t), await install(t, 3, stores.security)]
   archive.unpack('three', brokers.folder)
   archive.unpack('history', history)
@@ -39,7 +37,6 @@ t.test('two of three killed and secured brokers are upgraded; one of them goes b
     },
     atOnce: { ...atOnce, ...accessAtOnce, ...journalsAtOnce(three.busyCount) },
     twoDaysLater,
-    roots: [[root], [root, root]],
     env: { RINGMQ_ARCHIVE_STORE: history }
   })
   await t.test('deleted messages are within their grace', async t => {

@@ -82,9 +82,6 @@ export async function storeCopies<Handles> (
   return { writtenAtMs: Date.now(), handles, contents }
 }
 
-/** For each of the two runs, the checkouts of the brokers that are not today's, by index. */
-export type Roots = readonly [string[], string[]]
-
 export interface Reading<Handles> {
   readonly holds: Holds<Handles>
   readonly readContents: ReadContents<Handles>
@@ -92,7 +89,6 @@ export interface Reading<Handles> {
   readonly first?: (t: Test, clients: Clients) => Promise<void>
   readonly atOnce: Checks<Handles>
   readonly twoDaysLater: Checks<Handles>
-  readonly roots?: Roots | undefined
   /** Further settings of the brokers. */
   readonly env?: Readonly<Record<string, string>>
 }
@@ -115,12 +111,12 @@ export function runChecks<Handles> (t: Test, checks: Checks<Handles>, copies: Re
 
 /** Runs brokers whose folders hold both copies, at both dates. */
 export async function checkCopies<Handles> (
-  t: Test, brokers: Installation, { holds, readContents, first, atOnce, twoDaysLater, roots, env }: Reading<Handles>
+  t: Test, brokers: Installation, { holds, readContents, first, atOnce, twoDaysLater, env }: Reading<Handles>
 ): Promise<void> {
-  const start = async (t: Test, ageMs: number, roots: string[] | undefined): Promise<Clients> => {
+  const start = async (t: Test, ageMs: number): Promise<Clients> => {
     // With the usual timeout, a busy machine spends most of the test in elections.
     const settings = { RINGMQ_RAFT_ELECTION_RTT: '30', RINGMQ_LOG_CLOCK_JUMP_WAIT: '0' }
-    await brokers.start({ env: { ...setDate(holds.writtenAtMs + ageMs), ...settings, ...env }, roots })
+    await brokers.start({ env: { ...setDate(holds.writtenAtMs + ageMs), ...settings, ...env } })
     const clients = await brokers.connect()
     t.teardown(clients[Symbol.asyncDispose])
     return clients
@@ -129,7 +125,7 @@ export async function checkCopies<Handles> (
     runChecks(t, checks, prefixes.map(prefix => ({ ...clients, prefix, handles: holds.handles[prefix] })))
 
   await t.test('a minute later', async t => {
-    const clients = await start(t, 60_000, roots?.[0])
+    const clients = await start(t, 60_000)
     let contents = holds.contents
     // As in Kafka, the list of groups leaves out those whose partition is between two leaders. A KIP-848 group
     // is in another state until its new coordinator has computed the assignment.
@@ -144,5 +140,5 @@ export async function checkCopies<Handles> (
     check(t, atOnce, clients)
   })
   await brokers.stop()
-  await t.test('two days later', async t => check(t, twoDaysLater, await start(t, twoDaysMs + 60_000, roots?.[1])))
+  await t.test('two days later', async t => check(t, twoDaysLater, await start(t, twoDaysMs + 60_000)))
 }

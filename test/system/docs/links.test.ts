@@ -3,7 +3,6 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import t from 'tap'
 import { anchorOf, contentsPage, entriesIn, readParts } from '../../../scripts/site/contents.ts'
-import { readMoves } from '../../../scripts/site/redirects.ts'
 import { questions } from './site/questions.ts'
 
 process.chdir(join(import.meta.dirname, '../../..'))
@@ -81,10 +80,6 @@ t.test('every page and anchor that a release prints is still there', async t => 
   )
   t.ok(printedNow.length > 0)
   t.strictSame(printedNow.filter(target => !printed.includes(target)), [], 'the list is complete')
-})
-
-t.test('the site redirects only from what is gone, to what is there', async t => {
-  t.strictSame(readMoves().filter(([from, to]) => !isMissing(from) || isMissing(to)), [])
 })
 
 t.test("the pages that the site's search must find are there", async t => {

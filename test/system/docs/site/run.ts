@@ -1,5 +1,5 @@
 /**
- * Builds the manual's site, and checks every link and anchor. Chromium then uses the search, follows redirects, and
+ * Builds the manual's site, and checks every link and anchor. Chromium then uses the search, and
  * shows every page at 1,360 pixels and at a phone's width, where no text may be cut off. axe-core audits each page with
  * a picture and one of each other kind, in both themes. A serious finding or a request to another host fails the trial.
  * The screenshots go to `site/dist/screenshots`.
@@ -7,11 +7,10 @@
  * `--built` checks the last build instead of a new one, and `--base PATH` is the site's path on its host. `--pages N`
  * shows and audits only N pages.
  */
-import { existsSync, globSync, readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import t from 'tap'
 import { addressOf, contentsPage, entriesIn, readParts } from '../../../../scripts/site/contents.ts'
-import { readMoves } from '../../../../scripts/site/redirects.ts'
 import { SearchIndex } from '../../../../scripts/site/search/ranking.ts'
 import { readSections } from '../../../../scripts/site/search/sections.ts'
 import { buildSite, htmlFolder, serveSite } from '../../../../scripts/site/site.ts'
@@ -98,15 +97,6 @@ await t.test('the search shows the ranking that search.test.ts judges', async t 
   for (const [question] of questions.slice(0, 10)) {
     const ranked = index.search(question).slice(0, 3).map(({ address }) => url + address)
     t.strictSame(await search(tab, question), ranked, question)
-  }
-})
-
-await t.test('a moved page, a section of one, and a section of a remaining page redirect', async t => {
-  const { page } = await Tab.open(t, browser, origin)
-  const kinds = Map.groupBy(readMoves(), ([from]) => `${from.includes('#')} ${existsSync(from.split('#')[0]!)}`)
-  for (const [from, to] of kinds.values().map(moves => moves[0]!)) {
-    await page.goto(url + addressOf(from), { waitUntil: 'commit' })
-    await t.resolves(page.waitForURL(url + addressOf(to)), from)
   }
 })
 
