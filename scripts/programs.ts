@@ -230,7 +230,7 @@ export const trials: Readonly<Record<string, Program>> = {
     needs: ["Git's history"]
   },
   upgrade: {
-    about: 'upgrades three brokers of the last version while consumers of six clients wait',
+    about: 'upgrades three brokers of 0.2.0 at once, while consumers of five clients wait',
     command: 'test/system/kafka-clients/upgrade/run.ts',
     short: '--short --rounds 0',
     needs: [...clients, "Git's history"]

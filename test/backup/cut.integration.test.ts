@@ -1,13 +1,11 @@
 /** Cuts of a cluster whose brokers stop. */
 import t from 'tap'
-import { startRingmq } from '../support/programs/subjects.ts'
 import { clusterWaits } from '../../src/backup/cluster/brokers.ts'
 import { RingMQ } from '../../src/index.ts'
 import { backupStep } from '../../src/protocol/apis/backup-step.ts'
 import { noCut } from '../../src/protocol/domain/cut-steps.ts'
 import { Brokers } from '../support/brokers.ts'
 import { until } from '../support/until.ts'
-import { temporaryFolder } from '../broker/kit.ts'
 import { cutterOf, valuesOf } from './cut-kit.ts'
 
 t.test('a broker stops during a backup', async t => {
@@ -48,14 +46,4 @@ t.test('a broker stops during a backup', async t => {
   await brokers.start([0, 1, 2].find(index => !brokers.running.has(index))!)
   const responds = () => io.request(stopped, backupStep, { cutId: noCut, step: 'describe' }).then(Boolean, () => false)
   await t.resolves(until(responds), 'retries reach a broker that has returned')
-})
-
-t.test('a cluster at an earlier feature level refuses', async t => {
-  const env = { NODE_OPTIONS: `--import ${import.meta.resolve('../system/cluster/first-level.ts')}` }
-  const broker = await startRingmq({ flush: 'os', threads: 1, dataDir: await temporaryFolder(t), env })
-  t.teardown(() => broker.stop())
-  await t.rejects(cutterOf(t, { address: `127.0.0.1:${broker.port}` }).source.describe(), {
-    problem: 'rejected',
-    message: 'backups need feature level 14, and the cluster is at 1: upgrade all brokers'
-  })
 })

@@ -17,7 +17,7 @@ import { Site } from './salvage/kit.ts'
 import { cutterOf } from './cut-kit.ts'
 
 const topic = 'orders'
-const today = { ...running, ...create, startBroker }
+const today = { ...running, ...create }
 type Version = typeof today
 
 interface Sequence {
@@ -26,22 +26,20 @@ interface Sequence {
   /** Whether the cluster keeps its note of the undone backup, as when only one of its brokers goes back. */
   readonly keepsNote?: boolean
   readonly deletedBelow?: number
-  readonly broker?: Version
   /** The commands that make the backups before the snapshot, of the undone history, and of the real one. */
   readonly commands?: readonly [Version, Version, Version]
 }
 
 /** Checks the restore of a topic with an empty partition, the metadata, the groups and the jobs. */
 async function check (t: Test, sequence: Sequence): Promise<void> {
-  const { realCount = 3, keepsNote = false, deletedBelow = 0, broker: version = today } = sequence
-  const { commands = [today, today, today] } = sequence
+  const { realCount = 3, keepsNote = false, deletedBelow = 0, commands = [today, today, today] } = sequence
   const site = await Site.open(t)
   const store = await openStore(site.store, { create: true })
   let last: create.CreatedBackup | undefined
 
   async function live (folder: string, word: string, count: number, command: Version): Promise<void> {
     const options = { dataDir: site.path(folder), port: 0, threads: 1, loggingLevel: 'fatal' } as const
-    await using broker = await version.startBroker(options)
+    await using broker = await startBroker(options)
     await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: 60_000 })
     const { io: real, cluster } = cutterOf(t, broker)
     const io: ClusterIo = {
@@ -84,15 +82,12 @@ t.test('it has the same end, and the note of the undone backup remains', t => ch
 t.test('it is longer and trimmed, and the note remains', t =>
   check(t, { realCount: 5, deletedBelow: 1, keepsNote: true }))
 
-t.test('version 0.6.0', { skip: withoutRelease }, async t => {
-  const paths = ['backup/cluster/running-cluster.ts', 'backup/create.ts', 'index.ts']
+t.test('version 0.6.0 has begun the chain, without a checksum', { skip: withoutRelease }, async t => {
+  const paths = ['backup/cluster/running-cluster.ts', 'backup/create.ts']
   const modules = await Array.fromAsync(
     paths,
     path => import(pathToFileURL(join(openRelease().root, 'src', path)).href)
   )
   const old = Object.assign({}, ...modules) as Version
-  await t.test('its broker sends no checksum, and its command has begun the chain', async t => {
-    await check(t, { broker: old, commands: [old, old, today], keepsNote: true })
-  })
-  await t.test('its command continues the chain of a newer broker', t => check(t, { commands: [today, old, old] }))
+  await check(t, { commands: [old, old, today], keepsNote: true })
 })

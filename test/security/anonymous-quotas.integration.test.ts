@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { checkOut } from '../support/earlier-commit.ts'
 import * as sdk from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { openSite } from '../backup/import/site.ts'
@@ -99,39 +98,4 @@ t.test('an imported quota applies, and compares as equal', async t => {
   const broker = await restore((await run('--final')).id)
   t.match(await cli(t, broker, `backup compare --kafka 127.0.0.1:${kafka.port}`), { code: 0, stdout: /1 quota/ })
   t.ok(await isThrottled(await openClient(t, broker), 'batch'))
-})
-
-t.test('beside a 2ec2ec71 broker, which would ignore it, a new quota waits for the upgrade', async t => {
-  const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))
-  const folder = await temporaryFolder(t)
-  const discoveryEndpoints = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`]
-  const start = async ({ startBroker }: typeof sdk, index: number): Promise<sdk.Broker> => {
-    const own = { nodeId: `b${index}`, dataDir: join(folder, `b${index}`), raftAddr: discoveryEndpoints[index]! }
-    const broker = await startBroker({
-      ...own,
-      discoveryEndpoints,
-      port: 0,
-      threads: 1,
-      raftElectionRtt: 40,
-      loggingLevel: 'fatal'
-    })
-    t.teardown(async () => await broker.close())
-    return broker
-  }
-  const [current, older] = await Promise.all([start(sdk, 0), start(released, 1)])
-  const client = await openClient(t, current)
-  const alter = async (remove: boolean) => {
-    const entries = [{
-      entity: [{ entityType: 'client-id' }],
-      ops: [{ key: 'producer_byte_rate', value: 1000, remove }]
-    }]
-    return (await client.call(apis.alterClientQuotas, 1, { entries, validateOnly: false })).entries[0]!
-  }
-  await until(async () => (await alter(true)).errorCode === 0)
-  t.match((await alter(false)).errorMessage, /feature level 16; upgrade/)
-  await older.close()
-  const upgraded = await start(sdk, 1)
-  await until(async () => (await alter(false)).errorCode === 0)
-  const producer = await openClient(t, upgraded)
-  await until(async () => await isThrottled(producer, 'batch'))
 })

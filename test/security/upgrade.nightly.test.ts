@@ -1,6 +1,6 @@
-/** A short round of `npm run trial security -- --trial upgrade`, which secures a cluster of an earlier release. */
+/** A short round of `npm run trial security -- --trial upgrade`, which secures a cluster of the last release. */
 import t from 'tap'
-import { withoutRelease } from '../compat/0.1.0-second/release.ts'
+import { withoutRelease } from '../trials/last-release.ts'
 import { upgrade } from '../trials/security/upgrade.ts'
 
 const timeout = 600_000

@@ -20,8 +20,6 @@ export class Machine {
   isRunning = false
   isPaused = false
   isCut = false
-  /** The classes that its next start uses, which may be those of a release. */
-  program = { ClockKeeper, ClockExchange }
   lastRun: LastRun | undefined
   clock!: GuardedClock
   keeper!: ClockKeeper
@@ -53,7 +51,6 @@ export class Machine {
 
   start (waitMs = deletionWaitMs): void {
     const all = this.#all
-    const { ClockKeeper, ClockExchange } = this.program
     const [words, isClustered] = [createClockWords(), all.list.length > 1]
     const known = { lastRun: this.lastRun, earliestMs: earliestDateMs }
     this.keeper = new ClockKeeper({ machine: this, words, deletionWaitMs: waitMs, isClustered, ...known })

@@ -4,6 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { checkOut } from '../../support/earlier-commit.ts'
 import * as sdk from '../../../src/index.ts'
+import { Connection } from '../../../src/client/cluster/connection.ts'
+import { describeGroups } from '../../../src/protocol/apis/describe-groups.ts'
+import { override } from '../../support/override.ts'
 import { openBroker } from '../../broker/kit.ts'
 import kafkajs from '../../support/kafkajs.ts'
 import { until } from '../../support/until.ts'
@@ -14,8 +17,15 @@ resetWarnings(t)
 t.jobs = 10
 const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))
 const broker = await openBroker(t)
-const olderBroker = await released.startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal' })
-t.teardown(async () => await olderBroker.close())
+/** Apache Kafka says neither that a group has begun nor when it was active. For these groups, the SDK does not ask. */
+const likeKafka = new Set<string>()
+const { request } = Connection.prototype
+override(t, Connection.prototype, {
+  request (this: Connection, api, version, body: any, ...rest) {
+    const isBlind = Object.is(api, describeGroups) && likeKafka.has(body.groups[0])
+    return Reflect.apply(request, this, [api, version, isBlind ? { ...body, includeHistory: false } : body, ...rest])
+  }
+})
 const warnings: string[] = []
 const onWarning = ({ message }: Error): unknown => warnings.push(message)
 process.on('warning', onWarning)
@@ -95,8 +105,9 @@ for (const protocol of ['classic', 'consumer'] as const) {
     t.same(await run(['a']), ['new'])
   })
 
-  t.test(`${protocol}: on a 2ec2ec71 broker, a restart after a deletion misses nothing, and warns`, async t => {
-    const { send, run, remove, isWarnedOf } = stage(t, olderBroker, protocol)
+  t.test(`${protocol}: on a broker like Kafka, a restart after a deletion misses nothing, and warns`, async t => {
+    const { group, send, run, remove, isWarnedOf } = stage(t, broker, protocol)
+    likeKafka.add(group)
     await send('a', 'old')
     t.same(await run(['a']), [])
     await remove('a')
@@ -152,8 +163,9 @@ for (const busy of ['busy', undefined]) {
   })
 }
 
-t.test('after kafkajs on a 2ec2ec71 broker, a quiet topic is named in a warning, unless it was reset', async t => {
-  const { client, group, send, run, runKafkajs, isWarnedOf } = stage(t, olderBroker)
+t.test('after kafkajs on a broker like Kafka, a quiet topic is named in a warning, unless it was reset', async t => {
+  const { client, group, send, run, runKafkajs, isWarnedOf } = stage(t, broker)
+  likeKafka.add(group)
   for (const end of ['busy', 'quiet', 'reset']) await send(end, end)
   await runKafkajs('busy')
   await client.admin().resetOffsets(group, { topic: `${group}-reset`, to: 'latest' })

@@ -1,7 +1,5 @@
-/** Classic consumers of this SDK, of version 0.4.0 and of kafkajs share their group with a member of KIP-848. */
-import { join } from 'node:path'
+/** Classic consumers of this SDK and of kafkajs share their group with a member of KIP-848. */
 import t from 'tap'
-import { checkOut } from '../../support/earlier-commit.ts'
 import * as sdk from '../../../src/index.ts'
 import { consumerGroupDescribe } from '../../../src/protocol/apis/consumer-group-describe.ts'
 import { openBroker } from '../../broker/kit.ts'
@@ -13,7 +11,6 @@ import { openScene } from './incremental-kit.ts'
 
 t.jobs = 7
 const { address } = await openBroker(t)
-const released: typeof sdk = await import(join(checkOut('2ec2ec71'), 'src/index.ts'))
 
 type Start = (
   client: sdk.RingMQ,
@@ -26,33 +23,31 @@ const kinds: Record<string, Start> = {
   transactional: (client, options, work) => client.transactionalConsumer(options).forEach(work)
 }
 
-for (const [version, { RingMQ }] of Object.entries({ current: sdk, released })) {
-  for (const [kind, start] of Object.entries(kinds)) {
-    t.test(`a ${version} ${kind} consumer shares its partitions, and gets them back`, async t => {
-      const { name, client, send, member } = await openScene(t, address)
-      await using oldClient = new RingMQ({ brokers: address })
-      await using newClient = new RingMQ({ brokers: address })
-      const [old, modern] = [member(), member()]
-      const seen: string[][] = [[], []]
-      const workOf = ({ owned }: typeof old) => ({ partition, value }: sdk.ConsumedMessage) =>
-        seen[partition]!.push(owned.has(partition) ? String(value) : 'not owned')
-      let sent = 0
-      const settles = async (type: string, count: number): Promise<void> => {
-        await send(String(sent++), 'key')
-        await Promise.all([old.owns(count), modern.owns(2 - count)])
-        await send(String(sent++), 'key')
-        await until(() => seen.flat().length >= 2 * sent)
-        await until(async () => (await client.admin().listGroups()).find(({ id }) => id === name)?.type === type)
-      }
-      start(oldClient, { ...old.options, groupProtocol: 'classic' }, workOf(old))
-      await settles('classic', 2)
-      start(newClient, modern.options, workOf(modern))
-      await settles('consumer', 1)
-      await newClient.close()
-      await settles('classic', 2)
-      t.same([seen, old.errors, modern.errors], [[numbers(sent), numbers(sent)], [], []])
-    })
-  }
+for (const [kind, start] of Object.entries(kinds)) {
+  t.test(`a ${kind} consumer shares its partitions, and gets them back`, async t => {
+    const { name, client, send, member } = await openScene(t, address)
+    await using oldClient = new sdk.RingMQ({ brokers: address })
+    await using newClient = new sdk.RingMQ({ brokers: address })
+    const [old, modern] = [member(), member()]
+    const seen: string[][] = [[], []]
+    const workOf = ({ owned }: typeof old) => ({ partition, value }: sdk.ConsumedMessage) =>
+      seen[partition]!.push(owned.has(partition) ? String(value) : 'not owned')
+    let sent = 0
+    const settles = async (type: string, count: number): Promise<void> => {
+      await send(String(sent++), 'key')
+      await Promise.all([old.owns(count), modern.owns(2 - count)])
+      await send(String(sent++), 'key')
+      await until(() => seen.flat().length >= 2 * sent)
+      await until(async () => (await client.admin().listGroups()).find(({ id }) => id === name)?.type === type)
+    }
+    start(oldClient, { ...old.options, groupProtocol: 'classic' }, workOf(old))
+    await settles('classic', 2)
+    start(newClient, modern.options, workOf(modern))
+    await settles('consumer', 1)
+    await newClient.close()
+    await settles('classic', 2)
+    t.same([seen, old.errors, modern.errors], [[numbers(sent), numbers(sent)], [], []])
+  })
 }
 
 t.test('kafkajs joins a consumer group, is described as classic, and takes the group over', async t => {

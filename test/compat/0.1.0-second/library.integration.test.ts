@@ -1,5 +1,7 @@
 /** What the job library of 50de253 stored (`write.ts`), opened by today's. */
 import t, { type Test } from 'tap'
+import type { FullStorage } from '../../jobs/features/kit.ts'
+import { newJob } from '../../jobs/kit.ts'
 import { MySQLServer, withoutMySQL } from '../../jobs/mysql-server.ts'
 import { RedisServer, withoutRedis } from '../../jobs/redis-server.ts'
 import { Archive } from '../kit/archive.ts'
@@ -14,6 +16,11 @@ async function check (t: Test, name: string, load: Load): Promise<void> {
     const storage = await openAged(t, load, writtenAtMs, 60_000)
     t.same([...(await storage.counts()).keys()].sort(), Object.keys(ids[name]!).sort())
     for (const [topic, jobs] of Object.entries(ids[name]!)) await checkJobs(t, storage, topic, jobs)
+  })
+  await t.test('the first flow, which needs newer tables, leaves them alone', async t => {
+    const storage = await openAged(t, load, writtenAtMs, 60_000) as FullStorage
+    await storage.putFlow([{ ...newJob('flow'), parent: 1 }, newJob('flow')], 'fail')
+    await checkJobs(t, storage, 'mail', ids[name]!['mail']!)
   })
   await t.test('two days later, delays and the reservation are over', async t => {
     const storage = await openAged(t, load, writtenAtMs, 2 * dayMs)

@@ -1,11 +1,11 @@
-/** The schedules and claims of a released program get owners, through a rolling upgrade and the loss of a leader. */
+/** The schedules and claims of a released program get owners after the upgrade, and keep them under a new leader. */
 import t from 'tap'
 import { aclsOfRole } from '../../../src/cli/acl/roles.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { securityFolder } from '../../security/kit.ts'
 import { connectAs } from '../../security/raw-users.ts'
 import { until } from '../../support/until.ts'
-import { importPackage, install } from '../kit/installation.ts'
+import { importBridge, importPackage, install } from '../kit/installation.ts'
 import { openRelease, withoutRelease } from './release.ts'
 
 t.test('owners on three secured brokers', { skip: withoutRelease, timeout: 600_000 }, async t => {
@@ -14,7 +14,7 @@ t.test('owners on three secured brokers', { skip: withoutRelease, timeout: 600_0
   const { cluster } = brokers
   const env = { RINGMQ_RAFT_ELECTION_RTT: '30' }
   await brokers.start({ env, roots: [root, root, root] })
-  await using clients = await brokers.connect()
+  await using clients = await brokers.connect(await importBridge())
   const admin = clients.sdk.admin()
   const [principal, password] = ['User:shop', 'a long password']
   await admin.setUser('shop', { password })
@@ -58,13 +58,10 @@ t.test('owners on three secured brokers', { skip: withoutRelease, timeout: 600_0
   }
 
   await deploy()
-  for (const index of [2, 1, 0]) {
-    await cluster.stop(index)
-    await brokers.start({ env, roots: Array(index).fill(root) })
-  }
+  await brokers.stop()
+  await brokers.start({ env })
   await bothRun()
   await until(async () => await warnings('has no owner') === 3, 'the status lists both schedules and the claim')
-  // The feature level reaches each broker a moment after the last one has started.
   await until(async () => {
     await deploy()
     const schedules = [...await messages.listSchedules({ topic: 'orders' }), ...await jobs.listSchedules()]

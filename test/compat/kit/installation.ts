@@ -8,6 +8,7 @@ import { Cluster } from '../../support/cluster.ts'
 import { ClusterClient } from '../../support/cluster-client.ts'
 import { openNetwork } from '../../support/network.ts'
 import type { SecurityFolder } from '../../security/kit.ts'
+import { openRelease } from '../0.7.0/release.ts'
 import { logIn } from '../../security/raw-login.ts'
 
 const brokerFlags = ['--threads', '1', '--log-segment-bytes', '1024', '--log-index-interval-bytes', '256']
@@ -42,6 +43,9 @@ export interface Installation {
 
 export const importPackage = async (root: string): Promise<Package> =>
   ({ client: await import(`${root}/src/index.ts`), library: await import(`${root}/src/jobs/index.ts`) })
+
+/** Imports 0.7.0, the last version that works with the brokers, and shares the databases, of all earlier ones. */
+export const importBridge = async (): Promise<Package> => await importPackage(openRelease().root)
 
 /** Returns brokers with empty folders, which have not started yet and end with the test. */
 export async function install (t: Test, brokers: number, security?: SecurityFolder): Promise<Installation> {

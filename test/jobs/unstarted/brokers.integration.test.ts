@@ -1,25 +1,19 @@
 // own process: it removes the listeners for warnings
-/** Workers that are frozen or killed, beside a broker of this version and one that refunds no rate. */
+/** Workers that are frozen while a broker hands them jobs. */
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import t from 'tap'
-import { checkOut } from '../../support/earlier-commit.ts'
 import { projectRoot } from '../../support/folders.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { JobClient } from '../../../src/client/jobs/job-client.ts'
-import type * as RingMQ from '../../../src/index.ts'
 import { BrokerStorage, JobQueue } from '../../../src/jobs/index.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../support/until.ts'
-import { concurrency, recoverFromKill } from './kit.ts'
 
 process.removeAllListeners('warning')
-const release: typeof RingMQ = await import(join(checkOut('be458845'), 'src/index.ts'))
-const released = await release.startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal' })
-const current = await openBroker(t)
-t.teardown(async () => await released.close())
+const { address: brokers } = await openBroker(t)
 
 const task = (brokers: string, topic: string): string[] => [
   join(import.meta.dirname, 'frozen-worker.ts'),
@@ -36,13 +30,8 @@ const command = (brokers: string, topic: string): string[] => [
   '--broker',
   brokers
 ]
-const cases = [
-  ['a task', task, current],
-  ['`jobs reserve`', command, current],
-  ['a task of a be458845 broker', task, released]
-] as const
 
-for (const [name, argumentsOf, { address: brokers }] of cases) {
+for (const [name, argumentsOf] of [['a task', task], ['`jobs reserve`', command]] as const) {
   t.test(`after SIGSTOP, ${name} starts no job that was cancelled, done or superseded`, async t => {
     const topic = argumentsOf.name
     const storage = new BrokerStorage({ brokers })
@@ -69,9 +58,3 @@ for (const [name, argumentsOf, { address: brokers }] of cases) {
     t.same(started, ['last revision'])
   })
 }
-
-t.test('with a be458845 broker, a kill wastes the rate of one claim, not of one for each stalled job', async t => {
-  const queue = await new JobQueue({ storage: new BrokerStorage({ brokers: released.address }) }).start()
-  t.teardown(async () => await queue.stop({ timeout: 0 }))
-  t.ok(await recoverFromKill(queue) < 2 * concurrency)
-})

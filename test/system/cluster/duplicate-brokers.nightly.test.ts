@@ -1,21 +1,20 @@
-/** A copy of a data folder beside real brokers, of which one runs version 0.5.0. */
+/** A copy of a data folder beside real brokers, of which one runs the last release. */
 import { cpSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import t from 'tap'
 import { BrokerProcess } from '../../support/broker-process.ts'
 import { Cluster } from '../../support/cluster.ts'
-import { checkOut, hasCommit } from '../../support/earlier-commit.ts'
 import { openNetwork } from '../../support/network.ts'
 import { freePort } from '../../support/ports.ts'
+import { openRelease, withoutRelease } from '../../trials/last-release.ts'
 
-const release = 'b8a61d40'
 const flags = ['--threads', '1', '--jobs-port', '0']
 
-t.test('a copy stops beside its original of either version', { skip: !hasCommit(release) }, async t => {
+t.test('a copy stops beside its original of either version', { skip: withoutRelease }, async t => {
   const [folder, network] = [t.testdir(), await openNetwork('plain', 2)]
   await using stack = new AsyncDisposableStack()
   stack.defer(async () => await network.close())
-  const each = (index: number) => index === 0 ? { root: checkOut(release) } : {}
+  const each = (index: number) => index === 0 ? { root: openRelease().root } : {}
   const cluster = await Cluster.start({ network, folder, flags, each })
   stack.defer(async () => await cluster.close())
   for (const { index, name, dataDir, place } of cluster.nodes) {

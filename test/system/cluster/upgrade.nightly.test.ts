@@ -1,6 +1,6 @@
 /**
  * Brokers of two versions side by side, each a process: a cluster that works all the time is upgraded, broker by
- * broker, and never goes back. The old brokers are those of release 50de253. The next ones are today's, with one more
+ * broker, and never goes back. The old brokers are those of the last release. The next ones are today's, with one more
  * version of the protocol and one more feature level, so that both are always seen to change.
  */
 import t from 'tap'
@@ -11,7 +11,7 @@ import { electLeaders } from '../../../src/protocol/apis/elect-leaders.ts'
 import { updateFeatures } from '../../../src/protocol/apis/update-features.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { RawClient } from '../../support/raw-client.ts'
-import { openRelease, withoutRelease } from '../../compat/0.1.0-second/release.ts'
+import { openRelease, withoutRelease } from '../../trials/last-release.ts'
 import { Cluster } from '../../support/cluster.ts'
 import { ClusterClient } from '../../support/cluster-client.ts'
 import { Load } from './load.ts'
@@ -224,13 +224,10 @@ t.test('an old broker does not come back, and the others go on', async t => {
   const node = cluster.nodes[index]!
   await cluster.stop(index)
   isNext.delete(index)
-  const advice = release === undefined
-    ? 'and is never lowered: start a newer version'
-    : 'for good: start a program of a newer version'
   await t.rejects(
     cluster.start(index),
     new RegExp(
-      `cannot start: broker ${node.name} works at feature levels ${featureRange.min} to ${oldLevel}; the cluster is at ${nextLevel}, ${advice} on this data_dir`
+      `cannot start: broker ${node.name} works at feature levels \\d+ to ${oldLevel}; the cluster is at ${nextLevel}, and is never lowered: start a newer version on this data_dir`
     )
   )
   const { exited } = node.process!

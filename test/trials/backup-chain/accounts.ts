@@ -7,8 +7,9 @@ import { projectRoot } from '../../support/folders.ts'
 import { startCommand } from '../../support/start-command.ts'
 import { startRingmq, type Subject } from '../../support/programs/subjects.ts'
 import { seededRandom, uuidHex } from '../../../src/base/prng.ts'
-import { RingMQ, startBroker } from '../../../src/index.ts'
+import { type RingMQ, startBroker } from '../../../src/index.ts'
 import { readTopic } from '../../compat/0.1.0-second/contents.ts'
+import { importBridge } from '../../compat/kit/installation.ts'
 import { until } from '../../support/until.ts'
 
 const topic = 'accounts'
@@ -53,14 +54,14 @@ export class Accounts implements AsyncDisposable {
   }
 
   async fill (): Promise<void> {
-    await using sdk = this.#connect()
+    await using sdk = await this.#connect()
     await sdk.admin().createTopic({ name: topic, config })
     await this.#set(sdk, Array.from({ length: keyCount }, (_, key) => key))
   }
 
   /** Changes a few keys, always including the one that was written last, and waits for their compaction. */
   async change (count = 5): Promise<void> {
-    await using sdk = this.#connect()
+    await using sdk = await this.#connect()
     await this.#set(sdk, [...Array.from({ length: count - 1 }, () => this.#random.uint32() % keyCount), keyCount - 1])
     await until(async () => {
       await new Promise(resolve => setTimeout(resolve, 500))
@@ -91,7 +92,7 @@ export class Accounts implements AsyncDisposable {
     await this.run(`verify ${id}`, store)
     const restore = { dataDir: join(this.#folder, id), restoreFrom: join(this.#folder, store), restoreBackup: id }
     await using broker = await startBroker({ ...restore, port: 0, jobsPort: 0, threads: 1, loggingLevel: 'fatal' })
-    await using sdk = this.#connect(broker.address)
+    await using sdk = await this.#connect(broker.address)
     const messages = await readTopic(sdk, topic, 'read-committed')
     assert.deepEqual(new Map(messages.map(({ key, value }) => [String(key), String(value)])), table)
   }
@@ -105,8 +106,8 @@ export class Accounts implements AsyncDisposable {
     return `127.0.0.1:${this.#broker!.port}`
   }
 
-  #connect (brokers = this.#address): RingMQ {
-    return new RingMQ({ brokers, timeoutMs: 60_000 })
+  async #connect (brokers = this.#address): Promise<RingMQ> {
+    return new (await importBridge()).client.RingMQ({ brokers, timeout: '1m' })
   }
 
   async #set (sdk: RingMQ, keys: readonly number[]): Promise<void> {

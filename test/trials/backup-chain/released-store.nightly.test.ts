@@ -17,8 +17,6 @@ t.test('a store of be458845', { skip: !hasCommit('be458845') && 'the release is 
     t.ok(made.id > last.id && made.createdMs <= Date.now(), 'the backup is the newest, and has the right time')
     last = made
   }
-  await accounts.change()
-  expectExtended(await accounts.backUp('store'), "from the release's broker")
 
   await accounts[Symbol.asyncDispose]()
   cpSync(accounts.dataDir, `${accounts.dataDir}-copy`, { recursive: true })
@@ -31,9 +29,8 @@ t.test('a store of be458845', { skip: !hasCommit('be458845') && 'the release is 
   await accounts[Symbol.asyncDispose]()
   rmSync(accounts.dataDir, { recursive: true })
   renameSync(`${accounts.dataDir}-copy`, accounts.dataDir)
-  await Object.assign(accounts, { table }).restart(root)
+  await Object.assign(accounts, { table }).restart()
   await accounts.change(20)
   expectExtended(await accounts.backUp('store'), 'after the folder was put back')
   await t.resolves(accounts.check('store', last))
-  t.match((await accounts.run('verify', 'store', { root })).stdout, `${last.id} is intact`, 'the release reads it')
 })

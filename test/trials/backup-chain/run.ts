@@ -18,18 +18,17 @@ const backups = Number(parseArgs({ options: { backups: { type: 'string', default
 const released = checkOut('be458845')
 const nodeFlags = [`--import=${import.meta.resolve('./count-writes.ts')}`]
 const series = [
-  { name: 'be458845', broker: released, root: released, stores: ['a'] },
-  { name: 'this version, two stores in turn', broker: projectRoot, root: projectRoot, stores: ['a', 'b'] },
-  { name: 'this version, with a broker of be458845', broker: released, root: projectRoot, stores: ['a'] }
+  { name: 'be458845', root: released, stores: ['a'] },
+  { name: 'this version, two stores in turn', root: projectRoot, stores: ['a', 'b'] }
 ]
 
-const uploads = await Promise.all(series.map(async ({ broker, root, stores }, index) => {
+const uploads = await Promise.all(series.map(async ({ root, stores }, index) => {
   const folder = dataFolder(`chain-${index}`)
   mkdirSync(folder, { recursive: true })
   await using accounts = new Accounts(folder)
   const written = new Map<string, number>()
   for (let round = 0; round < backups; round++) {
-    if (round % 10 === 0) await accounts.restart(broker)
+    if (round % 10 === 0) await accounts.restart(root)
     await (round === 0 ? accounts.fill() : accounts.change())
     for (const store of stores) {
       const made = await accounts.backUp(store, { root, nodeFlags })

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { RingMQ } from '../../../src/client/index.ts'
 import { incrementalAlterConfigs } from '../../../src/protocol/apis/incremental-alter-configs.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import { levelsOf } from '../../compat/kit/offsets.ts'
 import { ClusterClient, sleep } from '../../support/cluster-client.ts'
 import { type BrokerNode, Cluster } from '../../support/cluster.ts'
@@ -108,7 +109,7 @@ export async function rollingRestart (options: RestartOptions): Promise<RestartR
     })
   }
   if (options.before !== options.after && options.restarts === cluster.nodes.length) {
-    await cluster.eventually('the feature level rises', waitMsMax, async () => await level() !== levels[0])
+    await cluster.eventually('the level is the highest', waitMsMax, async () => await level() === featureRange.max)
     const { size } = load.acknowledged
     await cluster.eventually('the load goes on', waitMsMax, async () => load.acknowledged.size > size + 2 * partitions)
   }

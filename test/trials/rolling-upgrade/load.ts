@@ -1,4 +1,4 @@
-/** Steady work of four kinds on a cluster, and the check that nothing is missing which the cluster has acknowledged. */
+/** Steady work of four kinds on a cluster, and the check that no call has failed and nothing is missing. */
 import type { Test } from 'tap'
 import type { RingMQ } from '../../../src/index.ts'
 import type { JobQueue } from '../../../src/jobs/index.ts'
@@ -19,7 +19,9 @@ export class Load {
   readonly #acknowledged = Object.fromEntries(kinds.map(kind => [kind, new Set()])) as Record<Kind, Set<number>>
   readonly #aborted = new Set<number>()
   readonly #handled = { shares: [] as number[], jobs: [] as number[] }
-  readonly #errors: string[] = []
+  readonly #failures: string[] = []
+  /** What the share consumer reports while it goes on, such as an outage that it waits through. */
+  readonly #reports: string[] = []
   #writers: Array<Promise<void>> = []
   #readers: Array<Promise<unknown>> = []
   #isWriting = true
@@ -56,7 +58,7 @@ export class Load {
           throw error
         }))
     ]
-    const onError = (error: unknown): number => this.#errors.push(`share consumer: ${error}`)
+    const onError = (error: unknown): number => this.#reports.push(String(error))
     this.#readers = [
       client.shareConsumer({ group: 'sharing', topics: ['shared'], onError })
         .run(({ value }) => {
@@ -106,7 +108,8 @@ export class Load {
       const name = kind === 'shares' ? 'share records' : kind
       t.pass(`all ${acknowledged.size} ${name} were handled, ${handled.length - new Set(handled).size} of them again`)
     }
-    t.comment(`${this.#errors.length} calls failed ${[...new Set(this.#errors)].slice(0, 5).join('; ')}`)
+    t.same(this.#failures, [], 'no call has failed')
+    t.comment(`the share consumer made ${this.#reports.length} reports ${[...new Set(this.#reports)].join('; ')}`)
   }
 
   async close (): Promise<void> {
@@ -121,7 +124,7 @@ export class Load {
       try {
         if (await write(number) !== false) this.#acknowledged[kind].add(number)
       } catch (error) {
-        this.#errors.push(`${kind}: ${error}`)
+        this.#failures.push(`${kind}: ${error}`)
       }
       await sleep(this.#pauseMs)
     }
@@ -135,7 +138,7 @@ export class Load {
         this.#handled.jobs.push(Number(job.body))
         await this.#queue.delete(job)
       } catch (error) {
-        this.#errors.push(`worker: ${error}`)
+        this.#failures.push(`worker: ${error}`)
         await sleep(this.#pauseMs)
       }
     }

@@ -1,7 +1,8 @@
 /**
  * Upgrades three brokers of the last release one at a time, while its SDK sends messages and transactions, and works on
  * a share group and jobs. Before the last broker, the other two go back to the release, one of them after a kill, and
- * are upgraded again. Nothing acknowledged may be missing, and each restarted broker must be in sync within 30 s.
+ * are upgraded again. The same SDK then goes on with the new brokers. No call may fail, nothing acknowledged may be
+ * missing, and each restarted broker must be in sync within 30 s.
  *
  * `npm run trial rolling-upgrade -- [--pause-ms 20]`
  */

@@ -6,8 +6,8 @@
  *
  * The last two apply to `large-requests`: they select requests by their titles, and the checkout whose broker runs.
  *
- * - **`upgrade`:** A cluster of 50de253 under load goes through `migrate` to `on`, and rotates its certificate and
- *   secret. No message or job is lost or repeated.
+ * - **`upgrade`:** A cluster of the last release goes through `migrate` to `on` under load, and rotates its
+ *   certificate and secret. No message or job is lost or repeated.
  * - **`certificates`:** Three brokers replace a CA from `openssl` while Java, librdkafka and the SDK work. No call
  *   fails, and revoked certificates are refused.
  * - **`fuzz`:** Two million mutated inputs reach all ports. The broker neither crashes nor allows an unauthorized

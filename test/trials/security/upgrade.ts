@@ -1,5 +1,5 @@
 /**
- * A cluster of release 50de253 is upgraded and secured under load, and then gets a new certificate and a new cluster
+ * A cluster of the last release is upgraded and secured under load, and then gets a new certificate and a new cluster
  * secret. Every step is one that an operator takes: a command, a restart, or a copy of the brokers' folder.
  */
 import { X509Certificate } from 'node:crypto'
@@ -13,7 +13,7 @@ import { secretFingerprint } from '../../../src/security/secret-fingerprint.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
 import { RawClient } from '../../support/raw-client.ts'
 import { sleep } from '../../support/cluster-client.ts'
-import { openRelease } from '../../compat/0.1.0-second/release.ts'
+import { openRelease } from '../last-release.ts'
 import { freePort } from '../../support/ports.ts'
 import { until } from '../../support/until.ts'
 import { SecurityFolder } from '../../security/kit.ts'
@@ -72,8 +72,8 @@ export async function upgrade (t: Test, { isShort }: { readonly isShort: boolean
     await shop.goesOn()
     t.pass(`the load goes on: ${step}`)
   }
-  const roll = async (mode: Mode, nodes = cluster.nodes): Promise<void> => {
-    for (const { index, name } of nodes) {
+  const roll = async (mode: Mode): Promise<void> => {
+    for (const { index, name } of cluster.nodes) {
       t.same((await cluster.stop(index)).exit, { code: 0, signal: null }, `${name} stops cleanly`)
       modes[index] = mode
       await cluster.start(index)
@@ -101,15 +101,10 @@ export async function upgrade (t: Test, { isShort }: { readonly isShort: boolean
   await settle('the release')
   if (!isShort) await roll('off')
   await distribute()
-  await roll('migrate', cluster.nodes.slice(0, 2))
-  if (isShort) {
-    t.same(await portsInside(), [insidePorts[0]], 'beside a broker of the release, no listener is registered')
-  }
-  await roll('migrate', cluster.nodes.slice(2))
-  await asAdmin('cluster', 'upgrade')
+  await roll('migrate')
   await untilSecured(cluster, folder)
   await until(async () => (await portsInside()).length === brokers.length)
-  t.same(await portsInside(), insidePorts.toSorted(), 'the new level registers the further listeners')
+  t.same(await portsInside(), insidePorts.toSorted(), 'the brokers register their further listeners')
 
   for (const [user, role] of Object.entries(roles)) {
     writeFileSync(join(home, user), `${passwordOf(user)}\n`)

@@ -1,12 +1,10 @@
 /** Dates and schedules that clients give while an estimate is ahead of the machine's clock go by that clock. */
-import { join } from 'node:path'
 import t from 'tap'
 import { type JobScheduleTiming, timingOf } from '../../../../src/client/schedule-timing.ts'
 import type { UnconfirmedJump } from '../../../../src/base/timing/dates.ts'
 import { levelFor } from '../../../../src/protocol/domain/versions.ts'
 import { batchHeaderBytes, isControl, recordCountOf } from '../../../../src/protocol/record/record-batch.ts'
 import { readRecords, type RecordInput } from '../../../../src/protocol/record/records.ts'
-import { openRelease, withoutRelease } from '../../../compat/0.6.0/release.ts'
 import { Jobs, setUp as setUpJobs } from '../jobs/kit.ts'
 import type { PartitionClusterOptions, Replying } from '../replicated-kit.ts'
 import { hourMs } from './clock-jumps.ts'
@@ -234,22 +232,5 @@ t.test('below the feature level of the columns, all goes by the estimate', async
   await put(cluster, site.leader, at('dated', startMs + minuteMs))
   await runTo(5000)
   t.same(values(site.leader), ['dated'])
-  await site.done()
-})
-
-t.test('version 0.6.0 reads such slots as ordinary ones with their dates', { skip: withoutRelease }, async t => {
-  const { root, level } = openRelease()
-  const { cluster, site, startMs, runTo, begin } = await start(hourMs, { featureLevel: level })
-  begin()
-  const [, moved] = await put(cluster, site.leader, at('dated', startMs + hourMs), later('moved', hourMs))
-  await site.call(ask('reschedule', moved!, startMs + hourMs))
-  await site.call(set({ every: '1m' }))
-  await runTo(minuteMs + marginMs)
-  const { PendingStore } = await import(join(root, 'src/pending/store.ts'))
-  const { beganInDoubt: beganDuringJump } = await import(join(root, 'src/actors/partition/pending/doubted-delays.ts'))
-  const store = new PendingStore(0)
-  for (const { bytes } of site.leader.batches()) store.apply(bytes, 0, 0)
-  t.same([0, 1, 2].map(slot => store.rows.due(slot) - startMs), [hourMs, hourMs, 2 * minuteMs])
-  t.same([0, 1, 2].filter(slot => beganDuringJump(store.rows, slot)), [])
   await site.done()
 })

@@ -20,8 +20,6 @@ export class BlockedGroup {
   readonly unfinished = Map.groupBy([...backlog, 'last'], keyOf)
   /** The values that {@link fetchUntil} has got. */
   readonly seen: string[] = []
-  /** Their offsets. */
-  readonly offsets = new Map<string, number>()
   readonly admin: Admin
   readonly #cluster: Cluster
   readonly #clients: Clients
@@ -68,9 +66,8 @@ export class BlockedGroup {
       const request = { ...ids, shareSessionEpoch: 0, maxWaitMs: 100, maxRecords: 100, topics }
       const leader = this.#cluster.addresses[await this.#cluster.leaderOf(this.topic, 0) ?? 0]!
       const response = await raw.call(leader, apis.shareFetch, 2, request)
-      for (const { value, offset } of recordsIn(response.topics[0]?.partitions[0]?.records ?? null)) {
+      for (const { value } of recordsIn(response.topics[0]?.partitions[0]?.records ?? null)) {
         this.seen.push(value)
-        this.offsets.set(value, offset)
       }
       return await holds()
     }, String(holds))
@@ -79,12 +76,6 @@ export class BlockedGroup {
   /** Returns the forms in which the state has been saved. */
   async forms (): Promise<number[]> {
     return [...new Set((await savesOf(this.#cluster, this.group)).map(({ bytes }) => decode<[number]>(bytes)[0]))]
-  }
-
-  /** Skips the first record of a key, which {@link fetchUntil} must have got. */
-  async skip (key: string, admin = this.admin): Promise<void> {
-    const offset = this.offsets.get(this.unfinished.get(key)!.shift()!)!
-    await admin.skipMessage(this.group, { topic: this.topic, partition: 0, offset })
   }
 
   /** Accepts all records, and returns their values by key. A slow machine may repeat a record, which counts once. */

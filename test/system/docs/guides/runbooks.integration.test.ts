@@ -3,7 +3,7 @@
  * In each accident, some of those messages are only in the archive of a tiered topic.
  */
 import t from 'tap'
-import { openRelease, withoutRelease } from '../../../compat/0.6.0/release.ts'
+import { openRelease, withoutRelease } from '../../../trials/last-release.ts'
 import { builtCommand } from '../../../support/start-command.ts'
 import { followGuide, needs, noJobsPort, ownBrokers } from './follow.ts'
 import { splitAt } from './page-parts.ts'
@@ -297,7 +297,7 @@ t.test('upgrades', { skip: withoutRelease }, async t => {
       'Upgrading a single broker': `
         ${installRelease}; replicas=1
         $ ringmq --version
-        0.6.0
+        0.7.0
         ${startSingle}
         ${produce}`,
       'Upgrading a cluster': `$ kill %1\n${installRelease}; replicas=3\n${startCluster}\n${produce}`

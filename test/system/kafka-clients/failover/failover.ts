@@ -12,8 +12,8 @@ import { ClusterAdmin } from '../../../../src/client/admin/cluster-admin.ts'
 import { Cluster as AdminConnection } from '../../../../src/client/cluster/cluster.ts'
 import { Cluster, type ClusterOptions } from '../../../support/cluster.ts'
 import { ClusterClient } from '../../../support/cluster-client.ts'
-import { committedOffsets } from '../../cluster/group-offsets.ts'
 import { openNetwork } from '../../../support/network.ts'
+import { openRelease } from '../../../trials/last-release.ts'
 import { applies } from '../checks.ts'
 import type { Client } from '../client.ts'
 import type { Results } from '../results.ts'
@@ -29,14 +29,11 @@ const home = 0
 const healthyMsMax = 240_000
 /** The commit of 0.1.0. */
 const firstRelease = '05fa0a4'
-const firstLevel = new URL('../../cluster/first-level.ts', import.meta.url).href
 
 /** A cluster at work. `step` does something to it and then looks at all groups that have come through so far. */
 interface Scene {
   readonly cluster: Cluster
   readonly step: (what: string, change: () => Promise<unknown>) => Promise<void>
-  /** As `step`, for what ends the broker that has all groups in memory: they begin anew on another one. */
-  readonly loseGroups: (what: string, change: () => Promise<unknown>) => Promise<void>
 }
 
 interface Play extends Pick<ClusterOptions, 'each'> {
@@ -47,14 +44,14 @@ interface Play extends Pick<ClusterOptions, 'each'> {
 }
 
 export async function failover (results: Results, clients: readonly Client[]): Promise<void> {
-  for (const play of [brokersDie, groupsMoveIntoLog(), oneBecomesThree()]) await performPlay(play, results, clients)
+  for (const play of [brokersDie, oneBecomesThree()]) await performPlay(play, results, clients)
 }
 
-/** From the first release, with its own program. */
+/** One broker of the first release, and a cluster of the last one. */
 export async function upgrade (results: Results, clients: readonly Client[]): Promise<void> {
   const root = checkOut(firstRelease)
   await results.run('a broker of 0.1.0 is upgraded, and does not go back', async () => await upgradeOneBroker(root))
-  await performPlay(firstReleaseIsUpgraded(root), results, clients)
+  await performPlay(lastReleaseIsUpgraded(), results, clients)
 }
 
 async function performPlay (play: Play, results: Results, clients: readonly Client[]): Promise<void> {
@@ -92,61 +89,23 @@ const brokersDie: Play = {
   }
 }
 
-/** The last broker knows the first feature level alone, so all groups are in memory until it is upgraded. */
-function groupsMoveIntoLog (): Play {
-  const last = 2
-  const env = { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --import ${firstLevel}` }
-  let isUpgraded = false
+/** As docs/operations/upgrade.md says. */
+function lastReleaseIsUpgraded (): Play {
+  const [{ root }, isOld] = [openRelease(), new Set([0, 1, 2])]
   return {
-    name: 'groups move from memory into the log',
-    each: broker => broker === last && !isUpgraded ? { env } : {},
-    start: allBrokers,
-    async run ({ cluster, step }) {
-      await step('the last broker is upgraded', async () => {
-        await cluster.stop(last)
-        isUpgraded = true
-        await cluster.start(last)
-        await cluster.isHealthy(groupsTopic.name, healthyMsMax)
-      })
-      await step('kill -9 of the coordinator after that', async () => await cluster.kill(await coordinator(cluster)))
-    }
-  }
-}
-
-/**
- * As docs/operations/upgrade.md says. The program of that time has all groups in memory, on the live broker with the
- * lowest number.
- */
-function firstReleaseIsUpgraded (root: string): Play {
-  const isOld = new Set([0, 1, 2])
-  return {
-    name: 'a cluster of 0.1.0 is upgraded',
+    name: 'a cluster of the last release is upgraded',
     each: broker => isOld.has(broker) ? { root } : {},
     start: allBrokers,
-    async run ({ cluster, step, loseGroups }) {
-      const raftAddress = (index: number): string => cluster.nodes[index]!.place.raftAddress
-      // Brokers get their numbers by their addresses.
-      const [holder, ...others] = [...isOld].sort((a, b) => raftAddress(a) < raftAddress(b) ? -1 : 1) as [
-        number,
-        number,
-        number
-      ]
-      const upgrade = async (index: number): Promise<void> => {
-        isOld.delete(index)
-        await cluster.start(index)
-        await cluster.isHealthy(topic, healthyMsMax)
-      }
-      for (const [done, index] of others.entries()) {
-        await step(`${done + 1} of 3 brokers are upgraded`, async () => {
+    async run ({ cluster, step }) {
+      await cluster.isHealthy(groupsTopic.name, healthyMsMax)
+      for (const { index } of cluster.nodes) {
+        await step(`${index + 1} of 3 brokers are upgraded`, async () => {
           await cluster.stop(index)
-          await upgrade(index)
+          isOld.delete(index)
+          await cluster.start(index)
+          for (const name of [topic, groupsTopic.name]) await cluster.isHealthy(name, healthyMsMax)
         })
       }
-      await loseGroups('the broker with the groups stops', async () => await cluster.stop(holder))
-      await step('all brokers are upgraded', async () => {
-        await upgrade(holder)
-        await cluster.isHealthy(groupsTopic.name, healthyMsMax)
-      })
       await step('kill -9 of the coordinator after that', async () => await cluster.kill(await coordinator(cluster)))
     }
   }
@@ -217,16 +176,6 @@ async function perform ({ each, start, run }: Play, results: Results, clients: r
       await group.leave()
     }))
   }
-  const loseGroups: Scene['loseGroups'] = async (what, change) => {
-    await commits!.stop()
-    await step(what, async () => {
-      await change()
-      // Somebody else answers for all groups.
-      await committedOffsets(brokers, 'any', topic, [0])
-      for (const group of groups) group.forgetCommits()
-      commits = new Commits(brokers, topic)
-    })
-  }
   try {
     await start(cluster)
     await brokers.createTopic(topic, partitions, cluster.running.length)
@@ -240,7 +189,7 @@ async function perform ({ each, start, run }: Play, results: Results, clients: r
         )
       ) groups.add(group)
     })
-    await run({ cluster, step, loseGroups })
+    await run({ cluster, step })
   } catch (error) {
     throw cluster.withLogs(error)
   } finally {

@@ -90,11 +90,6 @@ export class WatchedGroup {
     }
   }
 
-  /** The broker that had the group in memory has stopped: what was committed there is lost. */
-  forgetCommits (): void {
-    for (const { committed } of this.#members) committed.clear()
-  }
-
   /** A library that hangs is left behind. */
   async leave (): Promise<void> {
     await Promise.all(

@@ -7,8 +7,8 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startKafkaCluster } from '../../../../bench/cluster/kafka-cluster.ts'
-import { checkOut } from '../../../support/earlier-commit.ts'
 import type { RingMQ } from '../../../../src/client/index.ts'
+import { openRelease } from '../../../trials/last-release.ts'
 import { Rig } from '../../stream-processors/rig.ts'
 import { follow } from '../../stream-processors/traffic.ts'
 import { HistoryFile } from './history-file.ts'
@@ -27,7 +27,6 @@ interface Brokers {
 
 const memberCount = 6
 const share = 2
-const release = '2ec2ec71'
 const cooperativeAssignors = ['org.apache.kafka.clients.consumer.CooperativeStickyAssignor', 'cooperative-sticky']
 
 export async function runMixed (chosen: readonly Variant[], seed: number, usesKafka = false): Promise<void> {
@@ -92,7 +91,7 @@ class Migration {
     await admin.alterGroup(name, { 'consumer.heartbeat.interval.ms': '3000', 'consumer.session.timeout.ms': '60000' })
     if (name === 'transactions') await this.#followCopies(`${name}-copies`)
     const common = { topic: name, group: name, file: this.#file, brokers: this.#brokers.addresses.join() }
-    const sdk = name === 'released-sdk' && { sdkRoot: checkOut(release) }
+    const sdk = name === 'released-sdk' && { sdkRoot: openRelease().root }
     // The SDK has no cooperative assignor.
     const clients = (['java', 'confluent-kafka', 'sdk'] as const).slice(0, name === 'cooperative' ? 2 : 3)
     this.#hosts = await Promise.all(

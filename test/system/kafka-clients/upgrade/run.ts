@@ -1,31 +1,24 @@
 /**
- * The rolling upgrade with consumers of Java, librdkafka, franz-go, kafkajs and both SDKs. Four rounds cover all
- * variants.
+ * Upgrades three brokers of 0.2.0 at once, which lowers end offsets, under consumers of Java, librdkafka, franz-go,
+ * kafkajs and the SDK. Four rounds cover all variants.
  *
- * `npm run trial upgrade -- [--from VERSION] [--rounds 0,1,2,3] [--short]`
+ * `npm run trial upgrade -- [--rounds 0,1,2,3] [--short]`
  *
- * It upgrades three brokers of the last release under 24 groups of six clients, which must neither skip nor repeat a
- * message. With `--from 0.2.0`, as every night, end offsets fall too. The trial reports, but allows, a repeat by a
- * member that had to rejoin its group before it could commit, which happens on an overloaded machine.
+ * The 20 groups must neither skip nor repeat a message. The trial reports, but allows, a repeat by a member that had to
+ * rejoin its group before it could commit, which happens on an overloaded machine.
  */
 import { parseArgs } from 'node:util'
 import t from 'tap'
-import * as lastRelease from '../../../trials/last-release.ts'
 import { clients } from '../clients.ts'
 import { upgradeTrial } from './trial.ts'
 
 const { values } = parseArgs({
   options: {
-    from: { type: 'string' },
     rounds: { type: 'string', default: '0,1,2,3' },
     short: { type: 'boolean', default: false }
   }
 })
 if (!/^\d+(,\d+)*$/.test(values.rounds)) throw new Error(`--rounds ${values.rounds}: it must be a list such as 0,1`)
-const { openRelease }: typeof lastRelease = values.from === undefined
-  ? lastRelease
-  : await import(`../../../compat/${values.from}/release.ts`)
-const release = openRelease()
 const rounds = values.rounds.split(',').map(Number)
 const chosen = clients.filter(({ name }) => ['java', 'confluent-kafka', 'franz-go', 'kafkajs'].includes(name))
 
@@ -36,6 +29,6 @@ for (const round of rounds) {
   await t.test(
     `round ${round}`,
     { timeout },
-    t => upgradeTrial(t, { release, clients: chosen, round, isShort: values.short })
+    t => upgradeTrial(t, { clients: chosen, round, isShort: values.short })
   )
 }

@@ -1,13 +1,13 @@
-/** The SDK of a checkout as a member of a group, in this process. */
-import { importPackage } from '../../../compat/kit/installation.ts'
+/** The SDK as a member of a group, in this process. It is the version that works with the old brokers too. */
+import { importBridge } from '../../../compat/kit/installation.ts'
 import { Member } from '../client.ts'
 import type { GroupClient } from './group.ts'
 
-export const sdkOf = (name: string, root: string): GroupClient => ({
-  name,
+export const sdkClient: GroupClient = {
+  name: 'sdk',
 
   async join ({ broker, topic }, group, reading) {
-    const { RingMQ } = (await importPackage(root)).client
+    const { RingMQ } = (await importBridge()).client
     const client = new RingMQ({ brokers: broker.split(','), timeoutMs: 120_000 })
     const member = new Member(async () => await client.close())
     client.consumer({
@@ -21,4 +21,4 @@ export const sdkOf = (name: string, root: string): GroupClient => ({
     }).forEach(({ partition, offset }) => member.take(partition, offset)).catch((error: Error) => member.fail(error))
     return member
   }
-})
+}

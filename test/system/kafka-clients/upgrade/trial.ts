@@ -1,6 +1,6 @@
 /**
- * Three brokers of a release are upgraded one at a time while consumers wait, and no consumer may skip or repeat a
- * message. The upgrade from 0727fdaa lowers the end offsets of partitions that end with hidden batches.
+ * Three brokers of 0727fdaa stop and start on this version while consumers wait, and no consumer may skip or repeat a
+ * message. The upgrade lowers the end offsets of partitions that end with hidden batches.
  *
  * Each client has four groups: one that always runs and one that stops and resumes, on a topic that keeps its messages
  * and on one that retention empties. A new message would conceal a wrong offset, so the partitions rest for different
@@ -8,20 +8,19 @@
  */
 import type { Test } from 'tap'
 import { projectRoot } from '../../../support/folders.ts'
-import { featureRange, levelFor } from '../../../../src/protocol/domain/versions.ts'
+import { featureRange } from '../../../../src/protocol/domain/versions.ts'
 import { ClusterClient, sleep } from '../../../support/cluster-client.ts'
-import { importPackage } from '../../../compat/kit/installation.ts'
+import { openRelease } from '../../../compat/0.2.0/release.ts'
+import { importBridge } from '../../../compat/kit/installation.ts'
 import { commit, fetchAt, levelsOf } from '../../../compat/kit/offsets.ts'
 import { longSilence, quickRetention, withThresholds } from '../../../compat/kit/thresholds.ts'
 import { prepareCluster, sizeFlags, startAll, untilHealthy, waitMsMax } from '../../../trials/security/stage.ts'
 import { Group, type GroupClient } from './group.ts'
-import { sdkOf } from './sdk.ts'
+import { sdkClient } from './sdk.ts'
 import { endings, Topic } from './topic.ts'
 
 export interface TrialOptions {
-  /** The release's checkout, and its highest feature level. */
-  readonly release: { readonly root: string, readonly level: number }
-  /** The SDKs of both versions take part too. */
+  /** The SDK takes part too. */
   readonly clients: readonly GroupClient[]
   /** Rounds differ in the groups' isolation levels, the partitions' endings and the time of retention. */
   readonly round: number
@@ -30,33 +29,32 @@ export interface TrialOptions {
 }
 
 /** The partitions, by when they get messages between the first write and the last. */
-const written = { always: 0, duringRoll: 1, afterRoll: 2, never: 3 }
+const written = { always: 0, beforeUpgrade: 1, afterUpgrade: 2, never: 3 }
 const allPartitions = Object.values(written)
 
 async function each<T> (items: readonly T[], act: (item: T) => Promise<unknown>): Promise<void> {
   await Promise.all(items.map(act))
 }
 
-export async function upgradeTrial (t: Test, { release, clients, round, isShort }: TrialOptions): Promise<void> {
-  const endsFall = release.level < levelFor.visibleOffsets
-  const silence = endsFall ? [longSilence] : []
-  const roots = [release.root, release.root, release.root]
-  const cluster = await prepareCluster(t, roots.length, {
+export async function upgradeTrial (t: Test, { clients, round, isShort }: TrialOptions): Promise<void> {
+  const release = openRelease()
+  let root = release.root
+  const cluster = await prepareCluster(t, 3, {
     // A stopping broker hands its partitions over, so short timeouts would only cause elections on a busy machine.
     flags: [...sizeFlags(isShort), '--raft-rtt-millisecond', '200'],
-    each: index => ({
-      root: roots[index]!,
-      env: isShort ? withThresholds([quickRetention, ...roots[index] === release.root ? silence : []]) : {}
+    each: () => ({
+      root,
+      env: isShort ? withThresholds([quickRetention, ...root === release.root ? [longSilence] : []]) : {}
     })
   })
   const brokers = cluster.addresses
-  const sdk = new (await importPackage(release.root)).client.RingMQ({ brokers, timeoutMs: waitMsMax })
+  const sdk = new (await importBridge()).client.RingMQ({ brokers, timeoutMs: waitMsMax })
   const raw = new ClusterClient({ addresses: brokers, answerMs: 30_000 })
   const topicNamed = (name: string): Topic => new Topic({ cluster, sdk, raw }, name, allPartitions.length)
   const [kept, expiring] = [topicNamed('kept'), topicNamed('expiring')]
   const topics = [kept, expiring]
   const groupsOf = (isSwapped: boolean): Group[] =>
-    [...clients, sdkOf('old-sdk', release.root), sdkOf('sdk', projectRoot)].flatMap(client => [
+    [...clients, sdkClient].flatMap(client => [
       new Group(client, kept, { reset: 'none', isolation: isSwapped ? 'read_uncommitted' : 'read_committed' }),
       new Group(client, expiring, { reset: 'latest', isolation: isSwapped ? 'read_committed' : 'read_uncommitted' })
     ])
@@ -115,7 +113,7 @@ export async function upgradeTrial (t: Test, { release, clients, round, isShort 
   }
   /** Every replica, as the leader, reports the same ends and accepts them as positions. */
   const checkEnds = async (when: string): Promise<void> => {
-    for (const turn of roots.keys()) {
+    for (const turn of cluster.nodes.keys()) {
       await rotate(turn)
       for (const topic of topics) {
         const bounds = await topic.bounds()
@@ -141,27 +139,26 @@ export async function upgradeTrial (t: Test, { release, clients, round, isShort 
   await each(waiting, group => group.start(brokers))
   await write(...allPartitions)
 
-  for (const { index, name } of cluster.nodes) {
-    const isLast = index === roots.length - 1
-    if (isLast && endsFall) {
-      const { end } = (await kept.bounds()).find(({ end }, partition) => end > kept.ends[partition]!) ?? {}
-      t.ok(end, 'until the level rises, end offsets include hidden batches')
-    }
-    t.equal((await cluster.stop(index)).exit.code, 0, `${name} stops cleanly`)
-    await rest()
-    roots[index] = projectRoot
-    await cluster.start(index)
-    await settle(isLast ? featureRange.max : release.level)
-    if (isLast) break
-    await write(written.always, written.duringRoll)
-    await rotate(index + 1)
-    if (index === (round >> 1) % 2) {
+  for (const turn of [0, 1]) {
+    await write(written.always, written.beforeUpgrade)
+    await rotate(turn + 1)
+    if (turn === (round >> 1) % 2) {
       await commitPastHidden()
       await resume()
       await expiring.expire()
-      await expiring.rotateLeaders(index + 2)
+      await expiring.rotateLeaders(turn + 2)
     }
   }
+
+  const { end } = (await kept.bounds()).find(({ end }, partition) => end > kept.ends[partition]!) ?? {}
+  t.ok(end, "the release's end offsets include hidden batches")
+  await each(cluster.nodes, async ({ index, name }) => {
+    t.equal((await cluster.stop(index)).exit.code, 0, `${name} stops cleanly`)
+  })
+  await rest()
+  root = projectRoot
+  await startAll(cluster)
+  await settle(featureRange.max)
 
   await cluster.eventually('the end offsets have fallen', waitMsMax, async () => {
     for (const topic of topics) {
@@ -181,7 +178,7 @@ export async function upgradeTrial (t: Test, { release, clients, round, isShort 
     })
   }
   await checkEnds('after the upgrade')
-  await write(written.always, written.afterRoll)
+  await write(written.always, written.afterUpgrade)
   await resume()
 
   // From now on, retention must leave the stopped groups in range, even if a log ends with a hidden batch.
