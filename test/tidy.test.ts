@@ -168,6 +168,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'prom-client': ['src/net/http/metrics-page.ts'],
   protobufjs: ['src/console/schemas/protobuf/descriptor.ts'],
   '@bufbuild/protobuf': ['src/console/schemas/protobuf/'],
+  '@exodus/bytes': ['src/base/text/text-encoding.ts'],
   re2js: ['src/base/text/pattern.ts'],
   croner: ['src/base/timing/cron.ts', 'src/base/timing/bundled-croner.ts'],
   valibot: ['src/config/setting.ts', 'src/console/', 'src/console/schemas/registry.ts'],
@@ -209,9 +210,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:fs/promises': [
     'src/storage/objects/folder-store.ts',
     'src/console/ui-files.ts',
-    'src/net/discovery/etcd-access.ts',
-    'src/console/schemas/registry-client.ts',
-    'src/broker/monitor/post.ts',
+    'src/config/setting-file.ts',
     'src/broker/credentials/read-security-files.ts',
     'src/storage/disk/folder-lock.ts',
     'src/storage/disk/private-folder.ts',
@@ -531,7 +530,7 @@ t.test('a client command loads only what it needs, so that it answers at once', 
   t.ok(commands.length >= 4)
   const loaded = loadedWith(['src/cli/program.ts', 'src/client/cluster/cluster.ts', ...commands])
   const packages = [...loaded].filter(([name]) => !name.startsWith('src/') && !isBuiltin(name))
-  const cheap = ['commander', 'valibot', 'string-width', 'lz4-napi', 'snappy', '@node-rs/crc32']
+  const cheap = ['@exodus/bytes', 'commander', 'valibot', 'string-width', 'lz4-napi', 'snappy', '@node-rs/crc32']
   t.same(packages.filter(([name]) => !cheap.includes(name)), [], 'packages beyond those that load within milliseconds')
   t.equal(loaded.get('src/protocol/apis.ts'), undefined, 'of the APIs those that the commands use')
 })

@@ -30,10 +30,10 @@ const programs = {
 }
 
 /**
- * Every start loads these packages, which have 50 files. All others stay outside the bundles. That includes comlink, so
+ * Every start loads these packages, which have over 60 files. All others stay outside the bundles. That includes comlink, so
  * that a thread which needs a preload to find packages fails at once, and is started again with it.
  */
-const startPackages = /^(@msgpack\/msgpack|commander|pino|valibot)(\/|$)/
+const startPackages = /^(@exodus\/bytes|@msgpack\/msgpack|commander|pino|valibot)(\/|$)/
 const isPackage = name => !name.startsWith('.') && !isAbsolute(name)
 
 const sourceIn = root => name => join(root, 'src', `${name}.ts`)

@@ -1,8 +1,8 @@
 /**
- * Lets Node.js itself load some packages for the CommonJS build. Jest cannot load jose and openid-client, which are
- * only ES modules, and its fake timers would stop piscina.
+ * Lets Node.js itself load some packages for the CommonJS build. Jest cannot load @exodus/bytes, jose and
+ * openid-client, which are only ES modules, and its fake timers would stop piscina.
  */
-const packages = ['jose', 'openid-client', 'piscina']
+const packages = ['@exodus/bytes/encoding-lite.js', 'jose', 'openid-client', 'piscina']
 
 const loader = name => `
 const { createRequire } = require('node:vm').runInThisContext('process').getBuiltinModule('node:module')

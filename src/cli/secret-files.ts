@@ -1,5 +1,4 @@
 /** Reads and writes files that hold keys and passwords. A crash never leaves one of them half written. */
-import { isUtf8 } from 'node:buffer'
 import {
   closeSync,
   existsSync,
@@ -13,7 +12,7 @@ import {
   writeFileSync
 } from 'node:fs'
 import { dirname } from 'node:path'
-import { decodeText, markedEncoding } from '../base/text/text-encoding.ts'
+import { decodeText } from '../base/text/text-encoding.ts'
 import { whenFreeNow } from '../storage/disk/busy-paths.ts'
 import { syncProblem } from '../storage/disk/sync-permission.ts'
 import { CliError, usageError } from './failure.ts'
@@ -32,12 +31,7 @@ const fileBytesMax = 4 * 2 ** 20
  * @param path  a file, or 0 for stdin
  * @param what  names the file's content in an error message
  */
-export function readText (path: string | 0, what: string, { mayBeLatin1 = false } = {}): string {
-  return readAs(path, what, bytes => {
-    const isLatin1 = mayBeLatin1 && markedEncoding(bytes) === undefined && !isUtf8(bytes)
-    return decodeText(isLatin1 ? Buffer.from(bytes.toString('latin1')) : bytes)
-  })
-}
+export const readText = (path: string | 0, what: string): string => readAs(path, what, decodeText)
 
 /** Reads a file and decodes it. @throws CliError  also if `decode` throws */
 export function readAs<T> (path: string | 0, what: string, decode: (bytes: Buffer) => T): T {

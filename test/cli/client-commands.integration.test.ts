@@ -154,7 +154,7 @@ t.test('lines come back byte for byte', async t => {
   const marked = await ringmq(['produce', '--topic', 'marked', ...at], {
     input: Buffer.from('\ufeffa\nb\n', 'utf16le')
   })
-  t.match(marked, { code: 0, stderr: /^note: the input is UTF-16LE, .*iconv/ })
+  t.match(marked, { code: 2, stderr: /the input is UTF-16, .*iconv/ })
   await ringmq(['produce', '--topic', 'unended', ...at], { input: 'a\nb' })
   t.equal((await ringmq(['consume', '--topic', 'unended', ...at])).stdout.toString(), 'a\nb\n')
   const values = (await ringmq(['consume', '--topic', 'file', '--count', '4', '--json', ...at])).stdout.toString()

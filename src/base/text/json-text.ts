@@ -19,7 +19,7 @@ export class JsonText {
       if (character === '"') at = closingQuote(source, at)
       else if (character === '{' || character === '[') depth++
       else if (character === '}' || character === ']') depth--
-      else if (character <= ' ' || character === '\uFEFF') {
+      else if (character <= ' ') {
         if (at > partStart) parts.push(source.slice(partStart, at))
         partStart = at + 1
       }

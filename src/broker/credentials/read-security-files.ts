@@ -1,7 +1,8 @@
 /** Reads and checks the files in `security.dir`. An error names the file and the remedy, and never quotes a secret. */
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type KeyFile, textOf } from '../../net/tls/key-files.ts'
+import { decodeText } from '../../base/text/text-encoding.ts'
+import type { KeyFile } from '../../net/tls/key-files.ts'
 import { scramMechanisms } from '../../security/sasl/mechanisms.ts'
 import { parseVerifier } from '../../security/sasl/scram-keys.ts'
 import { hasFileModes } from '../../storage/disk/systems.ts'
@@ -36,10 +37,13 @@ export async function namesIn (dir: string): Promise<string[]> {
   })
 }
 
-/** Returns a file's text without a byte order mark or carriage returns, or undefined if it does not exist. */
-export async function readText (dir: string, name: string): Promise<string | undefined> {
-  const bytes = await readBytes(dir, name)
-  return bytes && textOf(bytes)
+/** @throws Error  the file is not text */
+export function textIn ({ name, bytes }: KeyFile): string {
+  try {
+    return decodeText(bytes)
+  } catch (error) {
+    throw new Error(`${name} is ${(error as Error).message}`)
+  }
 }
 
 async function readBytes (dir: string, name: string): Promise<Buffer | undefined> {
@@ -101,5 +105,5 @@ export function parseAdminVerifiers (files: Files): string[] {
   return lines
 }
 
-const linesOf = ({ bytes }: KeyFile): string[] =>
-  textOf(bytes).split('\n').map(line => line.trim()).filter(line => line !== '')
+const linesOf = (file: KeyFile): string[] =>
+  textIn(file).split('\n').map(line => line.trim()).filter(line => line !== '')

@@ -2,7 +2,8 @@
  * Checks regularly, on the main thread, that the console's OAuth sign-in can work. The other threads get a client
  * secret only once the identity provider has accepted it, so a bad file leaves the last good secret in use.
  */
-import { basename, dirname } from 'node:path'
+import { decodePem } from '../../base/text/text-encoding.ts'
+import { readSettingFile } from '../../config/setting-file.ts'
 import { backOffMs } from '../../base/back-off.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Logger } from '../../base/logging/logger.ts'
@@ -10,7 +11,6 @@ import { realDelay } from '../../base/host/real-timers.ts'
 import { isError } from '../../base/host/realms.ts'
 import { failureOf, IdentityProvider, type ProviderSettings } from '../../net/http/console/identity-provider.ts'
 import { previousInUse, type ProviderAccess, type SecurityFiles } from '../../security/security-files.ts'
-import { readText } from './read-security-files.ts'
 
 const checkMs = 15_000
 const retries = { firstMs: 1000, msMax: 30_000 }
@@ -56,7 +56,8 @@ export class SignInWatchdog {
     const { oauthCaFile, oauthClientSecretFile, oauthClientId } = this.#settings
     const known = this.#files.current.providerAccess
     const keeping = known === undefined ? '' : previousInUse
-    const texts = await Promise.all([read(oauthCaFile), read(oauthClientSecretFile)]).catch((error: Error) => error)
+    const texts = await Promise.all([read(oauthCaFile, decodePem), read(oauthClientSecretFile)])
+      .catch((error: Error) => error)
     if (isError(texts)) return texts.message + keeping
     const [ca, secret] = texts
     if (known !== undefined && known.ca === ca && known.secret === secret && this.#checksUntilTrial-- > 0) {
@@ -84,9 +85,5 @@ export class SignInWatchdog {
   }
 }
 
-async function read (path: string): Promise<string | undefined> {
-  if (path === '') return undefined
-  const text = (await readText(dirname(path), basename(path)))?.trim()
-  if (!text) throw new Error(`${path} is missing or empty`)
-  return text
-}
+const read = async (path: string, decode?: typeof decodePem): Promise<string | undefined> =>
+  path === '' ? undefined : (await readSettingFile(path, path, decode)).trim()

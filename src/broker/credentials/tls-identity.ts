@@ -1,11 +1,11 @@
 /** Checks a certificate that the broker serves, and its key. An error names the file and the remedy. */
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext, rootCertificates } from 'node:tls'
-import { attempt, certificatesIn, chainOf, keyAsPem, keyIn, storeIn, textOf } from '../../net/tls/key-files.ts'
+import { attempt, certificatesIn, chainOf, keyAsPem, keyIn, storeIn } from '../../net/tls/key-files.ts'
 import { serverOptions } from '../../net/tls/server-options.ts'
 import { hasSigned } from '../../net/tls/x509-fields.ts'
 import type { KeyPair } from '../../security/security-files.ts'
-import { fileIn, type Files } from './read-security-files.ts'
+import { fileIn, type Files, textIn } from './read-security-files.ts'
 
 export interface Identity {
   readonly file: string
@@ -20,8 +20,8 @@ export const identityNames = (prefix: string) =>
 
 export function parseIdentity (files: Files, prefix: string): Identity {
   const [certName, keyName, storeName, passwordName] = identityNames(prefix)
-  const passwordBytes = files.get(passwordName)
-  const password = { name: passwordName, text: passwordBytes && textOf(passwordBytes).split('\n')[0] }
+  const text = files.has(passwordName) ? textIn(fileIn(files, passwordName)).split('\n')[0] : undefined
+  const password = { name: passwordName, text }
   const isStore = files.has(storeName) && !files.has(certName)
   const file = isStore ? storeName : certName
   const { certificates, key } = isStore

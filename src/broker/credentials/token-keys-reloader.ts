@@ -4,7 +4,8 @@
  */
 import { createPublicKey, type webcrypto } from 'node:crypto'
 import https from 'node:https'
-import { basename, dirname } from 'node:path'
+import { decodePem } from '../../base/text/text-encoding.ts'
+import { readSettingFile } from '../../config/setting-file.ts'
 import { backOffMs } from '../../base/back-off.ts'
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { exchange } from '../../base/http-exchange.ts'
@@ -13,7 +14,6 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { type ThreadCounters, metrics } from '../../runtime/metrics/metrics.ts'
 import { realDelay, timeoutSignal } from '../../base/host/real-timers.ts'
 import { keyReloadMsMin, type SecurityFiles } from '../../security/security-files.ts'
-import { readText } from './read-security-files.ts'
 
 const pollMs = 500
 const reloadMs = 3_600_000
@@ -99,8 +99,7 @@ export class TokenKeysReloader {
 
 /** Returns the key set as JSON text. Redirects are not followed, so that only the configured address is trusted. */
 async function download ({ oauthJwksUrl: url, oauthCaFile: caFile }: KeySource, stop: AbortSignal): Promise<string> {
-  const ca = caFile === '' ? undefined : await readText(dirname(caFile), basename(caFile))
-  if (caFile !== '' && !ca) throw new Error(`${caFile} is missing or empty`)
+  const ca = caFile === '' ? undefined : await readSettingFile(caFile, caFile, decodePem)
   const signal = AbortSignal.any([stop, timeoutSignal(requestMsMax)])
   const headers = { accept: 'application/jwk-set+json, application/json', 'user-agent': 'ringmq' }
   const request = https.request(url, {

@@ -1,9 +1,9 @@
 /** Sends one signed request to a webhook. Errors never quote the URL, because it may be a secret (Slack's are). */
 import { createHmac } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { exchange } from '../../base/http-exchange.ts'
 import type { WebhookEntry } from '../../config/monitor-settings.ts'
-import { decodeText } from '../../base/text/text-encoding.ts'
+import { readSettingFile, SettingFileError } from '../../config/setting-file.ts'
+import { decodePem } from '../../base/text/text-encoding.ts'
 import { timeoutSignal } from '../../base/host/real-timers.ts'
 
 const requestMsMax = 5000
@@ -27,14 +27,14 @@ export async function post (
     const headers = { 'content-type': 'application/json', 'user-agent': 'ringmq', ...signed(body, secret, wallMs) }
     const trust = entry.ca_file === undefined
       ? {}
-      : { ca: await readSecret(entry.ca_file), allowPartialTrustChain: true }
+      : { ca: await readSettingFile(entry.ca_file, entry.ca_file, decodePem), allowPartialTrustChain: true }
     const signal = AbortSignal.any([stop, timeout])
     const sent = request(url, { method: 'POST', headers, agent: false, signal, ...trust })
     const { status } = await exchange(sent, { body, bytesMax: 0, wantsBody: () => false })
     if (status >= 200 && status < 300) return undefined
     return `the response has the status ${status}${status < 400 ? '; redirects are not followed' : ''}`
   } catch (error) {
-    if (error instanceof UnreadableFile) return error.message
+    if (error instanceof SettingFileError) return error.message
     if (timeout.aborted) return `no response within ${requestMsMax / 1000} s`
     return `the request failed: ${(error as NodeJS.ErrnoException).code ?? (error as Error).name}`
   }
@@ -48,13 +48,4 @@ function signed (body: string, secret: string | undefined, wallMs: number): Reco
   return { 'x-ringmq-timestamp': timestamp, 'x-ringmq-signature': `sha256=${signature}` }
 }
 
-class UnreadableFile extends Error {}
-
-async function readSecret (path: string): Promise<string> {
-  const bytes = await readFile(path).catch(({ code }: NodeJS.ErrnoException) => {
-    throw new UnreadableFile(`cannot read ${path}: ${code}`)
-  })
-  const text = decodeText(bytes).trim()
-  if (text === '') throw new UnreadableFile(`${path} is empty`)
-  return text
-}
+const readSecret = async (path: string): Promise<string> => (await readSettingFile(path, path)).trim()

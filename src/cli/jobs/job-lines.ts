@@ -1,7 +1,7 @@
 /** Reads the bodies of jobs from the lines of a file or of stdin. */
 import { jobBounds } from '../../protocol/domain/job-bounds.ts'
-import { markedEncoding } from '../../base/text/text-encoding.ts'
-import { noteEncoding } from '../terminal/input.ts'
+import { getBOMEncoding } from '../../base/text/text-encoding.ts'
+import { checkLines } from '../terminal/input.ts'
 import { LineSplitter } from '../terminal/lines.ts'
 
 /** The maximum number of jobs per request. Each request is stored atomically. */
@@ -38,11 +38,10 @@ export async function* jobLines (input: AsyncIterable<Buffer>, isFile: boolean):
   if (last !== undefined) yield* batchesOf(bodiesOf([last]))
 }
 
-/** Removes the byte-order mark of UTF-8, and warns about input that cannot be split. */
+/** Removes the byte-order mark of UTF-8. @throws CliError  the input cannot be split into lines */
 function withoutMark (beginning: Buffer): Buffer {
-  const encoding = markedEncoding(beginning)
-  noteEncoding(beginning, true)
-  return encoding === 'utf-8' ? beginning.subarray(utf8MarkBytes) : beginning
+  checkLines(beginning, true)
+  return getBOMEncoding(beginning) === 'utf-8' ? beginning.subarray(utf8MarkBytes) : beginning
 }
 
 function* batchesOf (bodies: Iterable<Buffer>): Generator<Buffer[]> {

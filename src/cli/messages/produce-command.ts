@@ -6,7 +6,7 @@ import { TopicWriter } from '../../client/producer/topic-writer.ts'
 import { settingVariable } from '../../config/config.ts'
 import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode, notFoundError, usageError } from '../failure.ts'
-import { type InputFile, noteEncoding, openFile, readInput } from '../terminal/input.ts'
+import { checkLines, type InputFile, openFile, readInput } from '../terminal/input.ts'
 import { LineSplitter } from '../terminal/lines.ts'
 import { printNote, printResult } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
@@ -274,7 +274,7 @@ async function sendLines (
   if (linesMax === 0) return
   for await (const chunk of input) {
     sender.nowMs = systemClock.wallMs()
-    if (bytesRead === 0) noteEncoding(chunk, sender.parsesLines)
+    if (bytesRead === 0) checkLines(chunk, sender.parsesLines)
     for (const line of splitter.lines(chunk)) {
       if (!sender.offerLine(line)) await sender.waitAndOffer(line)
       if (sender.messages >= linesMax) return

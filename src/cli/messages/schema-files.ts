@@ -41,8 +41,7 @@ export async function readSchemaFile ({ schema: paths, messageType }: SchemaFlag
 }
 
 function readFile (path: string): File {
-  // protoc accepts any bytes in comments.
-  const text = readText(expandHome(path), 'the schema', { mayBeLatin1: /\.proto$/i.test(path) })
+  const text = readText(expandHome(path), 'the schema')
   return { path, text, format: /^\s*["[{]/.test(text.replace(/\/\/.*|\/\*[^]*?\*\//g, '')) ? 'avro' : 'protobuf' }
 }
 

@@ -16,10 +16,7 @@ export const holdsProperties = (text: string): boolean =>
   /^[ \t]*(bootstrap\.servers|security\.protocol|[\w.]+ *=)/m.test(text) && !text.includes('broker_addrs')
 
 /** @throws ConfigError  its message never quotes a secret */
-export function readKafkaProperties (
-  path: string,
-  text = readText(path, "Kafka's properties", { mayBeLatin1: true })
-): Profile {
+export function readKafkaProperties (path: string, text = readText(path, "Kafka's properties")): Profile {
   const file = new PropertiesFile(path, text)
   const protocol = protocolOf(file)
   const profile = {

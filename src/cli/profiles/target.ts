@@ -85,7 +85,7 @@ export function findProfile (word: string): Profile {
   if (isProperties(word)) return readKafkaProperties(path)
   if (isProfileName(word)) return profileOf(label, findProfileValues(word))
   // The file may be a pipe, which can be read only once.
-  const text = readText(path, 'the profile', { mayBeLatin1: true })
+  const text = readText(path, 'the profile')
   return holdsProperties(text) ? readKafkaProperties(path, text) : profileOf(label, readProfileFile(path, text))
 }
 

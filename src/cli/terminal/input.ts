@@ -3,32 +3,26 @@ import { constants, createReadStream, openSync, statSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { addAbortSignal } from 'node:stream'
 import { expandHome } from '../../config/home-path.ts'
-import { markedEncoding } from '../../base/text/text-encoding.ts'
-import { CliError } from '../failure.ts'
+import { getBOMEncoding } from '../../base/text/text-encoding.ts'
+import { CliError, usageError } from '../failure.ts'
 
 const readBytes = 2 ** 20
 
 /**
- * Warns about input that is not plain UTF-8 with \n line endings. Lines are sent byte for byte, so consumers would see
- * the extra bytes, unless the lines are parsed as JSON or as jobs.
+ * Checks that input can be split into lines at the byte \n. Lines are sent byte for byte, so it also warns that
+ * consumers would see a \r, unless the lines are parsed as JSON or as jobs.
+ * @throws CliError
  */
-export function noteEncoding (beginning: Buffer, isParsed = false): void {
-  const encoding = markedEncoding(beginning)
-  noteBareReturns(beginning)
-  if (isParsed && (encoding ?? 'utf-8') === 'utf-8') return
-  if (encoding === 'utf-8') {
-    console.error('note: the input begins with a byte-order mark, which is stored as part of the first line')
-  } else if (encoding === undefined && isWindowsText(beginning)) {
-    console.error(
-      'note: the lines end as on Windows, and their \\r is stored as part of each message; ' +
-        "to leave it out, use: tr -d '\\r'"
-    )
-  } else if (encoding !== undefined) {
-    console.error(
-      `note: the input is ${encoding.toUpperCase()}, which cannot be split into lines correctly; ` +
-        'convert it to UTF-8 first: iconv -f UTF-16 -t UTF-8'
-    )
+export function checkLines (beginning: Buffer, isParsed: boolean): void {
+  if (getBOMEncoding(beginning)?.startsWith('utf-16')) {
+    throw usageError('the input is UTF-16, which cannot be split into lines; convert it with: iconv -f UTF-16 -t UTF-8')
   }
+  noteBareReturns(beginning)
+  if (isParsed || !isWindowsText(beginning)) return
+  console.error(
+    'note: the lines end as on Windows, and their \\r is stored as part of each message; ' +
+      "to leave it out, use: tr -d '\\r'"
+  )
 }
 
 /** Warns about lines that end with \r alone. They are not split, because a single value may contain that byte. */

@@ -69,7 +69,7 @@ const isShallow = (value: unknown, depth = 0): boolean =>
 /** Parses a text as JSON. Returns undefined if it is invalid or nested too deeply. */
 export function jsonIn (text: string, { mayBeDeep = false } = {}): { json: unknown } | undefined {
   try {
-    const json = parseExactly(text.replace(/^\uFEFF/, ''))
+    const json = parseExactly(text)
     return mayBeDeep || isShallow(json) ? { json } : undefined
   } catch {
     return undefined

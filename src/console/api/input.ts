@@ -2,6 +2,7 @@
 import * as v from 'valibot'
 import { parseKeeping } from '../../base/text/json-text.ts'
 import { suggestion } from '../../base/text/nearest.ts'
+import { decodeText } from '../../base/text/text-encoding.ts'
 import { shown } from '../../client/errors/error.ts'
 import { maybeCollectGarbage, workMemory } from '../memory-pool.ts'
 import type { RouteContext } from '../route-context.ts'
@@ -113,17 +114,14 @@ function jsonOf (bytes: Uint8Array, contentType: string | null): unknown {
   }
 }
 
-/** Decodes a request body. Windows tools may add a byte order mark, which overrides the charset and is removed. */
 function textOf (bytes: Uint8Array, contentType: string | null): string {
-  const marks: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf-16be', efbb: 'utf-8' }
-  const charset = marks[Buffer.from(bytes.subarray(0, 2)).toString('hex')] ??
-    /;\s*charset="?([^";\s]+)/i.exec(contentType ?? '')?.[1] ?? 'utf-8'
+  const charset = /;\s*charset="?([^";\s]+)/i.exec(contentType ?? '')?.[1]
   try {
-    return new TextDecoder(charset, { fatal: true }).decode(bytes)
+    return decodeText(bytes, charset)
   } catch (error) {
     throw error instanceof RangeError
       ? new Refusal(415, 'INVALID_ARGUMENT', `the charset ${shown(charset)} is unknown; send UTF-8`)
-      : invalid(`the body is not valid ${charset}; send other bytes as {"base64": "…"}`)
+      : invalid(`the body is ${(error as Error).message}, and send other bytes as {"base64": "…"}`)
   }
 }
 

@@ -1,12 +1,12 @@
 /** Reads from a schema registry over HTTP. It calls only the configured instances, so it follows no redirect. */
-import { readFile } from 'node:fs/promises'
 import http from 'node:http'
 import https from 'node:https'
 import { isErrorNamed } from '../../base/host/realms.ts'
 import { exchange, ResponseTooLarge } from '../../base/http-exchange.ts'
-import { decodeText } from '../../base/text/text-encoding.ts'
+import { decodePem } from '../../base/text/text-encoding.ts'
 import { endsWithin, sleep } from '../../client/timers.ts'
 import { instancesOf, type RegistryAccess } from '../../config/registry-settings.ts'
+import { readSettingFile } from '../../config/setting-file.ts'
 
 const responseBytesMax = 4 * 2 ** 20
 const connectionsMax = 8
@@ -120,10 +120,13 @@ export class RegistryClient {
   async #credentials (): Promise<https.RequestOptions> {
     const { user, password, passwordFile, tokenFile, caFile, certFile, keyFile, tls, headers } = this.#access
     const [secret = password, token = this.#access.token, ca = tls?.ca, cert = tls?.cert, key = tls?.key] =
-      await Promise.all(
-        Object.entries({ password: passwordFile, token: tokenFile, ca: caFile, cert: certFile, key: keyFile })
-          .map(async ([name, path]) => path ? await readSetting(name, path) : undefined)
-      )
+      await Promise.all([
+        read('password', passwordFile),
+        read('token', tokenFile),
+        read('ca', caFile, decodePem),
+        read('cert', certFile, decodePem),
+        read('key', keyFile, decodePem)
+      ])
     const accept = 'application/vnd.schemaregistry.v1+json, application/json'
     return {
       headers: { ...headers, accept, 'user-agent': 'ringmq', ...token && { authorization: `Bearer ${token}` } },
@@ -140,15 +143,11 @@ export class RegistryClient {
 export const notConfluent = (): RegistryError =>
   new RegistryError("does not respond like Confluent's API; check the path in its address")
 
-async function readSetting (name: string, path: string): Promise<string> {
+async function read (name: string, path: string | undefined, decode?: typeof decodePem): Promise<string | undefined> {
   try {
-    const text = decodeText(await readFile(path)).trim()
-    // With an empty CA, Node.js would trust the public ones.
-    if (text === '') throw new Error('it is empty')
-    return text
+    return path ? (await readSettingFile(`schema_registry.${name}_file`, path, decode)).trim() : undefined
   } catch (error) {
-    const { message, code = message } = error as NodeJS.ErrnoException
-    throw new RegistryError(`was not asked, because schema_registry.${name}_file cannot be read (${code})`, 'denied')
+    throw new RegistryError(`was not asked, because ${(error as Error).message}`, 'denied')
   }
 }
 

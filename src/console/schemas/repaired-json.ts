@@ -1,9 +1,9 @@
 /** Searches of plain JSON use this too, so it imports no codec. */
 
-/** Drops a byte order mark, and quotes the numbers that Python writes although JSON lacks them. */
+/** Quotes the numbers that Python writes although JSON lacks them. */
 export function repaired (text: string): string {
   let isInString = false
-  return text.replace(/^\uFEFF/, '').replace(/\\.|"|(NaN|-?Infinity)(?=\s*[,\]}])/g, (token, number?: string) => {
+  return text.replace(/\\.|"|(NaN|-?Infinity)(?=\s*[,\]}])/g, (token, number?: string) => {
     if (token === '"') isInString = !isInString
     return isInString || number === undefined ? token : `"${number}"`
   })

@@ -3,7 +3,7 @@
  * names the file and the remedy, and never quotes its content.
  */
 import crypto, { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
-import { markedEncoding } from '../../base/text/text-encoding.ts'
+import { decodePem } from '../../base/text/text-encoding.ts'
 import { parsePkcs12 } from './pkcs12.ts'
 import { elementsIn, hasSigned, tags } from './x509-fields.ts'
 
@@ -21,10 +21,6 @@ export interface Password {
 const passwordRemedy = ({ name, text }: Password): string =>
   text === undefined ? `put its password into ${name}` : `correct the wrong password in ${name}`
 
-/** Decodes a PEM file. It tolerates invalid UTF-8, which tools write into the comments around the blocks. */
-export const textOf = (bytes: Uint8Array): string =>
-  new TextDecoder(markedEncoding(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
-
 const isBinary = (bytes: Buffer): boolean => bytes[0] === tags.sequence && !bytes.includes('-----BEGIN ')
 
 export const pemOf = (label: string, der: Buffer): string =>
@@ -33,7 +29,7 @@ export const pemOf = (label: string, der: Buffer): string =>
 /** Decodes each PEM block with this label to DER. Throws if a block is cut off, for example in a half-copied file. */
 export function blocksIn ({ name, bytes }: KeyFile, label: string): Buffer[] {
   if (isBinary(bytes)) return attempt(`${name} is cut off or damaged`, () => [...elementsIn(bytes)].map(e => e.whole))
-  const text = textOf(bytes)
+  const text = decodePem(bytes)
   const begin = `-----BEGIN ${label}-----`
   const blocks = [...text.matchAll(new RegExp(`${begin}([^-]+)-----END ${label}-----`, 'g'))]
   const lastLine = text.slice(text.lastIndexOf('\n') + 1)
@@ -59,7 +55,8 @@ export function keyIn ({ name, bytes }: KeyFile, password: Password): KeyObject 
   }
   // Kafka accepts PEM keys without line breaks, so format the key anew. A key in OpenSSL's old encrypted format is left
   // unchanged, because it has header lines, which contain a colon.
-  const [block, label, body] = /-----BEGIN ([A-Z ]*PRIVATE KEY)-----([^]+?)-----END \1-----/.exec(textOf(bytes)) ?? []
+  const [block, label, body] = /-----BEGIN ([A-Z ]*PRIVATE KEY)-----([^]+?)-----END \1-----/.exec(decodePem(bytes)) ??
+    []
   if (block === undefined) throw new Error(`${name} must be a PEM private key`)
   const key = body!.includes(':') ? block : pemOf(label!, Buffer.from(body!, 'base64'))
   return attempt(

@@ -74,7 +74,7 @@ t.test('the last good secret outlasts a bad file and an outage', async t => {
   await writeFile(file, 'wrong')
   t.match(await watchdog.check(), /with the secret in .*client.secret.*stays in use/)
   await rm(file)
-  t.match(await watchdog.check(), /client.secret is missing or empty.*stays in use/)
+  t.match(await watchdog.check(), /client.secret cannot be read \(ENOENT\).*stays in use/)
   t.equal(files.current.providerAccess?.secret, clientSecret)
   await writeFile(file, clientSecret)
   t.equal(await watchdog.check(), undefined)

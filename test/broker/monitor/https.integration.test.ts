@@ -21,7 +21,7 @@ t.test('a webhook is called only if its certificate is trusted, current and for 
   t.equal(await send(), undefined)
   t.match(await send({}), /UNABLE_TO_/)
   t.match(await send({ ca_file: foreign.paths.ca }), /UNABLE_TO_/)
-  t.match(await send({ ca_file: `${folder.dir}/missing.pem` }), /cannot read .*missing.pem: ENOENT/)
+  t.match(await send({ ca_file: `${folder.dir}/missing.pem` }), /missing.pem cannot be read \(ENOENT\)/)
   server.setSecureContext(await folder.serverCertificate(['other.test']))
   t.match(await send(), /ALTNAME_INVALID/)
   server.setSecureContext(await folder.serverCertificate(undefined, -2000))

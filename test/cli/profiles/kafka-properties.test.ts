@@ -57,11 +57,12 @@ t.test('every encoding of an editor gives the same password', async t => {
   for (
     const bytes of [
       Buffer.from(text),
-      Buffer.from(text, 'latin1'),
+      Buffer.from(text.replace('üß', '\\u00fc\\u00df')),
       Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`),
       Buffer.from(`\ufeff${text}`, 'utf16le')
     ]
   ) t.match(read(bytes).sasl, { mechanism: 'SCRAM-SHA-512', username: 'shop', secret: { text: 'grüße' } })
+  t.throws(() => read(Buffer.from(text, 'latin1')), /not UTF-8; save it as UTF-8/)
 })
 
 t.test("librdkafka's keys work too", async t => {

@@ -18,7 +18,7 @@ const dir = t.testdir({
   'old.proto': proto('message Id { string text = 1; } message Pair {}'),
   'broken.proto': proto('message Broken { Absent a = 1; }'),
   a: { 'id.proto': proto('message Id { int32 id = 1; }') },
-  b: { 'id.proto': Buffer.from(proto('message Tag { int32 id = 2; } // Größe'), 'latin1') }
+  b: { 'id.proto': proto('message Tag { int32 id = 2; } // Größe') }
 })
 const schemas = [
   { schema: union },

@@ -126,7 +126,7 @@ export function checkMessageLength (length: number): void {
 
 export function parseJson (text: string, what: string): unknown {
   try {
-    return parseExactly(text.replace(/^\uFEFF/, ''))
+    return parseExactly(text)
   } catch (error) {
     const { name, message } = error as Error
     throw new CodecError(`${what} is ${name === 'RangeError' ? 'nested too deeply' : `not JSON: ${message}`}`)

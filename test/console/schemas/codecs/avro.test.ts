@@ -56,7 +56,7 @@ t.test('values are printed exactly, and give the same bytes again', async t => {
 t.test('values are accepted as people type them', async t => {
   const cases: Array<[schema: unknown, typed: string, shown: string]> = [
     [['null', 'long'], '"9223372036854775807"', '9223372036854775807'],
-    ['int', '\uFEFF 1.0e3\r\n', '1000'],
+    ['int', ' 1.0e3\r\n', '1000'],
     [['null', price], '20.5', '"20.50"'],
     [['null', micros], '5', '"1970-01-01T00:00:00.000005Z"'],
     [micros, '"2026-06-01 12:00+02:00"', '"2026-06-01T10:00:00.000000Z"'],
@@ -102,7 +102,7 @@ t.test('errors name the field, and nothing is rounded or dropped', async t => {
 
 t.test('references come in any order, and a file may have comments', async t => {
   const envelope = { ...record('db.Envelope', { before: ['null', 'Value'], after: { type: 'db.Value' } }), doc: 'a//b' }
-  const text = `\uFEFF/* "licence */\r\n// note\r\n${JSON.stringify(envelope)}`
+  const text = `/* "licence */\r\n// note\r\n${JSON.stringify(envelope)}`
   const references = new Map([
     ['value.avsc', JSON.stringify(record('db.Value', { state: 'State' }))],
     ['State', '{"type": "enum", "name": "State", "symbols": ["NEW"]}']
