@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import type { Test } from 'tap'
+import { featureRange, levelFeature } from '../../src/protocol/domain/versions.ts'
 import { lengthBytes, readRequest, readRequestHeader, writeResponse } from '../../src/protocol/frame.ts'
 import { Reader } from '../../src/protocol/reader.ts'
 import { Writer } from '../../src/protocol/writer.ts'
@@ -30,13 +31,24 @@ export async function closedAddresses (count: number): Promise<Array<{ host: str
   return await Promise.all(Array.from({ length: count }, async () => ({ host: '127.0.0.1', port: await freePort() })))
 }
 
+/** The ApiVersions response of a broker whose cluster works at the highest feature level. */
+export const ringmqVersions = {
+  errorCode: 0,
+  apiKeys: [],
+  supportedFeatures: [{ name: levelFeature, minVersion: featureRange.min, maxVersion: featureRange.max }],
+  finalizedFeatures: [{ name: levelFeature, minVersionLevel: featureRange.max, maxVersionLevel: featureRange.max }],
+  requestBytesMax: 2 ** 30
+}
+
 /**
  * Starts a fake broker that calls `respond` with each request's API name. Responses may be delayed but stay in order,
  * and `'end'` closes the connection. Requests must be small.
+ * @param scriptsVersions  whether `respond` also gets ApiVersions, whose response is otherwise {@link ringmqVersions}
  */
 export async function serveApis (
   t: Test,
-  respond: (api: string, request: any) => 'end' | object | Promise<object>
+  respond: (api: string, request: any) => 'end' | object | Promise<object>,
+  { scriptsVersions = false } = {}
 ): Promise<{ host: string, port: number }> {
   return await serve(t, socket => {
     let before = Promise.resolve()
@@ -45,7 +57,9 @@ export async function serveApis (
         end = start + lengthBytes + bytes.readUInt32BE(start)
         const reader = new Reader(bytes, start + lengthBytes, end)
         const { api, apiVersion, correlationId, codec } = readRequestHeader(reader)
-        const responded = respond(api!.name, readRequest(reader, codec!))
+        const responded = api!.name === 'apiVersions' && !scriptsVersions
+          ? ringmqVersions
+          : respond(api!.name, readRequest(reader, codec!))
         before = before.then(async () => {
           const response = await responded
           if (response === 'end') {
@@ -77,12 +91,6 @@ export async function serveJobs (
             name,
             partitions: [{ errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }]
           }))
-        }
-      case 'apiVersions':
-        return {
-          errorCode: 0,
-          apiKeys: [],
-          supportedFeatures: [{ name: 'ringmq.version', minVersion: 1, maxVersion: 4 }]
         }
       default:
         return respond(api)

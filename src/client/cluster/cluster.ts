@@ -173,6 +173,7 @@ export class Cluster {
       responseTimeoutMs: this.responseTimeoutMs,
       connect: address => this.#connect(address),
       confirm: (connection, response) => this.#confirm(connection, response),
+      checkLevel: connection => this.#destinations.levelCheck.run(connection, this.timeoutMs),
       isOpen: address => this.#connections.get(formatAddress(address))?.isOpen
     })
     const { reloadTls } = options

@@ -10,8 +10,8 @@
  * | a lone broker survives beside the restored cluster | it ignores that broker, which is in doubt |
  * | an address leads to a copy of a broker's folder | it cannot tell, because the copy has the same ids |
  *
- * KIP-1242 lets the broker compare the ids in ApiVersions. The client uses Metadata instead, because that also works
- * with older brokers, and names the new cluster.
+ * KIP-1242 lets the broker compare the ids in ApiVersions. The client uses Metadata instead, because that names the
+ * new cluster.
  */
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { backOffMs } from '../../base/back-off.ts'
@@ -25,6 +25,7 @@ import { type BrokerList, isSameAddress } from './broker-list.ts'
 import type { Connection } from './connection.ts'
 import { Denials, misrouting } from './denials.ts'
 import type { Metadata } from './leader-epochs.ts'
+import { LevelCheck } from './level-check.ts'
 import { distinct, metadataRequest } from './lookups.ts'
 
 type Dial = (address: HostPort) => Connection
@@ -43,6 +44,7 @@ export class Destinations {
   /** The cluster that the client uses, or null until a broker has named it. */
   clusterId: string | null = null
   readonly list: BrokerList
+  readonly levelCheck = new LevelCheck()
   readonly #checks = new WeakMap<Connection, Promise<Connection>>()
   /** The connections that have reached that cluster. */
   readonly #accepted = new Set<Connection>()

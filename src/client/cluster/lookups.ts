@@ -27,6 +27,8 @@ export interface Pool {
   connect(address: HostPort): Promise<Connection>
   /** Checks where a connection leads; see destinations.ts. */
   confirm(connection: Connection, response?: Metadata): Promise<Connection>
+  /** Refuses brokers that are too old; see level-check.ts. */
+  checkLevel(connection: Connection): Promise<void>
   /** Whether the last connection to this address is open; undefined if there has been none. */
   isOpen(address: HostPort): boolean | undefined
 }
@@ -231,7 +233,9 @@ export class Lookups {
       onOverdue()
     })
     try {
-      return await request(await this.#pool.connect(address))
+      const connection = await this.#pool.connect(address)
+      const [response] = await Promise.all([request(connection), this.#pool.checkLevel(connection)])
+      return response
     } finally {
       cancel()
       this.#overdue.delete(name)

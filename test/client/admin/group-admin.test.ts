@@ -14,7 +14,8 @@ async function open (t: Test, responses: Readonly<Record<string, Response>>): Pr
       nodeId,
       ...await serveApis(
         t,
-        (api, request) => api === 'metadata' ? { brokers, topics: [] } : responses[api]!(nodeId, request)
+        (api, request) => api === 'metadata' ? { brokers, topics: [] } : responses[api]!(nodeId, request),
+        { scriptsVersions: 'apiVersions' in responses }
       )
     })
   }

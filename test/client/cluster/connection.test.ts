@@ -1,7 +1,6 @@
 /** Tests a connection against servers that respond correctly, incorrectly, late or never. */
 import type { Socket } from 'node:net'
 import t from 'tap'
-import { metadata } from '../../../src/protocol/apis/metadata.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { writeResponse } from '../../../src/protocol/frame.ts'
 import { Writer } from '../../../src/protocol/writer.ts'
@@ -86,15 +85,8 @@ t.test('close ends what waits at once, and nothing is tried again', async t => {
 t.test('of several brokers the first that can be reached is asked; a leader that cannot be is named', async t => {
   const gone = await serve(t, socket => socket.destroy())
   const [closed, other] = await closedAddresses(2)
-  const address = await serve(t, socket => socket.on('data', (chunk: Buffer) => {
-    const writer = new Writer()
-    writeResponse(writer, metadata, 12, chunk.readInt32BE(8), {
-      brokers: [{ nodeId: 4, ...other! }, { nodeId: 5, ...closed! }],
-      clusterId: 'c',
-      topics: []
-    })
-    for (const part of writer.finish()) socket.write(part)
-  }))
+  const brokers = [{ nodeId: 4, ...other! }, { nodeId: 5, ...closed! }]
+  const address = await serveApis(t, () => ({ brokers, clusterId: 'c', topics: [] }))
   const cluster = new Cluster({ brokers: [closed!, address, gone], timeoutMs: 10_000 })
   t.same(await cluster.topics(null), [])
   await t.rejects(cluster.to(4), {

@@ -20,7 +20,7 @@ for (const name of ['offsetCommit', 'produce'] as const) {
     let store = (): Promise<unknown> => new Promise(() => {})
     const address = await serveApis(t, async (_api, request) => {
       if (request.topics?.length > 0) await store()
-      return { errorCode: 0, apiKeys: [], topics: [] }
+      return { errorCode: 0, topics: [] }
     })
     const slowRequests = new SlowRequests()
     const allowedMs = (dialedAtMs = Infinity): number =>

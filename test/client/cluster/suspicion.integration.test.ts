@@ -242,7 +242,7 @@ t.test('a late broker is left only if it responds to nothing, and another one le
           const isFrozen = leaderId === 2 && isLateFor.test('apiVersions')
           if (isLate && id === 1 && isLateFor.test(api)) await (isFrozen ? new Promise(() => {}) : sleep(lateMs))
           return { errorCode: 0, brokers, topics, apiKeys: [] }
-        })
+        }, { scriptsVersions: true })
       )
     )
     // Longer than the test may take, so that no timeout can rescue it.

@@ -67,7 +67,7 @@ async function fake (
     const altered = alter(results)
     if (altered === 'end') return altered
     return Promise.resolve(altered).then(partitions => ({ topics: [{ name: 'orders', partitions }] }))
-  })
+  }, { scriptsVersions: true })
   const client = new RingMQ({ brokers: `${address.host}:${address.port}` })
   t.teardown(async () => await client.close())
   const send = async (partition: number, value = 'a lamp'): Promise<number> =>
@@ -215,7 +215,6 @@ t.test('without acks, a closed connection makes the producer look for the new le
   const brokers: Array<HostPort & { nodeId: number }> = []
   for (const nodeId of [1, 2]) {
     const address = await serveApis(t, api => {
-      if (api === 'apiVersions') return { errorCode: 0, apiKeys: [] }
       if (api === 'describeConfigs') return { results: [] }
       if (api === 'produce') return received.push(nodeId) === 1 ? 'end' : new Promise(() => {})
       const led = { errorCode: 0, index: 0, leaderId: received.length === 0 ? 1 : 2, replicaNodes: [], isrNodes: [] }

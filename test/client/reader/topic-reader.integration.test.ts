@@ -4,10 +4,6 @@ import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { isReached } from '../../../src/client/reader/find-offsets.ts'
 import { type DamagedBatch, messagesIn, readBatches } from '../../../src/client/reader/topic-reader.ts'
 import { createPartitions } from '../../../src/protocol/apis/create-partitions.ts'
-import { fetch } from '../../../src/protocol/apis/fetch.ts'
-import { metadata } from '../../../src/protocol/apis/metadata.ts'
-import { writeResponse } from '../../../src/protocol/frame.ts'
-import { Writer } from '../../../src/protocol/writer.ts'
 import { buildBatch, frameBatch } from '../../../src/protocol/record/records.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { append, batchOf, createTopic, whenLed } from '../../broker/requests.ts'
@@ -39,33 +35,23 @@ t.test('when a leader is gone, its successor is read', async t => {
   const [gone, successor] = [4, 5]
   const [closed] = await closedAddresses(1)
   let requested = 0
-  const address = await serve(t, socket => {
-    socket.on('data', (request: Buffer) => {
-      const writer = new Writer()
-      const correlationId = request.readInt32BE(8)
-      if (request.readInt16BE(4) === metadata.key) {
-        // The second response is lost: the broker closes the connection, and accepts the next one.
-        if (++requested === 2) return socket.end()
-        const leaderId = requested < 4 ? gone : successor
-        writeResponse(writer, metadata, 12, correlationId, {
-          brokers: [{ nodeId: gone, ...closed! }, { nodeId: successor, ...address }],
-          topics: [{
-            errorCode: 0,
-            name: 'demo',
-            partitions: [{ errorCode: 0, index: 0, leaderId, replicaNodes: [gone, successor], isrNodes: [successor] }]
-          }]
-        })
-      } else {
-        const records = buildBatch({ records: [{ value: 'a' }] })
-        writeResponse(writer, fetch, 12, correlationId, {
-          topics: [{
-            name: 'demo',
-            partitions: [{ index: 0, errorCode: 0, highWatermark: 1, abortedTransactions: null, records }]
-          }]
-        })
-      }
-      for (const part of writer.finish()) socket.write(part)
-    })
+  const address = await serveApis(t, (api): object | 'end' => {
+    if (api === 'fetch') {
+      const records = buildBatch({ records: [{ value: 'a' }] })
+      const partitions = [{ index: 0, errorCode: 0, highWatermark: 1, abortedTransactions: null, records }]
+      return { topics: [{ name: 'demo', partitions }] }
+    }
+    // The second response is lost: the broker closes the connection, and accepts the next one.
+    if (++requested === 2) return 'end'
+    const leaderId = requested < 4 ? gone : successor
+    return {
+      brokers: [{ nodeId: gone, ...closed! }, { nodeId: successor, ...address }],
+      topics: [{
+        errorCode: 0,
+        name: 'demo',
+        partitions: [{ errorCode: 0, index: 0, leaderId, replicaNodes: [gone, successor], isrNodes: [successor] }]
+      }]
+    }
   })
   const cluster = new Cluster({ brokers: [address], timeoutMs: 10_000 })
   t.teardown(() => cluster.close())
