@@ -205,7 +205,7 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
         `replicas that are down or full, which ${command('cluster status')} shows; try again in half a minute`
     case 'MESSAGE_TOO_LARGE':
     case 'RECORD_LIST_TOO_LARGE':
-      // Earlier brokers give no reason.
+      // Apache Kafka may give no reason.
       return /^(message|record list) too large/.test(error.message)
         ? "a message is larger than its topic accepts; see the topic's max.message.bytes"
         : error.message

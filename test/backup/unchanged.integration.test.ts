@@ -5,7 +5,6 @@ import { createBackup } from '../../src/backup/create.ts'
 import { archivedChunks } from '../../src/backup/manifest.ts'
 import { damageSuffix } from '../../src/backup/names.ts'
 import type { ClusterIo } from '../../src/backup/source.ts'
-import { levelFor } from '../../src/protocol/domain/versions.ts'
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.ts'
 import { cutLimits } from '../../src/protocol/domain/cut-steps.ts'
 import { openStore } from '../../src/storage/objects/open-store.ts'
@@ -18,16 +17,14 @@ import { archived, large, tiered, topic } from './history/kit.ts'
 import { MemoryStore } from './memory-store.ts'
 
 /** Returns the copies by name, the names of the partitions that needed requests, and the number of surveys. */
-async function backUp (t: Test, { broker }: Running, store: Store, featureLevel = levelFor.survey) {
+async function backUp (t: Test, { broker }: Running, store: Store) {
   const { io: real, cluster } = cutterOf(t, broker)
   const requests: Array<{ step?: string, topicId?: string, partition?: number }> = []
   const io: ClusterIo = {
     ...real,
     async request (broker, api, request) {
       requests.push(request as object)
-      const response = await real.request(broker, api, request)
-      Object.assign((response as { cluster?: object }).cluster ?? {}, { featureLevel })
-      return response
+      return await real.request(broker, api, request)
     }
   }
   const source = new RunningCluster(io)
@@ -57,10 +54,6 @@ t.test('one broker keeps running', async t => {
     t.same(asked, [])
     t.ok(surveys >= 2 * Object.keys(copies).length / cutLimits.surveyedMax, 'a survey has a bounded size')
     t.same(copies['orders-0']!.history, first.copies['orders-0']!.history)
-  })
-
-  await t.test('the cluster has a broker of an earlier version', async t => {
-    t.match(await backUp(t, running, new MemoryStore(), levelFor.survey - 1), { surveys: 0, asked: first.asked })
   })
 
   await t.test('a message and a delayed message arrive', async t => {

@@ -3,18 +3,16 @@ import net from 'node:net'
 import t from 'tap'
 import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
-import { BrokerStorage } from '../../src/jobs/broker/broker-storage.ts'
 import type { NewFlowJob } from '../../src/jobs/storage/storage-features.ts'
 import { jobFind } from '../../src/protocol/apis/jobs.ts'
 import { Brokers } from '../support/brokers.ts'
 import { openBroker } from '../broker/kit.ts'
-import { serveJobs } from '../client/kit.ts'
 import { LineClient } from '../net/beanstalk/line-client.ts'
 import { freePort } from '../support/ports.ts'
 import { until } from '../support/until.ts'
 import { openStorage, startBroker } from './broker-kit.ts'
 import { allFeatures, featureConformance } from './features/conformance.ts'
-import { deleted, end, hourMs, resultOf, take } from './features/kit.ts'
+import { end, hourMs, resultOf, take } from './features/kit.ts'
 import { newJob } from './kit.ts'
 
 featureConformance(t, startBroker, allFeatures)
@@ -120,39 +118,4 @@ t.test('a beanstalkd worker that reconnects and deletes its job continues the fl
   await until(async () => (await storage.find(parent - 1))?.state === 'ready', 'the worker is lost')
   t.match(await second!.ask(`delete ${parent - 1}`), /^DELETED/)
   t.match(await storage.find(parent), { state: 'ready' })
-})
-
-t.test('older brokers are sent nothing that they would ignore, and other calls go on', async t => {
-  const requested: string[] = []
-  const { host, port } = await serveJobs(t, api => {
-    requested.push(api)
-    return { errorCode: 0, ids: [1], jobs: [{ isDone: true }] }
-  })
-  const storage = new BrokerStorage({ brokers: `${host}:${port}` })
-  t.teardown(async () => await storage.close())
-  await storage.open()
-  const unsupported = { code: 'NOT_SUPPORTED', message: /need feature level 13/ }
-  await t.rejects(storage.put([kept]), unsupported)
-  await t.rejects(storage.putFlow(flowOf(1), 'fail'), unsupported)
-  await t.rejects(storage.setLimits('a', { concurrency: 1 }), unsupported)
-  await t.rejects(storage.status(1, forEver()), unsupported)
-  const controls: Array<Promise<unknown>> = [
-    storage.cancel(1),
-    storage.findId('a', 'key'),
-    storage.search('a', { text: 'x' }),
-    storage.setPaused('a', true),
-    storage.setLimits('a', { rate: 1, perMs: 600_000 }),
-    storage.findSchedule('daily'),
-    storage.triggerSchedule('daily'),
-    storage.put([newJob('a', { debounceId: 'd' })])
-  ]
-  await Promise.all(controls.map(call => t.rejects(call, { ...unsupported, message: /need feature level 14/ })))
-  const job = { id: 1, topic: 'a' }
-  const [, isDone] = await Promise.all([
-    t.rejects(storage.extend(job, 'token', Buffer.from('half')), unsupported),
-    storage.finish({ id: 2, topic: 'a' }, 'token', deleted)
-  ])
-  t.equal(isDone, true, 'a finish in the same batch')
-  t.equal(await storage.extend(job, 'token'), true, 'a touch after the progress')
-  t.same(requested, ['jobTubes', 'jobFinish', 'jobFinish'])
 })

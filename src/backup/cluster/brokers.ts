@@ -61,9 +61,6 @@ export class Unavailable extends BackupError {
 
 const reasons: Readonly<Record<number, string>> = {
   [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'is not the leader',
-  // Only brokers before version 0.7.0 respond so.
-  [ErrorCode.NOT_ENOUGH_REPLICAS]: 'cannot tell which messages are committed, because too few replicas can write; ' +
-    'if their disks are full, see docs/operations/troubleshooting.md#disk-full',
   [ErrorCode.NOT_CONTROLLER]: 'cannot reach the active controller; a majority of the brokers may be down',
   [ErrorCode.RESOURCE_NOT_FOUND]: 'no longer holds the data; it may have restarted, or its disk may be nearly full',
   [ErrorCode.INVALID_TXN_STATE]: 'had to resume transactions before the cut was complete',
@@ -167,7 +164,6 @@ export class Brokers {
           'denied',
           'a backup needs ClusterAction on the cluster; grant it with: ringmq acl grant --user NAME --role backup'
         )
-      case ErrorCode.UNSUPPORTED_VERSION:
       case ErrorCode.INVALID_REQUEST:
         throw new BackupError('rejected', errorMessage ?? reasonOf(broker, errorCode))
       default:

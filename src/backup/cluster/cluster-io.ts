@@ -1,7 +1,6 @@
 /** Connects a backup to real brokers through the SDK. */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom } from '../../base/prng.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import { realTimers } from '../../base/host/real-timers.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import type { Connection } from '../../client/cluster/connection.ts'
@@ -14,7 +13,6 @@ import { ConnectionCache } from '../connection-cache.ts'
 import { ResponseBuffers } from '../copy/response-buffers.ts'
 import type { ClusterIo } from '../source.ts'
 
-const backups = { name: 'support for backups', level: levelFor.backup }
 /** A broker responds to a step within 10 s, even if a replica does not. */
 const silenceMs = 15_000
 
@@ -41,7 +39,7 @@ export function clusterIo (cluster: Cluster): ClusterIo {
     brokers: async () => (await cluster.brokers().catch(fail('the cluster'))).map(({ id }) => id),
     request: (broker, api, request) =>
       connections.get(`${broker}/${api.name}`, () => open(broker))
-        .then(connection => requestExtension(connection, api, request, backups))
+        .then(connection => requestExtension(connection, api, request, 'support for backups'))
         .catch(fail(`broker ${broker}`)),
     recycle: bytes => buffers.recycle(bytes),
     nextTurn: () => new Promise(resolve => realTimers.setImmediate(resolve)),

@@ -93,7 +93,7 @@ export class CutAttempt {
     const description = await this.readMetadata()
     const { end, lastTerm } = description.bounds!
     const excluded = description.partitions.values().filter(({ topic }) => this.#excluded.has(topic))
-    const surveys = new Surveys(this.#brokers, description.facts.featureLevel, this.#cutId)
+    const surveys = new Surveys(this.#brokers, this.#cutId)
     return {
       ...description.facts,
       createdMs: Math.floor(pausedAtMs + this.#clockOffsetMs),

@@ -15,7 +15,7 @@ export class RemoteLog implements LogSource {
   readonly #isHeld: boolean
   #hasHistory = false
   /** Ends with the first read, which may show a newer log than the survey does. */
-  #survey: ReturnType<Surveys['add']>
+  #survey: ReturnType<Surveys['add']> | undefined
   /** The last status, if it came from a survey. */
   #surveyed: Surveyed | undefined
 

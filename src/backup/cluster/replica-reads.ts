@@ -48,10 +48,6 @@ export class ReplicaReads {
         if (!(error instanceof Unavailable)) throw error
         // A file that compaction has just replaced fails once. One that is unreadable or missing fails again.
         if (isRetry && isFileError(error)) this.suspect()
-        if (error.errorCode === ErrorCode.NOT_ENOUGH_REPLICAS) {
-          const text = `waiting for ${nameOf(this.#located)}`
-          this.#brokers.warnOnce(text, `${text}: ${error.message}`)
-        }
         await this.#brokers.tryRefresh()
         this.#brokers.locate(this.#located)
         const advice = main < 0 || error.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? `; ${leaderlessAdvice}` : ''
@@ -82,7 +78,7 @@ export class ReplicaReads {
         return { ...response, data: response.data.subarray(0, intact.bytes) }
       } catch (error) {
         if (!(error instanceof Unavailable) || (broker === main && !isFileError(error))) throw error
-        // This broker has no replica, or its version serves a backup only as the leader.
+        // This broker has no replica.
         if (error.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER) continue
         troubles.push(error.message)
         mayPass = true

@@ -42,9 +42,8 @@ export class RunningCluster implements ClusterSource {
   async describe (): Promise<DescribedCluster> {
     const { facts, partitions, wallMs, state } = await this.#readMetadata()
     const logs = [...partitions.values()].filter(located => !isCoordinator(located))
-    // The notes come from a snapshot, because older brokers show them to the role `backup` in no other way.
     const notes = notesOf(decode<Snapshot>(state)[3])
-    const surveys = new Surveys(this.#brokers, facts.featureLevel)
+    const surveys = new Surveys(this.#brokers)
     return { ...facts, wallMs, notes, partitions: logs.map(log => this.#partitionOf(log, surveys)) }
   }
 

@@ -23,8 +23,8 @@ export const skippedIds = (founders: readonly Founder[]): number =>
 
 /** Creates the job queue if the backup predates it, because only its log can record that job ids are skipped. */
 export function addJobQueue (state: MetadataState, founders: readonly Founder[], { id }: Manifest): void {
-  const { name, partitions, level } = jobsTopic
-  if (state.featureLevel < level || state.topicByName(name) !== undefined) return
+  const { name, partitions } = jobsTopic
+  if (state.topicByName(name) !== undefined) return
   const replicas = founders.slice(0, internalReplicas).map(({ member }) => member)
   state.apply({
     kind: 'topic-created',

@@ -78,7 +78,7 @@ async function checkBroker ({ cluster, config }: Session, broker: number, all: r
     const { errorCode, results, archive } = await connection.request(describeLogDirs, 4, { topics, checkStep })
     check(errorCode, null, { cluster: 'Alter', user: cluster.username })
     if (archive === null) {
-      throw new CliError('it cannot check the archive; upgrade it to RingMQ 0.6.0', exitCode.rejected)
+      throw new CliError('it cannot check the archive, because it is not RingMQ', exitCode.rejected)
     }
     const replicas = results.flatMap(({ topics }) => topics).flatMap(({ name: topic, partitions }) =>
       partitions.flatMap(({ index, check }) =>

@@ -23,7 +23,7 @@ export async function rebalance (session: Session, flags: RebalanceFlags): Promi
   const { cluster, config } = session
   const { replicas, bytesPerSecond } = parse(flags)
   const status = await new ClusterAdmin(cluster).status()
-  const [rebalancer, wait] = [new Rebalancer(cluster, status), new Wait(session, flags, status)]
+  const [rebalancer, wait] = [new Rebalancer(cluster, status), new Wait(session, flags)]
   if (flags.cancel === true) return await cancel(rebalancer, wait, flags)
   const executed = flags.execute === true && flags.dryRun !== true
   let plan = await rebalancer.plan(replicas)

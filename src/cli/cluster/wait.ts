@@ -5,7 +5,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
 import { parseDuration } from '../../base/text/units.ts'
-import { type ClusterStatus, keyOf } from '../../client/admin/cluster-admin.ts'
+import { keyOf } from '../../client/admin/cluster-admin.ts'
 import { drainOutcome, type Goal, outcomeOf } from '../../client/admin/move-outcomes.ts'
 import { PlacementReader, type PlacementView } from '../../client/admin/placement-view.ts'
 import { type Coverage, hiddenText } from '../../client/admin/rebalancer.ts'
@@ -60,10 +60,10 @@ export class Wait {
   readonly #timeoutMs: number
 
   /** @throws CliError  --wait-timeout is invalid, so create this before the command changes anything */
-  constructor (session: Session, { wait, waitTimeout }: WaitFlags, status: ClusterStatus) {
+  constructor (session: Session, { wait, waitTimeout }: WaitFlags) {
     const timeoutMs = wait === true ? parseDuration(waitTimeout) : 0
     if (timeoutMs === undefined) reject('--wait-timeout', waitTimeout, 'a duration such as 30s, 10m or 1h')
-    this.reader = new PlacementReader(session.cluster, status)
+    this.reader = new PlacementReader(session.cluster)
     this.#session = session
     this.#timeout = waitTimeout
     this.#timeoutMs = timeoutMs

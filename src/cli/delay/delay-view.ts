@@ -105,7 +105,6 @@ function countsOf (partitions: readonly PartitionTotals[], nowMs: number): Array
 /** The reasons why a query does not return the key, value and headers of a pending message. */
 const contentErrors: Readonly<Record<string, string>> = {
   TOPIC_AUTHORIZATION_FAILED: 'that needs Read on the topic',
-  UNSUPPORTED_VERSION: 'the broker runs an earlier version',
   KAFKA_STORAGE_ERROR: 'the broker cannot read them from its disk'
 }
 

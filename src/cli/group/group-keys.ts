@@ -24,8 +24,7 @@ const keyCharsMax = 60
 export async function listKeys (session: Session, flags: GroupFlags): Promise<void> {
   const { cluster } = session
   const { id: group, state } = await findShareGroup(session, flags)
-  // Brokers before 0.4.0 do not count the keys that they omit, so the extra key shows whether there are any.
-  const { keys: blocked, omitted: unlisted, parked, waits } = await findHoldups(cluster, group, rowsMax + 1)
+  const { keys: blocked, omitted: unlisted, parked, waits } = await findHoldups(cluster, group, rowsMax)
   const rows: Row[] = []
   for (const one of blocked.slice(0, rowsMax)) {
     rows.push({ ...one, key: await cluster.askLeaders(one.topic, async topic => await readKey(cluster, topic, one)) })
@@ -38,7 +37,7 @@ export async function listKeys (session: Session, flags: GroupFlags): Promise<vo
   if (rows.length > 0) console.log(asText(rows))
   else if (state === 'Empty') printLine(`group ${group} has no members; its keys are known only while members fetch`)
   else printLine(`no key holds up messages of group ${group}`)
-  if (omitted > 0) printLine(`and ${unlisted > 0 ? '' : 'at least '}${plural(omitted, 'more key')}`)
+  if (omitted > 0) printLine(`and ${plural(omitted, 'more key')}`)
   for (const [error, [first, ...others]] of Map.groupBy(rows, ({ lastError }) => lastError)) {
     const { topic, partition, offset } = first!
     const more = others.length === 0 ? '' : ` and ${others.length} more`

@@ -13,7 +13,7 @@ export async function showSettings ({ cluster }: Session, flags: GroupFlags): Pr
   const group = oneGroup(flags)
   const settings = await groupSettings(cluster, group)
   if (flags.json === true) return printJson({ group, settings })
-  if (settings.length === 0) return printLine('this cluster has no settings for groups; upgrade its brokers')
+  if (settings.length === 0) return printLine('this cluster has no settings for groups')
   const table = new Table(['setting', 'value', 'source'])
   for (const { name, value, isDefault } of settings) table.push([name, value, isDefault ? 'default' : 'group'])
   console.log(table.toString())

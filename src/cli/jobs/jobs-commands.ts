@@ -155,7 +155,6 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
   const client = new JobClient(cluster)
   const kicked: Array<{ readonly tube: string, readonly kicked: number }> = []
   for (const name of names) {
-    // Kick no more jobs than are buried. With none buried, an older broker would make delayed jobs run early.
     const { buried, failed } = await findTubeToKick(client, config, name)
     if (buried === 0 && failed > 0) {
       const advice = await buriedAdviceForTube(client, name, config)

@@ -34,7 +34,7 @@ export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: s
     const wanted = { ...unlimited, ...flags.clear !== true && tube?.limits, ...named }
     if (wanted.burst > 0 && wanted.rate === 0) throw usageError('--burst needs --rate')
     if (wanted.keyBurst && !wanted.keyRate) throw usageError('--key-burst needs --key-rate')
-    // The leader keeps the other limits, which somebody may just have changed. Older brokers take those that were read.
+    // The leader keeps the other limits, which somebody may just have changed.
     await client.setLimits(name, { ...wanted, only: flags.clear === true ? [] : Object.keys(named) })
     tube = (await client.tubes(name))[0]
   }

@@ -39,7 +39,7 @@ export const tubesAsText = (tubes: readonly TubeCounts[], nowMs: number): string
     'paused until': ({ pauseLeftMs }) => pauseLeftMs === 0 ? notPaused : pauseAsText(pauseLeftMs, nowMs),
     limits: ({ limits }) => limits === null ? '' : limitsAsText(limits),
     'held by': ({ heldBy }) => heldBy === undefined ? '' : heldTexts[heldBy],
-    size: ({ bytes }) => bytes < 0 ? '' : formatBytes(bytes)
+    size: ({ bytes }) => formatBytes(bytes)
   }, ['blocked', 'failed', 'done', 'limits', 'held by', 'size'])
 
 export const keysAsText = ({ busiestKeys, keys }: TubeCounts): string => tableText(busiestKeys, {
@@ -50,9 +50,8 @@ export const keysAsText = ({ busiestKeys, keys }: TubeCounts): string => tableTe
 
 export function tubeAsJson (tube: TubeCounts): object {
   const { name, ready, delayed, reserved, buried, blocked, failed, done, waiting, pauseLeftMs } = tube
-  const { limits, heldBy = null, keys, keysAtLimit, busiestKeys } = tube
+  const { limits, heldBy = null, keys, keysAtLimit, busiestKeys, bytes } = tube
   const counts = { ready, delayed, reserved, buried, blocked, failed, done, waiting }
-  const bytes = tube.bytes < 0 ? null : tube.bytes
   return { tube: name, ...counts, pauseLeftMs, limits, heldBy, keys, keysAtLimit, busiestKeys, bytes }
 }
 

@@ -1,13 +1,12 @@
 /** Sends the security requests that RingMQ adds to Kafka's protocol. */
 import { formatAddress } from '../../base/address.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
-import { type OwnFeature, requestExtension } from '../../client/cluster/extension-apis.ts'
+import { requestExtension } from '../../client/cluster/extension-apis.ts'
 import { check } from '../../client/errors/broker-error.ts'
 import { whoAmI } from '../../protocol/apis/who-am-i.ts'
 
-/** The feature level that these requests need. Below it, `name` completes the error "the broker has no …". */
-export const securityFeature: OwnFeature = { name: 'API for this command', level: levelFor.security }
+/** Completes the error "the broker has no …". */
+export const securityFeature = 'API for this command'
 
 /** Asks any broker for this client's identity, such as its principal and its login mechanism. */
 export async function identify (cluster: Cluster) {

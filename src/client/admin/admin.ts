@@ -318,7 +318,7 @@ export class Admin {
 
   /**
    * Returns when a group's offsets will expire, for each topic that no member reads, the earliest first. The list is
-   * empty for a share group, during a rebalance, and with Apache Kafka or brokers before 0.7.0.
+   * empty for a share group, during a rebalance, and with Apache Kafka.
    *
    * @example const [first] = await admin.listOffsetExpiries('mails')
    */
@@ -392,7 +392,7 @@ export class Admin {
    * Has a share group deliver messages now that wait after a failure or `postpone`. Their counts stay as they are.
    *
    * @returns how many waits it has ended. A message whose handler is still running does not wait yet
-   * @throws RingMQError  GROUP_ID_NOT_FOUND if no such group has read the topic; UNSUPPORTED_VERSION before 0.6.0
+   * @throws RingMQError  GROUP_ID_NOT_FOUND if no such group has read the topic
    * @example await admin.retryNow('mails', { key: 'anna' })
    */
   async retryNow (group: string, messages: WaitingMessages): Promise<number> {

@@ -12,7 +12,7 @@ const earliest = -2
 
 /**
  * Returns the latest time that the next message can have, by `TOPIC/PARTITION`. A place is left out if it must be
- * fetched, for example because it is local or its broker is older.
+ * fetched, for example because it is local.
  */
 export async function archivedTimes (cluster: Cluster, places: readonly MessagePlace[]): Promise<Map<string, number>> {
   const times = new Map<string, number>()

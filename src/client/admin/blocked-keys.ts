@@ -4,7 +4,6 @@
  */
 import { askEach, topicsAtOnce } from '../cluster/shared-lookups.ts'
 import { spanAsText } from '../../base/text/span.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { isSkipHolder } from '../../protocol/domain/share-skip.ts'
 import { describeShareKeys } from '../../protocol/apis/describe-share-keys.ts'
@@ -42,13 +41,13 @@ export interface BlockedKey {
   readonly reason: string
 }
 
-const feature = { name: 'order by key', level: levelFor.groupProtocols }
+const feature = 'order by key'
 const keysPerPartition = 10
 
 /** What holds up a share group. */
 export interface Holdups {
   readonly keys: BlockedKey[]
-  /** The number of further keys. Brokers before 0.4.0 do not count them. */
+  /** The number of further keys. */
   readonly omitted: number
   /** The partitions in which the later messages of some keys wait outside the window. */
   readonly parked: Array<Pick<BlockedKey, 'topic' | 'partition'> & { keys: number, messages: number }>

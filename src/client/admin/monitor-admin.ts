@@ -6,7 +6,6 @@ import { brokerIdOf } from '../../protocol/domain/thread-node.ts'
 import { mergeTraffic } from '../../protocol/domain/traffic.ts'
 import type { HistoryRange, SeriesName } from '../../protocol/domain/series.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import type { RequestToWrite } from '../../protocol/api.ts'
 import { alterSilence } from '../../protocol/apis/alter-silence.ts'
 import { describeAlerts } from '../../protocol/apis/describe-alerts.ts'
@@ -15,14 +14,14 @@ import { describeHistory } from '../../protocol/apis/describe-history.ts'
 import { listConnections } from '../../protocol/apis/list-connections.ts'
 import { testWebhooks } from '../../protocol/apis/test-webhooks.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { type OwnFeature, requestExtension } from '../cluster/extension-apis.ts'
+import { requestExtension } from '../cluster/extension-apis.ts'
 import { outlastElection } from '../cluster/elections.ts'
 import { beforeDeadline } from '../deadlines.ts'
 import { BrokerError, check, isDenial, type Needs } from '../errors/broker-error.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { type ListedAlert, mergeAlerts, mergeHistories } from './monitor-merge.ts'
 
-const feature: OwnFeature = { name: 'history and alerts', level: levelFor.console }
+const feature = 'history and alerts'
 /** Keeps one hung broker from holding up the others' results. It exceeds the 5 s that a webhook test may take. */
 const brokerMsMax = 8000
 
@@ -123,10 +122,6 @@ export class MonitorAdmin {
       { cluster: 'Describe' },
       broker
     )
-    for (const [id, { traffic }] of responses) {
-      if (traffic !== null) continue
-      incomplete.push({ code: 'UNSUPPORTED_VERSION', detail: `broker ${id}: upgrade it to see its traffic by client` })
-    }
     return { ...mergeTraffic([...responses.values()].flatMap(({ traffic }) => traffic ?? [])), incomplete }
   }
 

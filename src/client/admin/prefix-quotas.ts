@@ -2,7 +2,6 @@
 import { alterPrefixQuota } from '../../protocol/apis/alter-prefix-quota.ts'
 import { describePrefixQuotas } from '../../protocol/apis/describe-prefix-quotas.ts'
 import { quotaKindNames, quotaNameProblem } from '../../protocol/domain/prefix-quota.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import { requireKnownOptions, requireObject } from '../arguments.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { outlastElection } from '../cluster/elections.ts'
@@ -43,7 +42,7 @@ export interface PrefixQuota {
   readonly used: PrefixLimits<number | null>
 }
 
-const feature = { name: 'quotas for names', level: levelFor.prefixQuotas }
+const feature = 'quotas for names'
 
 export async function listPrefixQuotas (cluster: Cluster): Promise<PrefixQuota[]> {
   const { errorCode, errorMessage, quotas } = await requestExtension(

@@ -1,6 +1,5 @@
 /** Ends the waits of a share group's failed and postponed messages. */
 import { bytesOrNull } from '../../base/buffers.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { skipShareRecord } from '../../protocol/apis/skip-share-record.ts'
 import { type Bytes, isBytes, optionsProblem, topicProblem } from '../arguments.ts'
@@ -33,7 +32,7 @@ interface Choice {
   readonly offset?: number | undefined
 }
 
-const feature = { name: 'retryNow', level: levelFor.shareSkip }
+const feature = 'retryNow'
 const partitionsAtOnce = 20
 
 /** Asks every partition for a key, because producers may have chosen any. */
@@ -81,13 +80,6 @@ async function retryAt (
     if (partition >= partitions.length) check(ErrorCode.LEADER_NOT_AVAILABLE)
     const leader = await cluster.to(partitions[partition]!.leader)
     const { errorCode, errorMessage, retried } = await requestExtension(leader, skipShareRecord, request, feature)
-    // Earlier versions know the request, but not this step.
-    if (errorCode === ErrorCode.INVALID_REQUEST || errorCode === ErrorCode.UNSUPPORTED_VERSION) {
-      throw new BrokerError(
-        ErrorCode.UNSUPPORTED_VERSION,
-        'retryNow and "group retry" need version 0.6.0 on all brokers'
-      )
-    }
     if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) checkTopic(name, errorCode, errorMessage, 'Read')
     check(errorCode, errorMessage, { group: ['Read', groupId] })
     return retried

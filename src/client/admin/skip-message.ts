@@ -5,7 +5,6 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
 import { skipHoldMs, type SkipStep } from '../../protocol/domain/share-skip.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
@@ -49,7 +48,7 @@ export interface SkippedMessage extends MessagePosition {
 
 type Response = ResponseToRead<typeof skipShareRecord>
 
-const feature = { name: 'skipping of messages', level: levelFor.shareSkip }
+const feature = 'skipping of messages'
 
 export async function skipMessage (
   client: OpenClient,

@@ -1,6 +1,5 @@
 /** Reads and changes the cluster-wide defaults of topics, which the protocol treats as settings of all brokers. */
 import { suggestion } from '../../base/text/nearest.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import { settingsByDefault } from '../../config/cluster-defaults.ts'
 import { allBrokers } from '../../config/replication-rates.ts'
 import { topicSetting, withoutUnit } from '../../config/topic-config.ts'
@@ -92,10 +91,6 @@ export async function alterTopicDefaults (
  */
 async function checkSchedules (cluster: Cluster): Promise<void> {
   const schedules = await new MessageSchedules(new TopicRouter(cluster), new Admission()).list(undefined)
-    .catch((error: RingMQError) => {
-      if (error.code === 'UNSUPPORTED_VERSION') return []
-      throw error
-    })
   const topics = [...new Set(schedules.map(({ topic }) => topic))]
   const stopped = await askEach(topics, topicsAtOnce, async topic => {
     const own = await cluster.topicSettings(topic).catch(ignoreDenial)
@@ -117,9 +112,8 @@ function refuse (doubt: string): never {
 
 const similar = (name: string): string => suggestion(name, Array.from(settingsByDefault.values(), one => one.name))
 
-/** Corrects a typing error, or the response of an older broker, for which no default can change. */
+/** Corrects a typing error. */
 function explained (message: string): string {
   const name = /^(\S+) cannot change while/.exec(message)?.[1] ?? ''
-  if (settingsByDefault.has(name)) return `${name} needs feature level ${levelFor.topicDefaults}: upgrade all brokers`
   return message.endsWith('no such setting') ? `there is no default ${name}${similar(name)}` : message
 }

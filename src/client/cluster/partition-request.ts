@@ -2,7 +2,7 @@
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Outage } from '../deadlines.ts'
-import { heldMessages, type OwnFeature, requestExtension } from './extension-apis.ts'
+import { requestExtension } from './extension-apis.ts'
 import type { KnownTopic, TopicRouter } from './topic-router.ts'
 
 export type PartitionResponse<A extends AnyApi> = ResponseToRead<A>['topics'][number]['partitions'][number]
@@ -21,7 +21,7 @@ const rights: Readonly<Record<string, string>> = {
 }
 
 /** The feature to name in the error if a broker lacks an API. Unlisted APIs belong to delayed messages. */
-const features: Readonly<Record<string, OwnFeature>> = { delayedRelease: heldMessages }
+const features: Readonly<Record<string, string>> = { delayedRelease: 'held messages' }
 
 /**
  * Sends a request to the partition's leader, and retries after retriable errors.

@@ -4,8 +4,8 @@
  * or lock and touches no session, so it may arrive at any time. It needs no right that its original does not need.
  *
  * A retry would write offsets or the start of a transactional producer anew, so a coordinator responds to the stand-ins
- * for those requests only after its earlier writes. Apache Kafka and brokers before 0.5.0 respond at once, so a slow
- * original is cut off there, and its retry gets more time (slow-requests.ts).
+ * for those requests only after its earlier writes. Apache Kafka responds at once, so a slow original is cut off there,
+ * and its retry gets more time (slow-requests.ts).
  *
  * The audit log shows the stand-in for a change of a schedule or of a tube's limits, or for the start of a
  * transactional producer, as a change that failed.

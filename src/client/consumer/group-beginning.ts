@@ -101,7 +101,7 @@ export class GroupBeginning {
       if (group.protocolType === '' || !['Empty', 'Stable'].includes(group.groupState)) return found
       for (const name of group.members.flatMap(one => subscribedTopics(one.memberMetadata) ?? [])) read.add(name)
     }
-    // Apache Kafka and older brokers do not say when a group was active.
+    // Apache Kafka does not say when a group was active.
     const earliestMs = topics.length === 0 ? systemClock.wallMs() - emptyGroupMsMax : 0
     const sinceMs = group.activeAtMs > 0 ? group.activeAtMs : earliestMs
     const unread = found.filter(({ name }) => !read.has(name))

@@ -12,8 +12,7 @@ export interface EntryContent {
 }
 
 export function contentOf ({ content, contentError }: EntryContent): DelayedContent {
-  // An older broker ignores the request for the content, so it returns neither content nor an error.
-  if (!content) return { contentError: contentError ? errorName(contentError) : 'UNSUPPORTED_VERSION' }
+  if (!content) return { contentError: errorName(contentError!) }
   if (damageIn(content) !== undefined) return { contentError: 'CORRUPT_MESSAGE' }
   const [record] = messagesIn({ partition: 0, offset: 0, end: Infinity, bytes: Buffer.from(content) })
   // Drop the last header, `ringmq-created-at`, because the broker added it and the producer did not send it.

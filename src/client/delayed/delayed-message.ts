@@ -42,8 +42,8 @@ export interface DelayedContent {
   readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Buffer | null>>>
   /**
    * Why the content is missing: `TOPIC_AUTHORIZATION_FAILED` without Read permission on the topic,
-   * `UNSUPPORTED_VERSION` from an older broker, `KAFKA_STORAGE_ERROR` if the broker cannot read it, or
-   * `THROTTLING_QUOTA_EXCEEDED` if other queries' contents filled every response until `timeout` passed.
+   * `KAFKA_STORAGE_ERROR` if the broker cannot read it, or `THROTTLING_QUOTA_EXCEEDED` if other queries' contents
+   * filled every response until `timeout` passed.
    */
   readonly contentError?: string
 }

@@ -83,7 +83,7 @@ export type RingMQErrorCode =
  * | `TRANSACTION_ENDED` | the transaction was used after its callback had finished |
  * | `DECIDED_OTHERWISE` | a check or an operator had already decided the half message differently from the listener |
  * | `INVALID_CONFIG` | a setting was rejected, or a topic's settings do not fit its use |
- * | `UNSUPPORTED_VERSION` | the brokers are too old for this feature |
+ * | `UNSUPPORTED_VERSION` | the brokers are older than version 0.7.0, or the call needs RingMQ and they are not |
  * | `NOT_READY` | the table has not loaded yet, or is reloading and takes no writes |
  * | `NOT_APPLIED` | a table's write is stored, but the table has not read it back |
  * | `TABLE_FULL` | the table has stopped, because it needs more memory than its `maxBytes` |

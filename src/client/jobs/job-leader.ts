@@ -11,9 +11,9 @@ import { BrokerError, check } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import { ClosedError } from '../errors/connection-error.ts'
 import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'
-import { requestExtension, type OwnFeature } from '../cluster/extension-apis.ts'
+import { requestExtension } from '../cluster/extension-apis.ts'
 
-export const jobsFeature: OwnFeature = { name: 'job queue', level: jobsTopic.level }
+export const jobsFeature = 'job queue'
 
 const checkMs = 1000
 const noLeader = -1

@@ -1,9 +1,7 @@
 /** Sends requests to the leader of the job queue, and retries them after a leader change or a lost response. */
 import { tubeResource } from '../../protocol/domain/acl.ts'
 import { ErrorCode, errorName } from '../../protocol/domain/error-code.ts'
-import type { Need } from '../../protocol/domain/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
-import { higherNeed, levelOf, needOf } from '../../protocol/needs.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
@@ -11,7 +9,6 @@ import { isRetriable, type Outage, retrying } from '../deadlines.ts'
 import { check } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import { type JobLeader, jobsFeature } from './job-leader.ts'
-import { LevelProbes } from './level-probes.ts'
 
 /** The errors that guarantee that the request had no effect. */
 const rejectionCodes: ReadonlySet<string> = new Set([
@@ -31,11 +28,9 @@ const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 export const isRejection = (error: unknown): boolean => error instanceof RingMQError && rejectionCodes.has(error.code)
 
 export interface StepOptions {
-  /** What the step needs of the cluster. A request with a need is sent in its API's newest version. */
-  readonly need?: Need | undefined
-  /** Whether the step needs to know what the broker supports, whatever its level. */
-  readonly needsProbe?: boolean
-  /** Whether to retry even if the request may have taken effect; true by default. It is read for each attempt. */
+  /** Runs before the step, which does not begin if the call has timed out meanwhile. */
+  readonly prepare?: (connection: Connection) => Promise<void>
+  /** Whether to retry even if the request may have taken effect; true by default. */
   readonly canRepeat?: boolean
   /** How long to retry; the cluster's timeout by default. */
   readonly timeoutMs?: number
@@ -66,7 +61,6 @@ interface ResponseError {
 export class JobRequests {
   readonly cluster: Cluster
   readonly leader: JobLeader
-  readonly probes = new LevelProbes()
   /** The number of calls on the pool's connection, which leaves out long polls. */
   #inFlight = 0
 
@@ -84,11 +78,10 @@ export class JobRequests {
   send<A extends AnyApi> (
     api: A,
     request: RequestToWrite<A>,
-    given: RequestOptions<A> = {}
+    options: RequestOptions<A> = {}
   ): Promise<ResponseToRead<A>> {
-    const options = { ...given, need: higherNeed(given.need, needOf(api, request)) }
     const step = (connection: Connection, isRetry: boolean) =>
-      this.attempt(connection, api, { ...request, ...given.vary?.(isRetry) }, options)
+      this.attempt(connection, api, { ...request, ...options.vary?.(isRetry) }, options)
     return this.withLeader(step, options, options.take)
   }
 
@@ -100,9 +93,7 @@ export class JobRequests {
     options: RequestOptions<A> = {}
   ): Promise<ResponseToRead<A>> {
     const { right = 'Read', canRepeat = true } = options
-    const response = await (options.need !== undefined
-      ? connection.request(api, api.versions[1], request, canRepeat)
-      : requestExtension(connection, api, request, jobsFeature, canRepeat))
+    const response = await requestExtension(connection, api, request, jobsFeature, canRepeat)
     const { errorCode, errorMessage } = response as ResponseToRead<A> & ResponseError
     if (errorCode !== ErrorCode.NONE) {
       const isUnknown = !canRepeat && errorCode === ErrorCode.REQUEST_TIMED_OUT
@@ -125,9 +116,8 @@ export class JobRequests {
     options: StepOptions,
     take?: (result: T) => void
   ): Promise<T> {
-    const { cluster, leader, probes } = this
-    const { need, needsProbe = false, timeoutMs = cluster.timeoutMs, outage, connect, bypass } = options
-    const level = levelOf(need)
+    const { cluster, leader } = this
+    const { prepare, canRepeat = true, timeoutMs = cluster.timeoutMs, outage, connect, bypass } = options
     let isSent = false
     let attempts = 0
     let wasFull = isFullDisk(outage?.failure)
@@ -143,17 +133,13 @@ export class JobRequests {
             ? connect?.(node) ?? cluster.to(node)
             : bypass.to(node).catch(() => cluster.to(node))
           const connection = await inTime(leader.watch(node, opening))
-          // Some requests must first ask which features the cluster supports. The others also wait while that query is
-          // in flight, so that they do not overtake them.
-          const probe = level > 0 || needsProbe ? probes.start(connection, level) : probes.inFlight(connection)
-          if (probe !== undefined) await inTime(leader.watch(node, probe))
-          probes.check(connection, need)
+          if (prepare !== undefined) await inTime(leader.watch(node, prepare(connection)))
           isSent = true
           const inFlight = leader.watch(node, step(connection, isRetry, node))
           // Enforce the deadline only if the request is safe to repeat and is not a long poll. A retry after a
           // full-disk error is exempt too: a timeout would rethrow that error, which tells the caller that nothing was
           // stored, although the retry may still succeed.
-          const isBounded = options.canRepeat !== false && connect === undefined && !wasFull
+          const isBounded = canRepeat && connect === undefined && !wasFull
           const result = await (isBounded ? inTime(inFlight) : inFlight)
           take?.(result)
           return result
@@ -165,7 +151,7 @@ export class JobRequests {
           if (connect === undefined) this.#inFlight--
         }
       },
-      error => isRetriable(error) && (options.canRepeat !== false || !isSent || isRejection(error)),
+      error => isRetriable(error) && (canRepeat || !isSent || isRejection(error)),
       outage
     )
   }

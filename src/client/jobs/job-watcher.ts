@@ -109,8 +109,9 @@ export class JobWatcher {
     while (this.#waiters.size > 0) {
       try {
         await this.#connections.with(async connect => {
-          const options = { connect, need: jobWait.needs }
-          while (this.#waiters.size > 0) await this.#requests.withLeader(connection => this.#round(connection), options)
+          while (this.#waiters.size > 0) {
+            await this.#requests.withLeader(connection => this.#round(connection), { connect })
+          }
         })
       } catch (error) {
         for (const waiters of this.#waiters.values()) for (const { reject } of waiters) reject(error)

@@ -19,7 +19,7 @@ import type { Connection } from '../cluster/connection.ts'
 import { BrokerError, checkTopic, lacksController } from '../errors/broker-error.ts'
 import { ClosedError } from '../errors/connection-error.ts'
 import { fillingShare, hasTimeToRetry, inTimeFor, isRetriable, type Outage, retrying } from '../deadlines.ts'
-import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
+import { requestExtension } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 
 /** A message that waits for the lookup of its group's partition. Exactly one of the methods is called, once. */
@@ -237,7 +237,7 @@ export class GroupSlots {
         const connection = await inTime(this.#connect())
         const request = { topicId: id.replaceAll('-', ''), slots, generationMin: id === cachedId ? generationMin : 0 }
         const { errorCode, errorMessage, generation, partitions } = await inTime(
-          requestExtension(connection, orderedSlots, request, orderedMessages)
+          requestExtension(connection, orderedSlots, request, 'ordered messages')
         )
         checkTopic(name, errorCode, errorMessage, 'Write', this.#router.cluster.username)
         return { id, generation, partitions }

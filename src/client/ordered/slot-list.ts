@@ -3,7 +3,7 @@ import { slotOf } from '../../protocol/domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
 import { check } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
-import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
+import { requestExtension } from '../cluster/extension-apis.ts'
 
 /** How the message groups of a topic are spread over its partitions. */
 export interface OrderedTopic {
@@ -27,7 +27,7 @@ async function partitionsOf (cluster: Cluster, name: string): Promise<readonly n
     await cluster.any(),
     orderedSlots,
     { name, slots: [], generationMin: 0 },
-    orderedMessages
+    'ordered messages'
   )
   check(errorCode, errorMessage, { topic: ['Describe', name] })
   return partitions

@@ -7,7 +7,6 @@
  * would read the old and the new partition side by side. If any step fails, all slots keep their partitions.
  */
 import { ErrorCode } from '../../protocol/domain/error-code.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { orderedRelease, ReleaseStep } from '../../protocol/apis/ordered-release.ts'
 import { GroupAdmin } from '../admin/group-admin.ts'
@@ -43,7 +42,7 @@ export interface ReleasedSlots {
 type Step = Omit<RequestToWrite<typeof orderedRelease>, 'name' | 'topicId'>
 type Response = ResponseToRead<typeof orderedRelease>
 
-const feature = { name: 'release of slots', level: levelFor.schedules }
+const feature = 'release of slots'
 const requestsAtOnce = 20
 
 export async function releaseSlots (

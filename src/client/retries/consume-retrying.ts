@@ -6,12 +6,9 @@ import { keepRecent } from '../consumer/membership/topic-patterns.ts'
 import type { RunSignals } from '../runs.ts'
 import { isRetriable } from '../deadlines.ts'
 import { withRole } from '../errors/broker-error.ts'
-import { RingMQError } from '../errors/error.ts'
 import type { OpenClient } from '../open-client.ts'
 import { outlastOutage } from '../consumer/failure-policy.ts'
-import { ProducerWriter } from '../producer/producer-writer.ts'
 import { untilAborted } from '../timers.ts'
-import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import type { TransactionSessionOptions } from '../transactions/transaction-session.ts'
 import { skipEarlierRetries } from './earlier-retries.ts'
 import { FailureStore } from './failure-store.ts'
@@ -53,7 +50,11 @@ export async function consumeRetrying (
     outlastOutage(
       async () => {
         await open(loop.topics, true)
-        return await writerOf(client, options.transactions, loop.onError)
+        const transactions = client.runTransactions(options.transactions, failureSettings)
+        // A previous process with this id may have left a transaction open, which blocks fetching the group's offsets.
+        // Running an empty transaction aborts it.
+        await transactions.run(() => {}, undefined)
+        return transactions
       },
       loop.onError,
       signals.stop
@@ -96,24 +97,4 @@ export async function consumeRetrying (
     reading => new RetryingWork(reading, shared),
     signals
   ).finally(() => runner.listenersEnded)
-}
-
-async function writerOf (
-  { router, admission, runTransactions }: OpenClient,
-  options: TransactionSessionOptions,
-  onWarning: (error: unknown) => void
-): Promise<TransactionRunner | ProducerWriter> {
-  const transactions = runTransactions(options, failureSettings)
-  try {
-    // A previous process with this id may have left a transaction open, which blocks fetching the group's offsets.
-    // Running an empty transaction aborts it.
-    await transactions.run(() => {}, undefined)
-    return transactions
-  } catch (error) {
-    if (!(error instanceof RingMQError) || error.code !== 'UNSUPPORTED_VERSION') throw error
-    onWarning(
-      new RingMQError(error.code, `retries of a failed message may be duplicated: ${error.message}`, { cause: error })
-    )
-    return new ProducerWriter(router, admission, failureSettings, true)
-  }
 }

@@ -1,14 +1,10 @@
-/**
- * Stores failed messages and commits the offsets after them in one transaction. On a cluster without transactions the
- * offsets are committed second, so a crash in between stores the messages twice.
- */
+/** Stores failed messages and commits the offsets after them in one transaction. */
 import { finishedListOf } from '../../protocol/finished-list.ts'
 import type { MessageRunner } from '../attempts/message-attempt.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import type { RawSend } from '../producer/message-to-send.ts'
 import type { GroupMember } from '../consumer/group-member.ts'
 import type { Generation } from '../consumer/membership/generation.ts'
-import { ProducerWriter } from '../producer/producer-writer.ts'
 import { InputDeletedError } from '../cluster/topic-ids.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
@@ -41,13 +37,13 @@ const inFlightBytesMax = 32 * 2 ** 20
 
 export class FailureStore {
   readonly #router: TopicRouter
-  readonly #writer: TransactionRunner | ProducerWriter
+  readonly #writer: TransactionRunner
   readonly #onError: (error: unknown) => void
   readonly #runner: MessageRunner
 
   constructor (
     router: TopicRouter,
-    writer: TransactionRunner | ProducerWriter,
+    writer: TransactionRunner,
     onError: (error: unknown) => void,
     runner: MessageRunner
   ) {
@@ -74,7 +70,7 @@ export class FailureStore {
     try {
       const isStored = isAgain && !progress.some(({ hasReusedOffsets }) => hasReusedOffsets) &&
         await isCommitted(next, generation, member)
-      if (!isStored) await this.#put(failures, next, generation, member, isAgain)
+      if (!isStored) await this.#put(failures, next, generation, isAgain)
     } catch (error) {
       if (!(error instanceof InputDeletedError)) throw error
       // The transaction was aborted. Only the deleted topic's progress may be lost with it.
@@ -89,17 +85,12 @@ export class FailureStore {
     failures: readonly Failure[],
     next: readonly NextOffset[],
     generation: Generation,
-    member: GroupMember,
     isAgain: boolean
   ): Promise<void> {
     if (isAgain) await reopenRetryTopics(this.#router, [...new Set(failures.map(({ names }) => names))])
     const date = await brokerDateOf(this.#router.cluster)
     const messages = failures.map(failure => messageOf(failure, date))
     for (const message of messages) await raiseSizeLimitFor(this.#router, message)
-    if (this.#writer instanceof ProducerWriter) {
-      await sendAll(messages, this.#writer.messages)
-      return await member.commit(generation, next)
-    }
     await this.#writer.run(
       async transaction => {
         await sendAll(messages, transaction)

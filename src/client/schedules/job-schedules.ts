@@ -7,7 +7,6 @@ import { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import { scheduleSet } from '../../protocol/apis/schedule-set.ts'
-import { needOf } from '../../protocol/needs.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { check } from '../errors/broker-error.ts'
@@ -16,10 +15,9 @@ import type { JobRequests } from '../jobs/job-requests.ts'
 import { retryTokens } from '../jobs/retry-tokens.ts'
 import {
   allPages,
-  featureOf,
   type Part,
+  partOf,
   type PartQuery,
-  readPart,
   type ScheduleApi,
   type ScheduleEntry,
   type SchedulePage,
@@ -87,7 +85,7 @@ export class JobSchedules {
   }
 
   async listPart (tube: string, query: PartQuery): Promise<Part<JobSchedule>> {
-    return await readPart(query, async part => await this.#request(scheduleList, 'Read', { ...part, tube }), describe)
+    return partOf(await this.#request(scheduleList, 'Read', { ...query, tube }), describe)
   }
 
   async find (name: string, tube = ''): Promise<JobSchedule & { readonly job: ScheduledJob } | undefined> {
@@ -121,12 +119,9 @@ export class JobSchedules {
   ): Promise<ResponseToRead<A>> {
     const { timeoutMs, username: user } = this.#cluster
     const tokens = retryTokens(timeoutMs)
-    const need = needOf(api, fields)
     return await this.#requests.withLeader(async (connection, isRetry) => {
       const request = { ...fields, retry: tokens(isRetry) }
-      const response = await (need !== undefined
-        ? connection.request(api, api.versions[1], request)
-        : requestExtension(connection, api, request, featureOf(api)))
+      const response = await requestExtension(connection, api, request, 'schedules')
       const { errorCode, errorMessage }: SchedulePage = response
       if (errorCode === ErrorCode.INVALID_REQUEST && api !== scheduleSet) {
         throw new RingMQError('INVALID_ARGUMENT', errorMessage!)
@@ -135,7 +130,7 @@ export class JobSchedules {
       const isOwnTube = fields.tube !== '' && errorMessage?.includes('schedule') !== true
       check(errorCode, errorMessage, isOwnTube ? { tube: [right, fields.tube], user } : {})
       return response
-    }, { need })
+    }, {})
   }
 }
 

@@ -20,10 +20,9 @@ import { namedPartition } from '../producer/message-to-send.ts'
 import { warnOnce } from '../warnings.ts'
 import {
   allPages,
-  featureOf,
   type Part,
+  partOf,
   type PartQuery,
-  readPart,
   type ScheduleApi,
   type ScheduleEntry,
   type SchedulePage,
@@ -132,11 +131,8 @@ export class MessageSchedules {
   }
 
   async listPart (topic: string, partition: number, query: PartQuery): Promise<Part<Schedule>> {
-    return await readPart(
-      query,
-      async part => await this.#request(scheduleList, 'Read', { topic, partition, ...part }),
-      entry => describe(topic, partition, entry)
-    )
+    const response = await this.#request(scheduleList, 'Read', { topic, partition, ...query })
+    return partOf(response, entry => describe(topic, partition, entry))
   }
 
   async #listPartition (topic: string, partition: number): Promise<Schedule[]> {
@@ -199,7 +195,7 @@ export class MessageSchedules {
         connection,
         api,
         { ...request, retry: tokens(attempts++ > 0) },
-        featureOf(api)
+        'schedules'
       )
       const { errorCode, errorMessage }: SchedulePage = response
       checkTopic(request.topic, errorCode, errorMessage, right, username)

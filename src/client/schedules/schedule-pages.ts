@@ -1,23 +1,16 @@
 /** Reads the responses of the schedule APIs, for topics and for tubes. */
 import { localTime } from '../../base/timing/zones.ts'
 import type { Timing } from '../../protocol/domain/schedules/timing.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import type { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import type { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import type { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import type { scheduleSet } from '../../protocol/apis/schedule-set.ts'
-import type { OwnFeature } from '../cluster/extension-apis.ts'
 import type { ScheduleTick } from './schedule.ts'
 
 export type ScheduleApi = typeof scheduleSet | typeof scheduleDelete | typeof scheduleList | typeof scheduleControl
 export type SchedulePage = Omit<ResponseToRead<typeof scheduleList>, 'total'>
 export type ScheduleEntry = SchedulePage['schedules'][number]
-
-export const featureOf = ({ name }: ScheduleApi): OwnFeature =>
-  name === 'scheduleControl'
-    ? { name: 'control of schedules', level: levelFor.jobControl }
-    : { name: 'schedules', level: levelFor.schedules }
 
 /** Whether the schedule named in a request existed, either now or at an earlier attempt of the same request. */
 export const wasFound = ({ schedules, isRepeated }: SchedulePage): boolean => schedules.length > 0 || isRepeated
@@ -36,17 +29,10 @@ export interface Part<T> {
   readonly total: number
 }
 
-/** Reads a part of a list. An older leader can neither search nor count, so its part has all matching schedules. */
-export async function readPart<T> (
-  query: PartQuery,
-  ask: (fields: Partial<PartQuery>) => Promise<ResponseToRead<typeof scheduleList>>,
+export const partOf = <T>(
+  { schedules, hasMore, total }: ResponseToRead<typeof scheduleList>,
   describe: (entry: ScheduleEntry) => T
-): Promise<Part<T>> {
-  const { schedules, hasMore, total } = await ask(query)
-  if (total >= 0) return { schedules: schedules.map(describe), hasMore, total }
-  const all = (await allPages(ask)).filter(({ name }) => name.toLowerCase().includes(query.page.search.toLowerCase()))
-  return { schedules: all.map(describe), hasMore: false, total: all.length }
-}
+): Part<T> => ({ schedules: schedules.map(describe), hasMore, total })
 
 export async function allPages (
   pageAfter: (last: { after: string, afterTube: string }) => Promise<SchedulePage>

@@ -6,8 +6,7 @@
  * say whether retries wait, and the SDK offers the allowance to those leaders in turn; a silent one loses its turn
  * after 1 s. A hung retry stops counting once its lock is lost, or after one lock duration if there is no `timeout`.
  *
- * If two leaders use the same allowance, the excess is given back. An older broker ignores the allowance, and the SDK
- * then runs what it gets, because a retry that it gave back would return at once.
+ * If two leaders use the same allowance, the excess is given back.
  */
 import { type Clock, systemClock } from '../../base/clock.ts'
 

@@ -1,7 +1,6 @@
 /** Calls the handler for one message, and decides whether the message is finished, retried or a dead letter. */
 import { systemClock } from '../../base/clock.ts'
 import { isErrorNamed } from '../../base/host/realms.ts'
-import { levelFor } from '../../protocol/domain/versions.ts'
 import { shareErrorBytesMax } from '../../protocol/domain/share-skip.ts'
 import { AcknowledgeType } from '../../protocol/group-fields.ts'
 import { MessageAttempt, type MessageRules } from '../attempts/message-attempt.ts'
@@ -11,8 +10,6 @@ import type { OpenClient } from '../open-client.ts'
 import { type Failure, originalOf, publishFailure } from '../retries/failed-message.ts'
 import { FailureHandler } from '../retries/failure-handler.ts'
 import type { RetryNames } from '../retries/retry-names.ts'
-import { programSleep } from '../timers.ts'
-import { warnOnce } from '../warnings.ts'
 import type { MessageLock } from './message-lock.ts'
 import type { SharedMessage } from './share-handler.ts'
 import type { AttemptRules } from './share-setup.ts'
@@ -67,17 +64,7 @@ export class ShareAttempts {
     }
     const waitMs = running.postponedMs()
     if (waitMs === undefined) return AcknowledgeType.accept
-    return await this.#postpone(lock, waitMs, running.signalOf('interrupted'))
-  }
-
-  async #postpone (lock: MessageLock, waitMs: number, signal: AbortSignal): Promise<AcknowledgeType> {
-    if (this.#options.canSendWaits) lock.waitMs = waitMs
-    else {
-      warnOnce(
-        `below feature level ${levelFor.shareWaits}, a postponed message occupies a handler of its share consumer`
-      )
-      await programSleep(waitMs, signal)
-    }
+    lock.waitMs = waitMs
     return AcknowledgeType.giveBack
   }
 

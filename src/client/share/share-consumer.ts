@@ -135,7 +135,7 @@ export class ShareConsumer<Key = Buffer, Value = Buffer> {
    * A message is finished when the handler returns. If the handler throws, the message is retried later by any consumer
    * of the group. After a crash, the messages in flight are delivered again, so the handler must tolerate duplicates.
    *
-   * @throws RingMQError  UNSUPPORTED_VERSION if the brokers are not RingMQ or too old, or INVALID_CONFIG if the group
+   * @throws RingMQError  UNSUPPORTED_VERSION if the brokers are not RingMQ, or INVALID_CONFIG if the group
    *   has members that use another `orderBy` or `isolation`
    * @example await client.shareConsumer({ group: 'mails', topics: ['orders'] }).run(({ value }) => sendMail(value))
    */

@@ -39,7 +39,7 @@ export interface ShareWorkOptions extends LockOwner {
 
 interface Work extends Delivery {
   readonly isRetry: boolean
-  /** The leader's limit on a group of suspects. It is -1 from a leader that knows neither groups nor the allowance. */
+  /** The leader's limit on a group of suspects. */
   readonly maxSuspects: number
   /** After this time, its handler counts as hung, and so do those for which it waits. */
   readonly hungMs: number
@@ -162,8 +162,8 @@ export class ShareWork {
 
   async #retry (work: Work): Promise<void> {
     const { retries, concurrency, hasTimeLimit } = this.#options
-    // Several fetches may have stated the same allowance. An older leader would only send the message again at once.
-    if (retries.free === 0 && work.maxSuspects >= 0) return
+    // Several fetches may have stated the same allowance.
+    if (retries.free === 0) return
     const release = retries.take(work.isSuspect ? concurrency : 1)
     if (work.isSuspect) {
       const members = [work]

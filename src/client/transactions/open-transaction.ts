@@ -70,7 +70,7 @@ export class OpenTransaction implements Transaction {
     }
     const write = (message: RawSend): Promise<SentMessage> => this.#writer.sendUntraced(message, true)
     const delayed = (): DelayedInTransaction => {
-      this.#delayed ??= new DelayedInTransaction(router, admission, identity.featureLevel, write)
+      this.#delayed ??= new DelayedInTransaction(router, admission, identity.isRingMQ, write)
       return this.#delayed
     }
     this.#writer = new MessageWriter(router, admission, {

@@ -9,7 +9,6 @@ import { dataFolder } from '../../../src/backup/names.ts'
 import { putObject } from '../../../src/storage/objects/objects.ts'
 import type { Store } from '../../../src/storage/objects/store.ts'
 import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../../src/base/ids.ts'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
 import { groupPartition } from '../../../src/protocol/domain/group-partition.ts'
 import {
   groupsTopic,
@@ -75,7 +74,7 @@ export async function writeSample (store: Store, fields: Partial<Manifest> = {})
     origin: 'salvage',
     createdMs: at,
     version: '1.0.0',
-    featureLevel: levelFor.backup,
+    featureLevel: 14,
     securityMode: 'off',
     metadata: { ...await put(new LogEntries(metadata()).snapshot()), end: 40 as Offset, lastTerm: term },
     partitions: [
@@ -113,7 +112,7 @@ function metadata (): Metadata {
     const assignments = Array.from({ length: partitions }, () => oldMembers)
     machine.apply({ kind: 'topic-created', name, id: idOf(name), partitions, replicas: 3, config, assignments })
   }
-  machine.apply({ kind: 'feature-finalized', level: levelFor.backup })
+  machine.apply({ kind: 'feature-finalized', level: 14 })
   create('orders', 3, {
     'segment.bytes': '1200',
     'index.interval.bytes': '64',

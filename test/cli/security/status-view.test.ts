@@ -1,5 +1,5 @@
 import t from 'tap'
-import { levelFor } from '../../../src/protocol/domain/versions.ts'
+import { featureRange } from '../../../src/protocol/domain/versions.ts'
 import { type BrokerSecurity, faultsOf, statusAsText } from '../../../src/cli/security/status-view.ts'
 
 const nowMs = Date.parse('2027-01-01')
@@ -7,7 +7,7 @@ const broker = {
   nodeId: 1,
   name: 'b1',
   mode: 'migrate',
-  featureLevel: levelFor.security,
+  featureLevel: featureRange.max,
   appliedOffset: 7,
   certificates: [],
   problems: [],
@@ -25,7 +25,7 @@ const text = (...brokers: BrokerSecurity[]): string => statusAsText(brokers, now
 t.test('the status says that nothing stands in the way only if every broker says so', async t => {
   const ready = /seen nothing/
   t.match(text(broker), ready)
-  for (const other of [{ failure: 'it is down' }, { mode: 'off' }, { featureLevel: 9 }, { omitted: 1 }]) {
+  for (const other of [{ failure: 'it is down' }, { mode: 'off' }, { omitted: 1 }]) {
     t.notMatch(
       text(broker, 'failure' in other ? { nodeId: 2, name: 'b2', ...other } as never : { ...broker, ...other }),
       ready

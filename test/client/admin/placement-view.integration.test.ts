@@ -4,14 +4,14 @@ import type { Message } from '../../../src/base/effect.ts'
 import { parseAddress } from '../../../src/base/address.ts'
 import type { ClusterImage } from '../../../src/actors/controller/messages.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
-import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.ts'
 import { PlacementReader } from '../../../src/client/admin/placement-view.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { brokerImage, clusterImage, NetworkKit, partitionImage, topic } from '../../net/network-kit.ts'
 import { freePort } from '../../support/ports.ts'
 
 const fine = { errorCode: 0, errorMessage: null }
-const status = { leader: 2, term: 1, highWatermark: 1, voters: [], observers: [], brokers: [], featureLevel: 1 }
+const noPlan = { total: 0, left: 0, bytesPerSecond: 0, surplusVoters: 0, moves: [] }
+const status = { leader: 2, term: 1, highWatermark: 1, voters: [], observers: [], brokers: [] }
 
 /** @param holdMs  how long the broker holds back the list of moves, as one does that waits for its metadata */
 async function broker (t: Test, replicas: number[], cluster: ClusterImage, holdMs = 0): Promise<NetworkKit> {
@@ -23,6 +23,9 @@ async function broker (t: Test, replicas: number[], cluster: ClusterImage, holdM
     controller: ({ kind, replyTo, correlation }, out) => {
       if (kind === 'describe-quorum') {
         return out.tell(replyTo, { kind: 'quorum-described', correlation, ...fine, ...status } as Message)
+      }
+      if (kind === 'rebalance') {
+        return out.tell(replyTo, { kind: 'rebalance-described', correlation, ...fine, ...noPlan } as Message)
       }
       const listed = { kind: 'reassignments-listed', correlation, ...fine, partitions: [] } as Message
       const timer = setTimeout(() => kit.system.tell(replyTo, listed), holdMs)
@@ -44,7 +47,7 @@ for (const [how, fields, holdMs] of [['knows it', { isBehind: true }, 0], ['does
     const behind = await broker(t, [1], clusterImage(brokers, { controller, ...fields }), holdMs)
     const cluster = new Cluster({ brokers: [parseAddress(behind.address)!], timeoutMs: 30_000 })
     t.teardown(() => cluster.close())
-    const { partitions } = await new PlacementReader(cluster, await new ClusterAdmin(cluster).status()).read()
+    const { partitions } = await new PlacementReader(cluster).read()
     t.strictSame(partitions.get(`${topic}/0`)!.target, [2])
   })
 }

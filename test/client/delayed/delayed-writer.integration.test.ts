@@ -40,22 +40,20 @@ async function open (
 }
 
 t.test('a broker that has no delayed messages is named, at once', async t => {
-  let features = [{ name: 'ringmq.version', minVersion: 1, maxVersion: 2 }]
   const address = await serveApis(
     t,
     api =>
       leaderResponse(api, address, () => 1) ??
-        (api === 'apiVersions' ? { errorCode: 0, apiKeys: [], supportedFeatures: features } : 'end')
+        (api === 'apiVersions' ? { errorCode: 0, apiKeys: [] } : 'end'),
+    { scriptsVersions: true }
   )
   const client = new RingMQ({ brokers: [`${address.host}:${address.port}`], timeoutMs: 60_000 })
   const expected = {
     code: 'UNSUPPORTED_VERSION',
-    message: `${address.host}:${address.port} has no delayed messages: it is not RingMQ, or an earlier version, ` +
-      'below feature level 3',
+    message: `${address.host}:${address.port} has no delayed messages: it is not RingMQ`,
     canRetry: false
   }
   await t.rejects(client.delayedProducer().produceDelayed({ topic: 'orders', value: '' }, 1), expected)
-  features = []
   await t.rejects(client.delayedProducer().query('01234567-0-1'), expected)
   await client.close()
 })

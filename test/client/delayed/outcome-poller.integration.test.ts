@@ -22,13 +22,6 @@ async function serveQueries (t: Test, respond: (offsets: number[]) => object[] |
   const address = await serveApis(t, (api, request) => {
     const known = leaderResponse(api, address, () => 1)
     if (known !== undefined) return known
-    if (api === 'apiVersions') {
-      return {
-        errorCode: 0,
-        apiKeys: [],
-        supportedFeatures: [{ name: 'ringmq.version', minVersion: 1, maxVersion: 12 }]
-      }
-    }
     const { records, messages } = request.topics[0].partitions[0]
     const partition = (more: object): object => ({
       topics: [{ topicId, partitions: [{ index: 0, errorCode: 0, errorMessage: null, messages: [], ...more }] }]

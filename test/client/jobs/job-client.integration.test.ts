@@ -146,7 +146,7 @@ t.test('a client leaves at the moment at which its job comes: the job does not w
   }
 })
 
-t.test('after a lost response, an older cluster gets a put again only with keys, and a finish always', async t => {
+t.test('after a lost response, a put and a finish are sent again', async t => {
   const requested: string[] = []
   const address = await serveJobs(t, api => {
     requested.push(api)
@@ -156,9 +156,7 @@ t.test('after a lost response, an older cluster gets a put again only with keys,
   const cluster = new Cluster({ brokers: [address], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
   const jobs = new JobClient(cluster)
-  t.same(await jobs.put([newJob('a', { uniqueId: 'x' })]), [{ id: 1, isNew: true }])
-  requested.splice(0)
-  await t.rejects(jobs.put([newJob('a', { uniqueId: 'x' }), newJob('a')]), { code: 'ENDED', canRetry: true })
+  t.same(await jobs.put([newJob('a')]), [{ id: 1, isNew: true }])
   t.match(await jobs.finish([deleted(1, 1)]), [{ isDone: true, isRepeated: false }], 'it did so itself')
   t.equal(requested.filter(api => api === 'jobFinish').length, 2)
 })
@@ -169,12 +167,12 @@ t.test('a broker without a job queue is named', async t => {
       ? { brokers: [{ nodeId: 1, ...address }], controllerId: 1, topics: [] }
       : api === 'apiVersions'
       ? { errorCode: 0, apiKeys: [] }
-      : 'end')
+      : 'end', { scriptsVersions: true })
   const cluster = new Cluster({ brokers: [address], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
   await t.rejects(new JobClient(cluster).tubes(), {
     code: 'UNSUPPORTED_VERSION',
-    message: /has no job queue: it is not RingMQ, or an earlier version/
+    message: /has no job queue: it is not RingMQ$/
   })
 })
 
@@ -186,12 +184,12 @@ t.test('a cluster whose brokers cannot have the queue made says why', async t =>
         controllerId: 1,
         topics: [{ errorCode: 3, name: '__jobs', partitions: [] }]
       }
-      : { errorCode: 35, errorMessage: '__jobs needs feature level 4' })
+      : { errorCode: 44, errorMessage: 'the cluster has too many partitions' })
   const cluster = new Cluster({ brokers: [address], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
   await t.rejects(new JobClient(cluster).tubes(), {
-    code: 'UNSUPPORTED_VERSION',
-    message: '__jobs needs feature level 4'
+    code: 'POLICY_VIOLATION',
+    message: 'the cluster has too many partitions'
   })
 })
 

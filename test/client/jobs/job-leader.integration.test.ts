@@ -29,8 +29,7 @@ t.test('requests leave a silent leader when a replica names another one', async 
       }
       return { brokers, topics: [{ errorCode: 0, name: '__jobs', partitions: [partition] }] }
     }
-    if (api === 'apiVersions') return { errorCode: 0, apiKeys: [] }
-    if (node === 2) return { errorCode: 0, jobs: [job] }
+    if (node === 2) return { errorCode: 0, jobs: [job], ids: [8] }
     outstanding++
     return new Promise(() => {})
   }
@@ -39,11 +38,11 @@ t.test('requests leave a silent leader when a replica names another one', async 
   t.teardown(() => cluster.close())
   const client = new JobClient(cluster)
   const reserving = client.reserve(['a'], { token: 1, waitMs: Infinity })
-  const putting = t.rejects(client.put([{ ...job, delayMs: 0 }]), { code: 'REQUEST_TIMED_OUT' }, 'it may be stored')
+  const putting = client.put([{ ...job, delayMs: 0 }])
   await until(() => outstanding === 2)
   leaderId = 2
   t.match(await reserving, [{ id: 7 }])
-  await putting
+  t.match(await putting, [{ id: 8 }])
 })
 
 t.test('a put waits for a new queue until its timeout, and then knows that nothing is stored', async t => {
@@ -54,7 +53,6 @@ t.test('a put waits for a new queue until its timeout, and then knows that nothi
       ? { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] }
       : { errorCode: 0, partitions }
     if (api === 'metadata') return { brokers: [{ nodeId: 1, ...broker }], topics: [{ name: '__jobs', ...topic }] }
-    if (api === 'apiVersions') return { errorCode: 0, apiKeys: [] }
     if (api === 'jobPut') return { errorCode: 0, ids: [7] }
     creations++
     return { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'its partitions have no leaders yet' }
@@ -105,23 +103,6 @@ t.test('a connection to the old leader that opens late does not keep an abort fr
   waiting.abort()
   t.same(await reserving, [])
   await until(() => isEnded)
-})
-
-t.test('an older cluster gets a put again only if it has a key; otherwise the error says so', async t => {
-  let puts = 0
-  const address: { host: string, port: number } = await serveApis(t, api => {
-    if (api === 'apiVersions') return { errorCode: 0, apiKeys: [] }
-    if (api !== 'metadata') return ++puts < 3 ? { errorCode: ErrorCode.REQUEST_TIMED_OUT } : { errorCode: 0, ids: [7] }
-    const partition = { errorCode: 0, index: 0, leaderId: 1, replicaNodes: [1], isrNodes: [1] }
-    return { brokers: [{ nodeId: 1, ...address }], topics: [{ errorCode: 0, name: '__jobs', partitions: [partition] }] }
-  })
-  const cluster = new Cluster({ brokers: [address], timeoutMs: 600_000 })
-  t.teardown(() => cluster.close())
-  const client = new JobClient(cluster)
-  const job = { tube: 'a', priority: 0, delayMs: 0, ttrMs: 1, body: new Uint8Array(0) }
-  await t.rejects(client.put([job]), { code: 'REQUEST_TIMED_OUT', message: /may have taken effect/ })
-  t.match(await client.put([{ ...job, uniqueId: 'x' }]), [{ id: 7 }])
-  t.equal(puts, 3)
 })
 
 t.test('a retry that outlasts the deadline does not fail with the full disk of the attempt before it', async t => {

@@ -14,7 +14,6 @@ import { ConnectionError } from '../../../src/client/errors/connection-error.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { until } from '../../support/until.ts'
-import { leaderResponse, serveApis } from '../kit.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 
 interface Opened {
@@ -373,71 +372,4 @@ t.test('brokers bound how long a transaction may take', async t => {
       message: /'15m'; from 1 ms to the brokers' limit, which is an hour by default$/
     })
   }
-})
-
-t.test('a cluster without transactions says what to do', async t => {
-  const { host, port } = await serveApis(t, api =>
-    api === 'findCoordinator'
-      ? {
-        coordinators: [{
-          key: 'shop',
-          nodeId: -1,
-          host: '',
-          port: -1,
-          errorCode: ErrorCode.INVALID_REQUEST,
-          errorMessage: 'this broker has no transactions'
-        }]
-      }
-      : api === 'metadata'
-      ? leaderResponse(api, { host, port }, () => 1)!
-      : 'end')
-  const client = new RingMQ({ brokers: `${host}:${port}` })
-  t.teardown(async () => await client.close())
-  await t.rejects(client.producer({ transactionalId: 'shop' }).transaction(send('orders', 'a')), {
-    code: 'UNSUPPORTED_VERSION',
-    message: /ringmq cluster upgrade/
-  })
-})
-
-t.test('a cluster whose feature level may still rise is waited for, but not without end', async t => {
-  const open = async (
-    rejectionsMax: number,
-    maxVersion: number,
-    timeoutMs = 30_000
-  ): Promise<{ producer: Producer, requested: () => number }> => {
-    let requested = 0
-    const address = await serveApis(t, api => {
-      switch (api) {
-        case 'findCoordinator':
-          return {
-            coordinators: [{
-              key: 'shop',
-              nodeId: 1,
-              ...address,
-              errorCode: ++requested > rejectionsMax ? 0 : ErrorCode.INVALID_REQUEST,
-              errorMessage: null
-            }]
-          }
-        case 'apiVersions':
-          return {
-            errorCode: 0,
-            apiKeys: [],
-            supportedFeatures: [{ name: 'ringmq.version', minVersion: 1, maxVersion }]
-          }
-        default:
-          return leaderResponse(api, address, () => 1)!
-      }
-    })
-    const client = new RingMQ({ brokers: `${address.host}:${address.port}`, timeoutMs })
-    t.teardown(async () => await client.close())
-    return { producer: client.producer({ transactionalId: 'shop' }), requested: () => requested }
-  }
-  t.equal(await (await open(3, 5)).producer.transaction(() => 'done'), 'done')
-  await t.rejects((await open(Infinity, 5, 1000)).producer.transaction(() => {}), {
-    code: 'UNSUPPORTED_VERSION',
-    canRetry: false
-  })
-  const earlier = await open(Infinity, 4)
-  await t.rejects(earlier.producer.transaction(() => {}), { code: 'UNSUPPORTED_VERSION' })
-  t.equal(earlier.requested(), 1, 'a broker of an earlier version is not waited for')
 })

@@ -53,16 +53,12 @@ test('wrong options are rejected', async (t, stage) => {
   await t.rejects(stage.start({ concurrency: 0 }).ended, { code: 'INVALID_ARGUMENT' })
 })
 
-t.test('brokers without the feature are named as the cause', async t => {
-  const name = 'ringmq.version'
-  const older = {
-    supportedFeatures: [{ name, minVersion: 1, maxVersion: 13 }],
-    finalizedFeatures: [{ name, minVersionLevel: 13, maxVersionLevel: 13 }]
-  }
-  for (const [features, message] of [[{}, /not a RingMQ broker/], [older, /at level 13: upgrade/]] as const) {
-    const { host, port } = await serveApis(t, () => ({ errorCode: 0, apiKeys: [], ...features }))
-    await t.rejects(new Stage(t, `${host}:${port}`).start().ended, { code: 'UNSUPPORTED_VERSION', message })
-  }
+t.test('a broker that is not RingMQ is named as the cause', async t => {
+  const { host, port } = await serveApis(t, () => ({ errorCode: 0, apiKeys: [] }), { scriptsVersions: true })
+  await t.rejects(new Stage(t, `${host}:${port}`).start().ended, {
+    code: 'UNSUPPORTED_VERSION',
+    message: /not a RingMQ broker/
+  })
 })
 
 test('a consumer acquires only for its free slots, and only the first message of a key', async (t, stage) => {

@@ -108,7 +108,6 @@ export const jobRoutes = [
 
   route(schemas.kickJobs, async (context, { params: { tube }, body: { limit = Infinity, dryRun } }) => {
     await explainDenial(context, 'Alter', 'tube', tube)
-    // Send no kick if no job is buried. Like beanstalkd, an older broker would then make delayed jobs run early.
     const count = Math.min(limit, (await requireTube(context, tube)).buried)
     if (dryRun || count === 0) return { executed: !dryRun, count }
     const { kicked, debounced } = await context.jobs.kick(tube, count)
@@ -192,17 +191,7 @@ function showTube (tube: TubeCounts, sample: Samples): schemas.Tube {
   const { urgent, using, watching, pauses, pauseMs, ...counts } = tube
   const [inRate, outRate] = [sample('tube.put', tube.name), sample('tube.deleted', tube.name)]
   const isPauseEndless = tube.pauseLeftMs === endlessPauseMs
-  const bytes = tube.bytes < 0 ? null : tube.bytes
-  return {
-    ...counts,
-    bytes,
-    completed: tube.completed < 0 ? null : tube.completed,
-    isPauseEndless,
-    heldBy: tube.heldBy ?? null,
-    inRate,
-    outRate,
-    findings: tubeFindings(tube)
-  }
+  return { ...counts, isPauseEndless, heldBy: tube.heldBy ?? null, inRate, outRate, findings: tubeFindings(tube) }
 }
 
 const textsOf = ({ key, runKey, trace }: ClaimedJob): Pick<schemas.Job, 'key' | 'runKey' | 'trace'> => ({

@@ -104,7 +104,7 @@ export const tube = v.object({
   blocked: doc(v.number(), 'The jobs that wait for their children. Each job counts in one state only.'),
   failed: doc(v.number(), 'The jobs that wait for a buried descendant.'),
   done: doc(v.number(), 'The jobs that have ended, and are kept for their results.'),
-  bytes: doc(v.nullable(v.number()), 'The size of the bodies and results, before compression.'),
+  bytes: doc(v.number(), 'The size of the bodies and results, before compression.'),
   limits: doc(v.nullable(limits), 'A limit of 0 does not apply.'),
   heldBy: doc(
     v.nullable(v.picklist(['pause', 'concurrency', 'rate', 'keyConcurrency', 'keyRate', 'keyHold'])),
@@ -120,7 +120,7 @@ export const tube = v.object({
   waiting: doc(v.number(), 'The number of workers that wait for a job.'),
   put: doc(v.number(), "Like `deleted` and `timeouts`, counted since the election of the queue's leader."),
   deleted: v.number(),
-  completed: doc(v.nullable(v.number()), 'The part of `deleted` that workers have completed; null during an upgrade.'),
+  completed: doc(v.number(), 'The part of `deleted` that workers have completed.'),
   timeouts: v.number(),
   inRate: rate,
   outRate: rate,
